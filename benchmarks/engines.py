@@ -14,9 +14,9 @@ from itertools import repeat
 from pathlib import Path
 
 from benchmarks.common import Parser, positive
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running._launch.run import attempt
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run import attempt
 from splitbrain.harness.running.run_directory import RunFolder
 
 FAULTS = ("kill", "pause", "clock", "power")

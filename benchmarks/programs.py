@@ -27,7 +27,7 @@ from splitbrain.harness.clusters.supervised.supervisor import Supervisor
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.target import Daemon
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.harness.running.supervised.launcher import simulate

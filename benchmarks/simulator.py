@@ -23,7 +23,7 @@ from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.running.execution.gc_tuning import collect_rarely
 from splitbrain.harness.running.execution.lifecycle import run_on_cluster
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run_directory import RunFolder
 

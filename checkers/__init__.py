@@ -58,7 +58,7 @@ def check(
 
     Raises `UsageError` for an unknown model, level or option, and `HistoryError` if the history does not fit `model`.
     """
-    from splitbrain.harness.running.planning import models
+    from splitbrain.harness.judging._models import models
 
     checker = models.checker_for(model, level, options)
     return checker.check(models.independent(history, model, independent), budget=budget or Budget())

@@ -11,7 +11,7 @@ converged key.
 Without `within`, all final reads must agree. With `within`, the deadline is that long after the heal, and all reads
 invoked after the deadline must agree. If the nodes' last reads disagree but all differing reads precede the deadline,
 the result is inconclusive. So it is if a node first returned the expected value after the deadline: the harness reads
-at the deadline for that reason (`harness.running.execution._deadline_reads`).
+at the deadline for that reason (`harness.running.execution._settling.deadline_reads`).
 """
 
 from __future__ import annotations

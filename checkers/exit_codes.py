@@ -11,16 +11,15 @@ from collections import Counter
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
+from splitbrain.checkers._failures.failures import failures, never_started, stopping_fault
 from splitbrain.checkers.collection import ANOMALIES_MAX, count
-from splitbrain.checkers.failures import failures, never_started, stopping_fault
 from splitbrain.checkers.findings import at
-from splitbrain.harness.batch._failed_checks import failed_checks
-from splitbrain.harness.batch.causes import causes_of
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
 from splitbrain.harness.contracts.faults import spans
 from splitbrain.harness.contracts.observations import COMMANDS, EXIT_CODES, command_requests, commands, markers
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._failures.causes import causes_of, failed_checks
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History

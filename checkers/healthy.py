@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated
 
-from splitbrain.checkers._excuses import excused
+from splitbrain.checkers._failures.excuses import excused
+from splitbrain.checkers._failures.failures import excusing_fault
 from splitbrain.checkers.collection import ANOMALIES_MAX, count
-from splitbrain.checkers.failures import excusing_fault
 from splitbrain.checkers.no_crash import FAMILIES
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
 from splitbrain.harness.contracts.faults import spans

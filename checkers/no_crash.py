@@ -22,12 +22,19 @@ import signal
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated, Any
 
-from splitbrain.checkers._excuses import excused
-from splitbrain.checkers._panics import is_abort, is_panic
+from splitbrain.checkers._failures.excuses import excused
+from splitbrain.checkers._failures.failures import (
+    AFTERMATH_NS,
+    NOTICE_NS,
+    Failure,
+    failures,
+    hits,
+    never_started,
+    stopping_fault,
+)
+from splitbrain.checkers._failures.panics import is_abort, is_panic
 from splitbrain.checkers.collection import ANOMALIES_MAX, count
-from splitbrain.checkers.failures import AFTERMATH_NS, NOTICE_NS, Failure, failures, hits, never_started, stopping_fault
 from splitbrain.checkers.findings import at
-from splitbrain.harness.batch.causes import causes_of
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
 from splitbrain.harness.contracts.errors import UsageError
@@ -37,7 +44,8 @@ from splitbrain.harness.contracts.option_signatures import Takes, declared, list
 from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.contracts.versions import RERUN
-from splitbrain.harness.judging._crash_loops import LIFE_NS_MAX, steady_at_ns
+from splitbrain.harness.judging._failures.causes import causes_of
+from splitbrain.harness.judging._failures.crash_loops import LIFE_NS_MAX, steady_at_ns
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History

@@ -17,8 +17,8 @@ from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.option_signatures import Kind, Takes, declared
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._failures.crashes import crashes
 from splitbrain.harness.judging.answers import client_answers
-from splitbrain.harness.running.execution._observing.watchdog import crashes
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History

@@ -22,13 +22,13 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
+from splitbrain.checkers._failures.failures import Failure, failures, stopping_fault
 from splitbrain.checkers._liveness.deadlines import missing_evidence
 from splitbrain.checkers._liveness.first_answers import Asked
 from splitbrain.checkers._liveness.heals import Stretch as Stretch
 from splitbrain.checkers._liveness.heals import measured_stretches
 from splitbrain.checkers._liveness.heals import stretches as stretches
 from splitbrain.checkers._liveness.interference import Interference
-from splitbrain.checkers.failures import Failure, failures, stopping_fault
 from splitbrain.checkers.findings import at
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
 from splitbrain.harness.contracts.errors import UsageError
@@ -37,8 +37,8 @@ from splitbrain.harness.contracts.observations import NO_RECOVERY
 from splitbrain.harness.contracts.option_signatures import DURATION, OPERATION, Takes, declared
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._failures.crashes import crashes
 from splitbrain.harness.judging.answers import NO_NODE, Answers, client_answers
-from splitbrain.harness.running.execution._observing.watchdog import crashes
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History

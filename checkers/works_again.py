@@ -1,6 +1,6 @@
 """Works again: after the faults and a quiet period, every kind of operation that worked before works again.
 
-`harness.running.execution.probes` tries the operations. The claim is violated in two cases:
+`harness.running.execution._probes.probes` tries the operations. The claim is violated in two cases:
 
 - No node serves a kind of operation.
 - A node does not answer a kind that it served before, for all keys or for one. An error is an answer, because the node
@@ -20,9 +20,9 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import takewhile
 from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
 
-from splitbrain.checkers._excuses import excused
+from splitbrain.checkers._failures.excuses import excused
+from splitbrain.checkers._failures.failures import excusing_fault
 from splitbrain.checkers.collection import count
-from splitbrain.checkers.failures import excusing_fault
 from splitbrain.checkers.no_crash import FAMILIES
 from splitbrain.checkers.recovery import down_at_the_end
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result

@@ -1,7 +1,7 @@
 """The sweep of requests: each kind of request on each dependency is disturbed in each way, many times in a run.
 
 There are three nemeses, because a claim that tolerates lost messages need not tolerate pauses or crashes. The simulator
-chooses the requests, and `harness.running.execution.faults._sweeping` records each hit as a fault.
+chooses the requests, and `harness.running.execution._faults.sweeping` records each hit as a fault.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from dataclasses import replace
 from typing import Any, ClassVar, cast
 
 from splitbrain.harness.contracts import options
-from splitbrain.harness.contracts._requests import (
+from splitbrain.harness.contracts._draws.requests import (
     AT_REQUEST,
     FAMILY_OF,
     RESET_S,

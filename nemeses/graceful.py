@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
-from splitbrain.harness.contracts._containers import as_running
+from splitbrain.harness.contracts._abilities.containers import as_running
 from splitbrain.harness.contracts._signals import signal_name
 from splitbrain.harness.contracts.cluster import Cluster, RunsCommands, Signals, whole
 from splitbrain.harness.contracts.errors import NodeError

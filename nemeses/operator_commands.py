@@ -20,8 +20,8 @@ from splitbrain.harness.contracts.nemesis import FaultImpact
 from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.service import system_of
 from splitbrain.harness.contracts.target import OperatorCommand, Target
-from splitbrain.harness.running.execution.faults.interrupting import Running, board_of
-from splitbrain.harness.running.execution.faults.schedule import PRIMARIES
+from splitbrain.harness.running.execution._faults.interrupting import Running, board_of
+from splitbrain.harness.running.execution._faults.schedule import PRIMARIES
 from splitbrain.nemeses import down
 from splitbrain.nemeses.targeted import Targeted
 from splitbrain.nemeses.victims import LED, SEED_BITS, resolve

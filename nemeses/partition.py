@@ -11,7 +11,7 @@ from splitbrain.harness.contracts.cluster import Cluster, Network
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection
 from splitbrain.harness.contracts.nemesis import FaultImpact
-from splitbrain.harness.running.execution.faults.schedule import COMMAND, FAILOVER, HANDOVER, OPERATED, PRIMARIES
+from splitbrain.harness.running.execution._faults.schedule import COMMAND, FAILOVER, HANDOVER, OPERATED, PRIMARIES
 from splitbrain.nemeses import fault_timing, grudges
 from splitbrain.nemeses.targeted import Targeted
 from splitbrain.nemeses.victims import SEED_BITS, Victims, require_nodes, resolve

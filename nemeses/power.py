@@ -11,9 +11,9 @@ from collections.abc import Mapping
 from typing import Any, ClassVar
 
 from splitbrain.harness.contracts import options
+from splitbrain.harness.contracts._abilities.simulated_disks import SimulatedDisks
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection
-from splitbrain.harness.contracts.simulated_disks import SimulatedDisks
 from splitbrain.nemeses import down
 from splitbrain.nemeses.stopping import VICTIMS, Stopping
 from splitbrain.nemeses.victims import resolve

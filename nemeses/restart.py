@@ -15,7 +15,7 @@ from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection
 from splitbrain.harness.contracts.target import Target
-from splitbrain.harness.running.execution.faults.schedule import ROLLING
+from splitbrain.harness.running.execution._faults.schedule import ROLLING
 from splitbrain.nemeses import down, fault_timing, graceful
 from splitbrain.nemeses.stopping import Stopping
 from splitbrain.nemeses.victims import resolve

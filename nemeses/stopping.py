@@ -12,11 +12,11 @@ from dataclasses import dataclass, field, replace
 from typing import Any, ClassVar
 
 from splitbrain.harness.contracts import options
+from splitbrain.harness.contracts._abilities.simulated_disks import AIMED_FAULTS, EVENTS, Aim, SimulatedDisks
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import Evidence, Fault, Injection
-from splitbrain.harness.contracts.simulated_disks import AIMED_FAULTS, EVENTS, Aim, SimulatedDisks
-from splitbrain.harness.running.execution.faults.schedule import COMMAND, OPERATED, ROLLING, ROTATION
+from splitbrain.harness.running.execution._faults.schedule import COMMAND, OPERATED, ROLLING, ROTATION
 from splitbrain.nemeses import fault_timing
 from splitbrain.nemeses.targeted import Targeted
 from splitbrain.nemeses.victims import Victims

@@ -22,7 +22,7 @@ from splitbrain.harness.contracts.service import system_of
 from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.contracts.versions import RERUN, HasUpgrade, Successor, SwitchesVersions
 from splitbrain.harness.judging._pass_rule.planned import REMAINING
-from splitbrain.harness.running.execution.faults.schedule import IN_ORDER
+from splitbrain.harness.running.execution._faults.schedule import IN_ORDER
 from splitbrain.nemeses import down, graceful
 from splitbrain.nemeses.migrations import Migrations
 

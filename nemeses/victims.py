@@ -16,7 +16,7 @@ from typing import Any
 
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.nemesis import ROLES, TooFewNodes
-from splitbrain.harness.running.execution.faults.schedule import OPERATED
+from splitbrain.harness.running.execution._faults.schedule import OPERATED
 
 _SIZES: Mapping[str, Callable[[int], int]] = {
     "one": lambda count: 1,

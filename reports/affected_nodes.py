@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from splitbrain.harness.running.timeline.affected_nodes import GROUPS_MAX as GROUPS_MAX
-from splitbrain.harness.running.timeline.affected_nodes import describe
+from splitbrain.harness.running._timeline.affected_nodes import GROUPS_MAX as GROUPS_MAX
+from splitbrain.harness.running._timeline.affected_nodes import describe
 from splitbrain.reports.data import FaultRecord
 from splitbrain.reports.text import TEXT_CHARS_MAX, show
 

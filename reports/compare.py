@@ -15,7 +15,7 @@ from typing import Any
 from urllib.parse import quote
 
 from splitbrain.harness.batch._comparing import cells
-from splitbrain.harness.batch.tradeoff import turned_away
+from splitbrain.harness.batch._comparing.tradeoff import turned_away
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.reports import figures, lanes
 from splitbrain.reports._choosing.advice import choices
@@ -87,7 +87,7 @@ class ComparisonRow:
         converged: False if the nodes differ at the end of the run.
         staleness_ms: The age of the stalest read.
         lost_writes: The number of acknowledged writes that were lost.
-        refusals: Counts of requests that were not served (see `harness.batch.tradeoff`).
+        refusals: Counts of requests that were not served (see `harness.batch._comparing.tradeoff`).
         figures: Counts from the workload's own checkers, by label.
         unmeasured: The reason for each missing measurement.
         report: The path of the run's report, relative to the page.

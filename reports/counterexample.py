@@ -18,7 +18,7 @@ from markupsafe import Markup
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging.witness import invocations_of, quoted_log
-from splitbrain.harness.running.timeline.history_entries import moment_ns
+from splitbrain.harness.running._timeline.history_entries import moment_ns
 from splitbrain.reports.cycles import Cycle, cycle
 from splitbrain.reports.data import FaultRecord
 from splitbrain.reports.intervals import Span, intervals

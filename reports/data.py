@@ -22,11 +22,11 @@ from splitbrain.harness.contracts.faults.description import implied
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.judge import violations
 from splitbrain.harness.judging.messages import Heard
+from splitbrain.harness.running._timeline.affected_nodes import affected
+from splitbrain.harness.running._timeline.history_entries import fault_words
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.results.explanation import Explanation
 from splitbrain.harness.running.run_directory import FORMAT, RunFolder
-from splitbrain.harness.running.timeline.affected_nodes import affected
-from splitbrain.harness.running.timeline.history_entries import fault_words
 from splitbrain.reports.logs import Logs
 from splitbrain.reports.text import show
 

@@ -19,9 +19,9 @@ from urllib.parse import quote
 
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.timeline.assembly import assemble
-from splitbrain.harness.running.timeline.entries import EXCHANGE, KINDS, LOG, PROGRAM, VIOLATION, Entry
-from splitbrain.harness.running.timeline.search import looks_like_error, shape
+from splitbrain.harness.running._timeline.assembly import assemble
+from splitbrain.harness.running._timeline.entries import EXCHANGE, KINDS, LOG, PROGRAM, VIOLATION, Entry
+from splitbrain.harness.running._timeline.search import looks_like_error, shape
 from splitbrain.reports.data import RunData
 from splitbrain.reports.packing import pack
 from splitbrain.reports.text import clean, count

@@ -13,17 +13,17 @@ from pathlib import Path
 
 import yaml
 
+from splitbrain.harness.contracts._load.command_suite import WORKLOAD
 from splitbrain.harness.contracts.checker import Anomaly
-from splitbrain.harness.contracts.command_suite import WORKLOAD
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.foreign_text import printable
 from splitbrain.harness.contracts.observations import commands
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.witness import witness
+from splitbrain.harness.running._timeline.diagnosis.selection import Diagnosis
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run_directory import RunFolder
-from splitbrain.harness.running.timeline._diagnosis.selection import Diagnosis
 from splitbrain.reports.affected_nodes import whom
 from splitbrain.reports.data import FaultRecord, RunData
 from splitbrain.reports.markdown import fenced

@@ -16,8 +16,8 @@ from markupsafe import escape
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.answers import client_answers
+from splitbrain.harness.running._timeline.diagnosis.selection import Diagnosis
 from splitbrain.harness.running.run_directory import RunFolder
-from splitbrain.harness.running.timeline._diagnosis.selection import Diagnosis
 from splitbrain.reports import figures, lanes
 from splitbrain.reports.affected_nodes import whom
 from splitbrain.reports.backdrop import OUTCOME_LOOKS, Backdrop

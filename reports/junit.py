@@ -18,7 +18,7 @@ from splitbrain.reports.text import neutral
 
 
 def junit(answer: Mapping[str, Any]) -> str:
-    """Returns the JUnit XML for a result document from `harness.batch.gate.answer`."""
+    """Returns the JUnit XML for a result document from `harness.batch._gate.answer`."""
     cases = list(map(worded, answer["cases"]))
     objections = list(answer.get("objections", ()))
     root = Element("testsuites", {"name": "splitbrain", "time": f"{answer['seconds']:.3f}"})

@@ -25,7 +25,7 @@ _MARKS = {"fail": "❌", "error": "⚠️", "inconclusive": "❔", "pass": "✅"
 
 
 def markdown(answer: Mapping[str, Any]) -> str:
-    """Returns the Markdown for a result document from `harness.batch.gate.answer`."""
+    """Returns the Markdown for a result document from `harness.batch._gate.answer`."""
     cases = list(map(worded, answer["cases"]))
     counts = {name: sum(case["verdict"] == name for case in cases) for name in _MARKS}
     summary = ", ".join(f"{number} {name}" for name, number in counts.items() if number)

@@ -37,7 +37,7 @@ The rule for a violation is named after the anomaly.
 
 
 def sarif(answer: Mapping[str, Any]) -> str:
-    """Returns the SARIF log for a result document from `harness.batch.gate.answer`."""
+    """Returns the SARIF log for a result document from `harness.batch._gate.answer`."""
     places: Counter[tuple[str, str]] = Counter()
     results = []
     for case in map(worded, answer["cases"]):

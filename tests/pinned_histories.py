@@ -12,11 +12,11 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
+from splitbrain.harness.running._launch.run import decide
 from splitbrain.harness.running.execution.determinism import pin_hashes
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.inputs import REVISION
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run import decide
 
 FILE = Path(__file__).parent / "stored" / "pinned-histories.json"
 

@@ -19,10 +19,10 @@ from splitbrain.harness.contracts.operation import PHASE, Operation
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.contracts.workload import Workload
+from splitbrain.harness.running.execution._faults.active_faults import InForce
+from splitbrain.harness.running.execution._faults.injector import FaultInjector, healing
+from splitbrain.harness.running.execution._faults.schedule import schedule
 from splitbrain.harness.running.execution._observing.watchdog import WATCHDOG, Watchdog
-from splitbrain.harness.running.execution.active_faults import InForce
-from splitbrain.harness.running.execution.faults.injector import FaultInjector, healing
-from splitbrain.harness.running.execution.faults.schedule import schedule
 from splitbrain.harness.running.execution.interpreter import interpret
 from splitbrain.workloads.register import Register
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import ClassVar
 
-from splitbrain.harness.contracts.command_suite import WORKLOAD
+from splitbrain.harness.contracts._load.command_suite import WORKLOAD
 from splitbrain.harness.contracts.observations import ASSERTIONS, EXIT_CODES, HEALTHY, NO_CRASH
 from splitbrain.harness.contracts.options import number
 from splitbrain.workloads.idle import Idle

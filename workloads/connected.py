@@ -7,7 +7,7 @@ from typing import Any
 
 from splitbrain.harness.contracts.client import Indeterminate
 from splitbrain.harness.contracts.cluster import Connection
-from splitbrain.harness.running.execution.rpc import call
+from splitbrain.harness.running.execution._clients.rpc import call
 
 
 class Connected:

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from hashlib import sha256
 from pathlib import Path
 
-from splitbrain.harness.batch.campaign.record import Run
+from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.batch.selftest import APART
 
 SHOP, QUEUES, LEDGER, CLOCKS = "shop", "queues", "ledger", "clocks"

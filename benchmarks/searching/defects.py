@@ -17,10 +17,10 @@ import yaml
 
 from benchmarks.common import SPLITBRAIN
 from benchmarks.searching.case import DEFECTS, Case, Subject, Workplace, digest, is_logged
-from splitbrain.harness.batch.campaign.record import Run
+from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.batch.published import catalog
-from splitbrain.harness.running.execution.installing import download
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.execution._starting.installing import download
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 
 _RESTARTS = ("kill", "power", "corruption")

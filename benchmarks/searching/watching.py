@@ -11,8 +11,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from benchmarks import task_clock
-from splitbrain.harness.batch.campaign import record
-from splitbrain.harness.batch.campaign.record import Run
+from splitbrain.harness.batch.campaign._recording import record
+from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.clusters.linux.client_programs import ending_with_this_process
 
 NAME = "search"

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from benchmarks.searching.case import CLOCKS, LEDGER, QUEUES, SHOP, is_logged
-from splitbrain.harness.batch.campaign.record import Run
+from splitbrain.harness.batch.campaign._recording.record import Run
 
 
 @dataclass(frozen=True, slots=True)

@@ -11,7 +11,7 @@ from splitbrain.checkers._api.operations import CREATE, LIST, Usage, parse, show
 from splitbrain.checkers._api.registers import Undecided
 from splitbrain.checkers._api.violations import Violation, Violations
 from splitbrain.checkers.requests import Request
-from splitbrain.harness.contracts._learning import OUTDATED
+from splitbrain.harness.contracts._load.learning import OUTDATED
 from splitbrain.harness.contracts.checker import Budget, Result
 from splitbrain.harness.contracts.faults import FaultSpan, Status, spans
 from splitbrain.harness.contracts.option_signatures import Kind, Takes, declared

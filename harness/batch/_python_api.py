@@ -7,14 +7,14 @@ from dataclasses import fields as fields_of
 from pathlib import Path
 from typing import Any
 
-from splitbrain.harness.batch.worker_processes import WorkerPool
+from splitbrain.harness.batch._workers.worker_processes import WorkerPool
 from splitbrain.harness.clusters.sim.cluster import SimCluster
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.history import History
-from splitbrain.harness.running.planning.experiment import Experiment, resolve
+from splitbrain.harness.running._launch.run import Outcome as Outcome
+from splitbrain.harness.running._launch.run import execute
+from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run import Outcome as Outcome
-from splitbrain.harness.running.run import execute
 
 _NOT_PICKLED = ("experiment", "history")
 

@@ -7,7 +7,7 @@ from dataclasses import asdict, dataclass
 from statistics import median
 from typing import Any
 
-from splitbrain.harness.batch.parallel import Lost
+from splitbrain.harness.batch._workers.parallel import Lost
 from splitbrain.harness.batch.selftest import BugSearch, CleanRun, Detection
 from splitbrain.harness.contracts.renamed import renamed_attributes
 from splitbrain.harness.contracts.verdict import Verdict

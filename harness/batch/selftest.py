@@ -5,7 +5,7 @@ seed by seed until a claim fails with an anomaly that matches the bug. Some tria
 runs only one trial. No plan is tailored to the bug. Without the bug, the same trials must never fail. Missed bugs and
 false alarms are both reported in full, because either makes a harness useless.
 
-The runs are simulated and independent, so they execute in parallel (`harness.batch.parallel`).
+The runs are simulated and independent, so they execute in parallel (`harness.batch._workers.parallel`).
 `harness.batch.scorecard` aggregates their results.
 """
 
@@ -18,7 +18,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from splitbrain.harness.batch.parallel import Task
+from splitbrain.harness.batch._workers.parallel import Task
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.errors import UnknownName, UsageError
 from splitbrain.harness.contracts.faults import Status
@@ -26,11 +26,11 @@ from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.contracts.target import Bug, Target, Trial
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning._factories import make
-from splitbrain.harness.running.planning._spellings import target_and_options
-from splitbrain.harness.running.planning.experiment import Experiment, resolve
+from splitbrain.harness.running._launch.run import Outcome, attempt
+from splitbrain.harness.running.planning._reading.spellings import target_and_options
+from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
+from splitbrain.harness.running.planning._resolving.factories import make
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
-from splitbrain.harness.running.run import Outcome, attempt
 from splitbrain.harness.running.run_directory import RunFolder
 
 APART = 1000

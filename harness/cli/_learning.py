@@ -7,8 +7,8 @@ from pathlib import Path
 
 from splitbrain.harness.cli.ticker import Ticker
 from splitbrain.harness.contracts import _steps
-from splitbrain.harness.running._learning import informed, notebook_of, setting_of, tell_once
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running._launch.learning import informed, notebook_of, setting_of, tell_once
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
 

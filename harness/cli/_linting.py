@@ -7,11 +7,11 @@ from pathlib import Path
 import yaml
 
 from splitbrain.harness.batch._comparing import conditions, contenders
-from splitbrain.harness.batch.comparison import judged_on_something
+from splitbrain.harness.batch._comparing.comparison import judged_on_something
 from splitbrain.harness.contracts.errors import PlanError, UsageError
-from splitbrain.harness.running._learning import described, notebook_of
-from splitbrain.harness.running.planning import documents
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running._launch.learning import described, notebook_of
+from splitbrain.harness.running.planning._reading import documents
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 
 _OF_A_TARGET = {"command", "programs", "roles", "services", "compose", "x-splitbrain"}

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 
 import click
 
-from splitbrain.harness.cli._batch_options import batch_options, limit_s
-from splitbrain.harness.cli.options import json_option, runs_option
+from splitbrain.harness.cli._options.batch_options import batch_options, limit_s
+from splitbrain.harness.cli._options.options import json_option, runs_option
 from splitbrain.harness.cli.output import echo, saving
 from splitbrain.harness.contracts.verdict import Verdict
 
@@ -90,7 +90,7 @@ def reproduce_command(
     public registries, verified and cached. The exit code is 0 if the bug occurred and the fixed version passed, 1 if
     the bug did not occur or the fixed version failed, and 3 if the runs were inconclusive.
     """
-    from splitbrain.harness.batch.parallel import processors
+    from splitbrain.harness.batch._workers.parallel import processors
     from splitbrain.harness.batch.published import catalog
     from splitbrain.harness.batch.published.difference import label
     from splitbrain.harness.batch.published.reproduce import Reproduction, reproduce

@@ -7,8 +7,7 @@ from typing import Any
 
 import click
 
-from splitbrain.harness.cli.completion import names, names_with_commas
-from splitbrain.harness.cli.options import (
+from splitbrain.harness.cli._options.options import (
     CAMPAIGN_RUNS,
     bug_option,
     json_option,
@@ -17,7 +16,8 @@ from splitbrain.harness.cli.options import (
     runs_option,
     value_size_option,
 )
-from splitbrain.harness.cli.repeated_options import CommaList
+from splitbrain.harness.cli._options.repeated_options import CommaList
+from splitbrain.harness.cli.completion import names, names_with_commas
 
 
 @click.command("campaign")
@@ -113,6 +113,6 @@ def command(targets: tuple[str, ...], runs_root: Path, as_json: bool, **given: A
       splitbrain campaign etcd --cluster docker --budget 8h --time 60s --name nightly
       splitbrain campaign raft paxos --nemesis partition,kill --json
     """
-    from splitbrain.harness.cli.campaign import run_campaign
+    from splitbrain.harness.cli._campaign.campaign import run_campaign
 
     return run_campaign(targets, runs_root, as_json, **given)

@@ -9,9 +9,9 @@ from pathlib import Path
 from typing import Any
 
 from splitbrain.harness.cli import history_files, show
+from splitbrain.harness.cli._options.plan_from_options import options_of
 from splitbrain.harness.cli.history_files import is_run
 from splitbrain.harness.cli.output import echo, saving
-from splitbrain.harness.cli.plan_from_options import options_of
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.checker import Budget, Checker, ReadsLogs, Result
 from splitbrain.harness.contracts.errors import HistoryError, UnknownName, UsageError
@@ -19,14 +19,14 @@ from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.option_signatures import Option
 from splitbrain.harness.contracts.units import duration_s, size_bytes
 from splitbrain.harness.judging import flows, lenient
+from splitbrain.harness.judging._models import models
+from splitbrain.harness.judging._models.models import checker_for, independent
 from splitbrain.harness.judging.lenient import Concessions
-from splitbrain.harness.running.planning import models
+from splitbrain.harness.running._launch.run import conclude
 from splitbrain.harness.running.planning import plan as plans
+from splitbrain.harness.running.planning._resolving.experiment import resolve, secrets_of
 from splitbrain.harness.running.planning._secrets import unmasked
 from splitbrain.harness.running.planning._secrets.masks import Masks
-from splitbrain.harness.running.planning.experiment import resolve, secrets_of
-from splitbrain.harness.running.planning.models import checker_for, independent
-from splitbrain.harness.running.run import conclude
 from splitbrain.harness.running.run_directory import RunFolder
 
 

@@ -7,8 +7,8 @@ from typing import Any
 
 import click
 
+from splitbrain.harness.cli._options.options import json_option
 from splitbrain.harness.cli.completion import names, runs
-from splitbrain.harness.cli.options import json_option
 
 
 @click.command("check")

@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from splitbrain.harness.cli.options import host_options, json_option
+from splitbrain.harness.cli._options.options import host_options, json_option
 from splitbrain.harness.cli.output import echo
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.cluster import Cluster, HasKinds
@@ -22,7 +22,7 @@ def command(as_json: bool, **given: Any) -> None:
 
     With --hosts, clean up the given machines instead.
     """
-    from splitbrain.harness.cli.plan_from_options import machines_from
+    from splitbrain.harness.cli._options.plan_from_options import machines_from
 
     machines = machines_from(given)
     removed: dict[str, Any]

@@ -7,9 +7,9 @@ from typing import Any
 
 import click
 
-from splitbrain.harness.cli._batch_options import batch_options
+from splitbrain.harness.cli._options.batch_options import batch_options
+from splitbrain.harness.cli._options.options import json_option, plan_options, runs_option
 from splitbrain.harness.cli.completion import names
-from splitbrain.harness.cli.options import json_option, plan_options, runs_option
 
 
 @click.command("compare")
@@ -52,6 +52,6 @@ def command(targets: tuple[str, ...], plan_file: Path | None, runs_root: Path, *
       splitbrain compare old/compose.yaml:label=before new/compose.yaml:label=after --nemesis kill
       splitbrain compare --all --nemesis partition --time 30s --seed 7
     """
-    from splitbrain.harness.cli.compare import compare
+    from splitbrain.harness.cli._comparing.compare import compare
 
     return compare(targets, plan_file, runs_root, **given)

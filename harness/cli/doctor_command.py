@@ -8,7 +8,7 @@ from typing import Any
 
 import click
 
-from splitbrain.harness.cli.options import host_options, json_option
+from splitbrain.harness.cli._options.options import host_options, json_option
 from splitbrain.harness.cli.output import echo
 
 
@@ -21,7 +21,7 @@ def command(as_json: bool, **given: Any) -> None:
     With --hosts, check the given machines as nodes of an ssh cluster instead.
     """
     from splitbrain.harness.cli import show
-    from splitbrain.harness.cli.plan_from_options import machines_from
+    from splitbrain.harness.cli._options.plan_from_options import machines_from
     from splitbrain.harness.clusters import doctor
 
     machines = machines_from(given)

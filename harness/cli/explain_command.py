@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING
 
 import click
 
-from splitbrain.harness.cli._batch_options import batch_options, limit_s
+from splitbrain.harness.cli._options.batch_options import batch_options, limit_s
+from splitbrain.harness.cli._options.options import json_option
 from splitbrain.harness.cli.completion import runs
-from splitbrain.harness.cli.options import json_option
 from splitbrain.harness.cli.output import echo
 
 if TYPE_CHECKING:
-    from splitbrain.harness.batch.known_failure import KnownFailure
+    from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
     from splitbrain.harness.running.results.explanation import Explanation
     from splitbrain.harness.running.run_directory import RunFolder
 
@@ -39,7 +39,7 @@ def command(
       splitbrain explain runs/shop/20261126T120000-7
       splitbrain explain runs/shop/20261126T120000-7 --budget 20m
     """
-    from splitbrain.harness.batch.known_failure import KnownFailure
+    from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
     from splitbrain.harness.contracts import plugins
     from splitbrain.harness.contracts.foreign_text import printable
     from splitbrain.harness.running.run_directory import RunFolder
@@ -69,12 +69,12 @@ def explained(
     cpu_budget_s: float = math.inf,
 ) -> Explanation:
     """Runs the experiments with a progress line, and regenerates the report, also after an interrupt."""
-    from splitbrain.harness.batch.attempts import attempts, jobs_for
+    from splitbrain.harness.batch._known_failures.attempts import attempts, jobs_for
     from splitbrain.harness.batch.explain.experiments import Experiments
     from splitbrain.harness.cli.attempts_progress import AttemptsProgress
     from splitbrain.harness.contracts import plugins
+    from splitbrain.harness.running._replay.importing import as_recorded
     from splitbrain.harness.running.planning import plan_file
-    from splitbrain.harness.running.replay.importing import as_recorded
 
     jobs = jobs_for(plan_file.read(folder), jobs)
     with as_recorded(folder):

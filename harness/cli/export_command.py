@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING
 
 import click
 
+from splitbrain.harness.cli._options.options import json_option
 from splitbrain.harness.cli.completion import runs
-from splitbrain.harness.cli.options import json_option
 from splitbrain.harness.cli.output import echo
 
 if TYPE_CHECKING:
-    from splitbrain.harness.running.replay.exporting import Export
+    from splitbrain.harness.running._replay.exporting import Export
 
 
 @click.command("export")
@@ -47,7 +47,7 @@ def command(run: Path, output: Path | None, programs: bool, public: tuple[Path, 
     out, and the command lists the variables that supply them.
     """
     from splitbrain.harness.contracts.errors import UsageError
-    from splitbrain.harness.running.replay.exporting import export
+    from splitbrain.harness.running._replay.exporting import export
     from splitbrain.harness.running.run_directory import RunFolder
 
     folder = RunFolder.find(run)

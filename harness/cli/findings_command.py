@@ -10,13 +10,13 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from splitbrain.harness.cli._batch_options import batch_options, limit_s
-from splitbrain.harness.cli.options import json_option, runs_option
+from splitbrain.harness.cli._options.batch_options import batch_options, limit_s
+from splitbrain.harness.cli._options.options import json_option, runs_option
 from splitbrain.harness.cli.output import echo
 
 if TYPE_CHECKING:
-    from splitbrain.harness.batch.campaign.findings import Finding
-    from splitbrain.harness.batch.campaign.record import Record
+    from splitbrain.harness.batch.campaign._recording.record import Record
+    from splitbrain.harness.batch.campaign._results.findings import Finding
 
 
 @click.command("findings")
@@ -50,7 +50,7 @@ def command(
       splitbrain findings
       splitbrain findings nightly --budget 10m
     """
-    from splitbrain.harness.batch.campaign.findings import findings
+    from splitbrain.harness.batch.campaign._results.findings import findings
     from splitbrain.harness.contracts.foreign_text import printable
 
     budget_s, cpu_budget_s = limit_s(budget), limit_s(cpu_budget)
@@ -72,7 +72,7 @@ def command(
 
 def _record(runs_root: Path, name: str | None) -> tuple[str, Record]:
     """Returns the name and record of a campaign, by default the most recent. Raises `UsageError` if none is found."""
-    from splitbrain.harness.batch.campaign import record
+    from splitbrain.harness.batch.campaign._recording import record
     from splitbrain.harness.contracts.errors import UsageError
     from splitbrain.harness.contracts.suggestions import did_you_mean, listed
 
@@ -95,12 +95,12 @@ def _report(
 
     An error is returned instead of raised, so that the other failures still get reports.
     """
-    from splitbrain.harness.batch import shrink
-    from splitbrain.harness.batch.attempts import attempts, jobs_for
+    from splitbrain.harness.batch import _shrink as shrink
+    from splitbrain.harness.batch._known_failures.attempts import attempts, jobs_for
+    from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+    from splitbrain.harness.batch._shrink.scripting import scripted
+    from splitbrain.harness.batch._shrink.tries import first_failing
     from splitbrain.harness.batch.campaign import write_up
-    from splitbrain.harness.batch.known_failure import KnownFailure
-    from splitbrain.harness.batch.shrink._scripting import scripted
-    from splitbrain.harness.batch.shrink.tries import first_failing
     from splitbrain.harness.cli.explain_command import explained
     from splitbrain.harness.cli.shrink_command import REPEATS
     from splitbrain.harness.cli.shrink_progress import ShrinkProgress

@@ -11,23 +11,23 @@ from datetime import date
 from pathlib import Path
 from typing import Any
 
-from splitbrain.harness.batch import machines
-from splitbrain.harness.batch.gate import _conclusion, answer, baseline, claims_file, gate_scheduler
-from splitbrain.harness.batch.gate.answer import broken_seeds
-from splitbrain.harness.batch.gate.baseline import Accepted
-from splitbrain.harness.batch.gate.claims_file import Case
+from splitbrain.harness.batch._gate import answer, baseline, claims_file, conclusion, gate_scheduler
+from splitbrain.harness.batch._gate.answer import broken_seeds
+from splitbrain.harness.batch._gate.baseline import Accepted
+from splitbrain.harness.batch._gate.claims_file import Case
+from splitbrain.harness.batch._workers import machines
 from splitbrain.harness.cli import gate_table
-from splitbrain.harness.cli._batch_options import limit_s
 from splitbrain.harness.cli._learning import informed_plan
+from splitbrain.harness.cli._options.batch_options import limit_s
+from splitbrain.harness.cli._options.plan_from_options import quotas_from
 from splitbrain.harness.cli.gate_progress import GateProgress
 from splitbrain.harness.cli.output import echo, saving, settled
-from splitbrain.harness.cli.plan_from_options import quotas_from
 from splitbrain.harness.contracts import files, plugins
 from splitbrain.harness.contracts.errors import PlanError, Unsupported, UsageError
 from splitbrain.harness.contracts.suggestions import no_such
-from splitbrain.harness.running.planning import documents
-from splitbrain.harness.running.planning._admission import admit
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.execution._starting.admission import admit
+from splitbrain.harness.running.planning._reading import documents
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 
 _OUTPUTS = ("junit", "sarif", "markdown")
 
@@ -61,7 +61,7 @@ def run_gate(path: Path, budget: str | None, jobs: int | None, as_json: bool, **
     with GateProgress(budget_s) as progress:
         standings = gate_scheduler.run_cases(cases, settings, progress.watch)
     found = answer.document(str(path), standings, accepted, date.today(), time.monotonic() - began, not_run)
-    _conclusion.conclude(
+    conclusion.conclude(
         found, is_baseline_strict=given["strict_baseline"], tolerates_inconclusive=given["inconclusive"] == "warn"
     )
     if given["update_baseline"]:
@@ -69,7 +69,7 @@ def run_gate(path: Path, budget: str | None, jobs: int | None, as_json: bool, **
             _update(given["baseline"], found, accepted)
     written = _write(found, {"json": memory} | {name: given[name] for name in _OUTPUTS if given[name] is not None})
     if settled(found["exit_code"]) != found["exit_code"]:
-        _conclusion.note_lost_output(found)
+        conclusion.note_lost_output(found)
         _write(found, written)
     _show(found, as_json, given["github"])
     return int(found["exit_code"])

@@ -7,8 +7,8 @@ from typing import Any
 
 import click
 
-from splitbrain.harness.cli._batch_options import batch_options
-from splitbrain.harness.cli.options import json_option, quota_option, ray_option, runs_option
+from splitbrain.harness.cli._options.batch_options import batch_options
+from splitbrain.harness.cli._options.options import json_option, quota_option, ray_option, runs_option
 
 
 @click.command("gate")

@@ -6,7 +6,7 @@ import time
 from collections import Counter
 from collections.abc import Sequence
 
-from splitbrain.harness.batch.gate.case_status import CaseStatus
+from splitbrain.harness.batch._gate.case_status import CaseStatus
 from splitbrain.harness.cli.ticker import Ticker
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning.plan import Plan

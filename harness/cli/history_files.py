@@ -27,7 +27,7 @@ def model_and_level(path: Path, model: str | None, level: str | None) -> tuple[s
     For the results of a Maelstrom or etcd test, a missing `model` or `level` is taken from the test's own settings, and
     a note is printed.
     """
-    from splitbrain.harness.running.planning.stored_tests import WORKLOADS, StoredTest
+    from splitbrain.harness.judging._models.stored_tests import WORKLOADS, StoredTest
 
     is_open = model is None or (level is None and WORKLOADS.get(model, model) in ("list-append", "rw-register"))
     test = StoredTest.of(path) if is_open and not is_run(path) else None

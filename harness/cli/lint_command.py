@@ -7,7 +7,7 @@ from pathlib import Path
 
 import click
 
-from splitbrain.harness.cli.options import json_option
+from splitbrain.harness.cli._options.options import json_option
 from splitbrain.harness.cli.output import echo
 
 
@@ -22,7 +22,7 @@ def command(files: tuple[Path, ...], as_json: bool) -> int:
       splitbrain lint claims.yaml
       splitbrain lint kv.yaml plan.yaml
     """
-    from splitbrain.harness.batch.gate import claims_file
+    from splitbrain.harness.batch._gate import claims_file
     from splitbrain.harness.cli import _linting
     from splitbrain.harness.contracts.errors import UsageError
 

@@ -10,7 +10,7 @@ from typing import Any
 
 import click
 
-from splitbrain.harness.cli.options import json_option
+from splitbrain.harness.cli._options.options import json_option
 from splitbrain.harness.cli.output import echo
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.errors import HarnessError, UsageError

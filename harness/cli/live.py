@@ -12,8 +12,8 @@ from splitbrain.harness.cli.ticker import Ticker
 from splitbrain.harness.clusters.linux.interruption import termination_as_interrupt
 from splitbrain.harness.contracts import _steps
 from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.running._launch.run import Outcome, explain, needs_replay
 from splitbrain.harness.running.execution.live_checks import Standings, summary
-from splitbrain.harness.running.run import Outcome, explain, needs_replay
 
 if TYPE_CHECKING:
     from splitbrain.harness.running.planning.plan import Plan

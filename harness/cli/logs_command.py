@@ -13,15 +13,15 @@ from typing import TYPE_CHECKING
 import click
 
 from splitbrain.harness.cli import output
+from splitbrain.harness.cli._options.options import json_option
 from splitbrain.harness.cli.completion import runs
-from splitbrain.harness.cli.options import json_option
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.foreign_text import printable
 from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.contracts.units import duration_s
 
 if TYPE_CHECKING:
-    from splitbrain.harness.running.timeline.entries import Entry
+    from splitbrain.harness.running._timeline.entries import Entry
 
 
 @click.command("logs")
@@ -56,9 +56,9 @@ def command(
       splitbrain logs RUN --search order-57
       splitbrain logs RUN --node api-1,db --kind log,exchange --since 12s --until 13s
     """
+    from splitbrain.harness.running._timeline import assembly, search
+    from splitbrain.harness.running._timeline.entries import KINDS, OPERATION
     from splitbrain.harness.running.run_directory import RunFolder
-    from splitbrain.harness.running.timeline import assembly, search
-    from splitbrain.harness.running.timeline.entries import KINDS, OPERATION
 
     wanted_kinds = _chosen("kind", kinds, KINDS)
     start_ns, end_ns = _time_ns(since, -math.inf), _time_ns(until, math.inf)

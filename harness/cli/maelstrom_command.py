@@ -8,8 +8,8 @@ from typing import Any
 import click
 
 from splitbrain.harness.cli import serve_command
+from splitbrain.harness.cli._options.options import json_option, runs_option
 from splitbrain.harness.cli.maelstrom_arguments import PassesArguments
-from splitbrain.harness.cli.options import json_option, runs_option
 from splitbrain.harness.cli.output import echo
 
 WORKLOADS = (

@@ -8,20 +8,20 @@ from dataclasses import asdict, dataclass, replace
 from functools import partial
 from pathlib import Path
 
-from splitbrain.harness.batch.gate.judged_run import JudgedRun, Keep, run_and_judge
-from splitbrain.harness.batch.parallel import Lost, Task, perform, processors
+from splitbrain.harness.batch._gate.judged_run import JudgedRun, Keep, run_and_judge
+from splitbrain.harness.batch._workers.parallel import Lost, Task, perform, processors
 from splitbrain.harness.cli import show
 from splitbrain.harness.cli.live import Live, replay_for_messages
 from splitbrain.harness.cli.output import echo, saving
 from splitbrain.harness.clusters.maelstrom.exchange import FOLDER, RECORD
 from splitbrain.harness.contracts.errors import HarnessError, RecordingError
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning._admission import admit
-from splitbrain.harness.running.planning.experiment import Experiment, resolve
+from splitbrain.harness.running._launch.run import Outcome, decide
+from splitbrain.harness.running.execution._starting.admission import admit
+from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.maelstrom import conditions
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.results.maelstrom_store import Store
-from splitbrain.harness.running.run import Outcome, decide
 
 
 @dataclass(frozen=True, slots=True)

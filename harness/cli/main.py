@@ -15,8 +15,8 @@ import click
 
 from splitbrain.harness import __version__
 from splitbrain.harness.cli import output
-from splitbrain.harness.cli.repeated_options import refuse_conflicts
-from splitbrain.harness.cli.spellings import refuse_typographic_dashes, with_plain_integers
+from splitbrain.harness.cli._options.repeated_options import refuse_conflicts
+from splitbrain.harness.cli._options.spellings import refuse_typographic_dashes, with_plain_integers
 from splitbrain.harness.clusters.linux.interruption import repeat_lost_interrupts
 from splitbrain.harness.contracts.errors import HarnessError, SplitbrainError, UsageError
 from splitbrain.harness.contracts.suggestions import did_you_mean

@@ -17,8 +17,8 @@ from splitbrain.harness.cli import ci_job
 from splitbrain.harness.contracts import files, plugins
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.observations import EXIT_CODES, HEALTHY, NO_CRASH
-from splitbrain.harness.running.planning import target_files
-from splitbrain.harness.running.planning.compose_starter import Starter
+from splitbrain.harness.running.planning._targets import target_files
+from splitbrain.harness.running.planning._targets.compose_starter import Starter
 
 TEMPLATES = "splitbrain.harness.templates"
 

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING
 
 import click
 
+from splitbrain.harness.cli._options.options import json_option, runs_option
 from splitbrain.harness.cli.completion import runs
-from splitbrain.harness.cli.options import json_option, runs_option
 from splitbrain.harness.cli.output import echo
 
 if TYPE_CHECKING:
@@ -77,7 +77,7 @@ def command(
     varies, so the histories may differ.
     """
     from splitbrain.harness.contracts.units import duration_s
-    from splitbrain.harness.running.replay import importing
+    from splitbrain.harness.running._replay import importing
     from splitbrain.harness.running.run_directory import RunFolder
 
     if trace and until is not None:
@@ -102,7 +102,7 @@ def command(
 
 
 def _import(file: Path, runs_root: Path) -> RunFolder:
-    from splitbrain.harness.running.replay import importing
+    from splitbrain.harness.running._replay import importing
 
     imported = importing.unpack(file, runs_root)
     echo(f"unpacked {file} into {imported.run.path}", err=True)
@@ -116,10 +116,10 @@ def _replay(folder: RunFolder, runs_root: Path, message_log: Path, as_json: bool
     from splitbrain.harness.cli.live import Live, replay_for_messages
     from splitbrain.harness.contracts.history import History
     from splitbrain.harness.contracts.verdict import Verdict
+    from splitbrain.harness.running._launch.run import decide
+    from splitbrain.harness.running._replay import differences
     from splitbrain.harness.running.planning import plan_file
-    from splitbrain.harness.running.planning.experiment import resolve
-    from splitbrain.harness.running.replay import differences
-    from splitbrain.harness.running.run import decide
+    from splitbrain.harness.running.planning._resolving.experiment import resolve
 
     plan = plan_file.to_repeat(folder)
     experiment = resolve(plan)
@@ -156,8 +156,8 @@ def _has_failed(folder: RunFolder) -> bool:
 def _keep_moment(folder: RunFolder, at_s: float, last: int, core_nodes: Sequence[str], as_json: bool) -> int:
     from splitbrain.harness.cli import show
     from splitbrain.harness.cli.live import Live
+    from splitbrain.harness.running._replay import replay_until
     from splitbrain.harness.running.planning import plan_file
-    from splitbrain.harness.running.replay import replay_until
 
     with Live(plan_file.to_repeat(folder)) as live:
         kept = replay_until.keep(folder, at_s, last=last, progress=live, core_nodes=core_nodes)
@@ -175,8 +175,8 @@ def _ask(folder: RunFolder, at_s: float, node: str, command: str, as_json: bool)
     from splitbrain.harness.cli.live import Live
     from splitbrain.harness.contracts.errors import UsageError
     from splitbrain.harness.contracts.foreign_text import printable
+    from splitbrain.harness.running._replay.asking import ask
     from splitbrain.harness.running.planning import plan_file
-    from splitbrain.harness.running.replay.asking import ask
 
     try:
         argv = shlex.split(command)
@@ -201,9 +201,9 @@ def _ask(folder: RunFolder, at_s: float, node: str, command: str, as_json: bool)
 def _compare_traces(folder: RunFolder, as_json: bool) -> int:
     from splitbrain.harness.cli.live import Live
     from splitbrain.harness.contracts.verdict import Verdict
+    from splitbrain.harness.running._replay import traces
     from splitbrain.harness.running.planning import plan_file
-    from splitbrain.harness.running.planning.experiment import resolve
-    from splitbrain.harness.running.replay import traces
+    from splitbrain.harness.running.planning._resolving.experiment import resolve
 
     plan = plan_file.to_repeat(folder)
     with Live(plan) as live:

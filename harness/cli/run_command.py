@@ -8,8 +8,8 @@ from typing import Any
 
 import click
 
+from splitbrain.harness.cli._options.options import json_option, plan_options, runs_option
 from splitbrain.harness.cli.completion import names
-from splitbrain.harness.cli.options import json_option, plan_options, runs_option
 from splitbrain.harness.cli.output import echo
 
 
@@ -39,11 +39,11 @@ def command(target: str | None, plan_file: Path | None, runs_root: Path, as_json
       splitbrain run --plan plan.yaml
     """
     from splitbrain.harness.cli import show
+    from splitbrain.harness.cli._options.plan_from_options import plan_from
     from splitbrain.harness.cli.live import Live, replay_for_messages
-    from splitbrain.harness.cli.plan_from_options import plan_from
     from splitbrain.harness.running import advice
-    from splitbrain.harness.running.planning.experiment import resolve
-    from splitbrain.harness.running.run import decide
+    from splitbrain.harness.running._launch.run import decide
+    from splitbrain.harness.running.planning._resolving.experiment import resolve
 
     experiment = resolve(plan_from(target, plan_file, given))
     if note := advice.before_run(experiment):

@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING
 
 import click
 
-from splitbrain.harness.cli._batch_options import batch_options, limit_s
+from splitbrain.harness.cli._options.batch_options import batch_options, limit_s
+from splitbrain.harness.cli._options.options import json_option
 from splitbrain.harness.cli.completion import bugs as complete_bugs
 from splitbrain.harness.cli.completion import names
-from splitbrain.harness.cli.options import json_option
 from splitbrain.harness.cli.output import echo, saving
 
 if TYPE_CHECKING:
@@ -89,8 +89,8 @@ def command(
       splitbrain selftest --repeat 20 --report results.md --report selftest.html
     """
     from splitbrain.harness.batch import selftest
-    from splitbrain.harness.batch._spending import perform_within
-    from splitbrain.harness.batch.parallel import processors
+    from splitbrain.harness.batch._workers.parallel import processors
+    from splitbrain.harness.batch._workers.spending import perform_within
     from splitbrain.harness.batch.scorecard import Scorecard
     from splitbrain.harness.cli.progress import Progress
     from splitbrain.harness.contracts import plugins

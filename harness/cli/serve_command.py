@@ -6,7 +6,7 @@ from pathlib import Path
 
 import click
 
-from splitbrain.harness.cli.options import runs_option
+from splitbrain.harness.cli._options.options import runs_option
 from splitbrain.harness.cli.output import echo
 
 

@@ -14,19 +14,19 @@ from rich.markup import escape
 from rich.table import Table
 
 from splitbrain.harness.cli.output import saving
-from splitbrain.harness.contracts import _requests
+from splitbrain.harness.contracts._draws import requests
 from splitbrain.harness.contracts.foreign_text import printable
 from splitbrain.harness.contracts.observations import NO_CRASH, Property
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._failures.crashes import crashes
 from splitbrain.harness.judging.witness import quoted_log
+from splitbrain.harness.running._timeline.diagnosis.selection import Diagnosis
 from splitbrain.harness.running.advice import faults_to_try
-from splitbrain.harness.running.execution._observing.watchdog import crashes
-from splitbrain.harness.running.timeline._diagnosis.selection import Diagnosis
 
 if TYPE_CHECKING:
+    from splitbrain.harness.running._launch.run import Outcome
+    from splitbrain.harness.running._replay.replay_until import Moment
     from splitbrain.harness.running.planning.plan import Plan
-    from splitbrain.harness.running.replay.replay_until import Moment
-    from splitbrain.harness.running.run import Outcome
 
 _STYLES = {"pass": "bold green", "fail": "bold red", "inconclusive": "bold yellow", "error": "bold magenta"}
 SHOWN_MAX = 1_500
@@ -107,7 +107,7 @@ def _outcome(result: Outcome) -> None:
     elif not plan.families and result.verdict is not Verdict.FAIL:
         out.print(f"  faults: none injected; add --nemesis {faults_to_try(result.experiment)} to test under faults")
     if kinds := result.stats.get("request_kinds"):
-        out.print(f"  requests: {_requests.extent(kinds)}")
+        out.print(f"  requests: {requests.extent(kinds)}")
     is_judged = any(claim.id == NO_CRASH for claim in result.claims)
     for crash in crashes(result.history) if result.history and not is_judged else ():
         out.print(f"  [bold yellow]crash:[/] {plain(crash)}")

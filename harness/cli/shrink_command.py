@@ -10,15 +10,15 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from splitbrain.harness.cli._batch_options import batch_options, limit_s
+from splitbrain.harness.cli._options.batch_options import batch_options, limit_s
+from splitbrain.harness.cli._options.options import json_option, runs_option
 from splitbrain.harness.cli.completion import runs
-from splitbrain.harness.cli.options import json_option, runs_option
 from splitbrain.harness.cli.output import echo
 
 if TYPE_CHECKING:
-    from splitbrain.harness.batch.shrink import Limits
+    from splitbrain.harness.batch._shrink import Limits
+    from splitbrain.harness.running._launch.run import Outcome
     from splitbrain.harness.running.planning.plan import Plan
-    from splitbrain.harness.running.run import Outcome
 
 REPEATS, REPEATS_MAX = 3, 100
 """The default and the maximum for `--repeat`. That option sets how many times each plan runs on a real cluster."""
@@ -64,11 +64,11 @@ def command(
       splitbrain shrink runs/raft/20261126T120000-7
       splitbrain shrink runs/raft/20261126T120000-7 --claim raft-register-linearizable --budget 10m
     """
-    from splitbrain.harness.batch import shrink as shrinking
-    from splitbrain.harness.batch.attempts import attempts, jobs_for
-    from splitbrain.harness.batch.known_failure import KnownFailure
-    from splitbrain.harness.batch.shrink._scripting import scripted
-    from splitbrain.harness.batch.shrink.tries import SHRUNK, first_failing, keep_shrunk
+    from splitbrain.harness.batch import _shrink as shrinking
+    from splitbrain.harness.batch._known_failures.attempts import attempts, jobs_for
+    from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+    from splitbrain.harness.batch._shrink.scripting import scripted
+    from splitbrain.harness.batch._shrink.tries import SHRUNK, first_failing, keep_shrunk
     from splitbrain.harness.cli import show
     from splitbrain.harness.cli.live import replay_for_messages
     from splitbrain.harness.cli.shrink_progress import ShrinkProgress
@@ -130,8 +130,8 @@ def _confirmed(plan: Plan, repeats: int, runs_root: Path) -> tuple[Outcome, int]
     """
     from splitbrain.harness.cli.live import Live
     from splitbrain.harness.contracts.verdict import Verdict
-    from splitbrain.harness.running.planning.experiment import resolve
-    from splitbrain.harness.running.run import decide
+    from splitbrain.harness.running._launch.run import decide
+    from splitbrain.harness.running.planning._resolving.experiment import resolve
 
     kept, failed = None, 0
     for _ in range(repeats):
@@ -157,7 +157,7 @@ def _document(plan: Plan, smallest: Plan, limits: Limits, failed: int) -> dict[s
 
 
 def _sizes(plan: Plan) -> dict[str, Any]:
-    from splitbrain.harness.batch.shrink._scripting import listed_faults
+    from splitbrain.harness.batch._shrink.scripting import listed_faults
 
     return {
         "faults": "all" if (ids := listed_faults(plan)) is None else ids,

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from splitbrain.harness.batch.shrink import Limits
-from splitbrain.harness.batch.shrink._scripting import listed_faults
+from splitbrain.harness.batch._shrink import Limits
+from splitbrain.harness.batch._shrink.scripting import listed_faults
 from splitbrain.harness.cli.ticker import Ticker
 from splitbrain.harness.running.planning.plan import Plan
 

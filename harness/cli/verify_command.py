@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from splitbrain.harness.cli._batch_options import batch_options, limit_s
+from splitbrain.harness.cli._options.batch_options import batch_options, limit_s
+from splitbrain.harness.cli._options.options import json_option, runs_option
 from splitbrain.harness.cli.completion import names, runs
-from splitbrain.harness.cli.options import json_option, runs_option
 from splitbrain.harness.cli.output import echo
 
 if TYPE_CHECKING:
-    from splitbrain.harness.batch.verify.verification import Verification
+    from splitbrain.harness.batch._verify.verification import Verification
 
 
 @click.command("verify")
@@ -65,16 +65,16 @@ def command(
       splitbrain verify runs/etcd/20261126T120000-7 etcd@3.5.6 --add-to claims.yaml
       splitbrain verify runs/redis/20261126T120000-7 redis:sync=always
     """
-    from splitbrain.harness.batch.attempts import attempts, jobs_for
-    from splitbrain.harness.batch.known_failure import KnownFailure
-    from splitbrain.harness.batch.verify import _new_build as new_build
-    from splitbrain.harness.batch.verify.verification import Verification
+    from splitbrain.harness.batch._known_failures.attempts import attempts, jobs_for
+    from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+    from splitbrain.harness.batch._verify import new_build
+    from splitbrain.harness.batch._verify.verification import Verification
     from splitbrain.harness.cli.attempts_progress import AttemptsProgress
+    from splitbrain.harness.running._launch.run import execute
+    from splitbrain.harness.running.execution._starting.admission import admit
     from splitbrain.harness.running.planning import plan_file
-    from splitbrain.harness.running.planning._admission import admit
-    from splitbrain.harness.running.planning.experiment import resolve, secrets_of
-    from splitbrain.harness.running.planning.target_files import PROGRAM
-    from splitbrain.harness.running.run import execute
+    from splitbrain.harness.running.planning._resolving.experiment import resolve, secrets_of
+    from splitbrain.harness.running.planning._targets.target_files import PROGRAM
     from splitbrain.harness.running.run_directory import RunFolder
 
     folder = RunFolder.find(run)
@@ -120,7 +120,7 @@ def _show(verification: Verification, more: dict[str, str], as_json: bool) -> No
 
 def _add(claims: Path, verification: Verification, target: Any, others: list[Any]) -> str:
     """Adds the regression test, and returns where it is. Without a plan that is known to fail, adds only a note."""
-    from splitbrain.harness.batch.verify import regression
+    from splitbrain.harness.batch._verify import regression
 
     rate = verification.old
     if rate is None or not rate.failed or (verification.obstacle and not verification.tried):

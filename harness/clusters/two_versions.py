@@ -13,16 +13,16 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from splitbrain.harness.contracts._containers import FillsVolumes
+from splitbrain.harness.contracts._abilities.containers import FillsVolumes
+from splitbrain.harness.contracts._abilities.simulated_disks import Aim, SimulatedDisks
+from splitbrain.harness.contracts._abilities.volumes import Volumes
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import NodeError, Unsupported
 from splitbrain.harness.contracts.faults import Evidence
 from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.service import CommandService, Daemon, Deployable, system_of
-from splitbrain.harness.contracts.simulated_disks import Aim, SimulatedDisks
 from splitbrain.harness.contracts.system import Command, Exit, Finished, Place, System, SystemNode
 from splitbrain.harness.contracts.versions import ReplacesPrograms, Successor
-from splitbrain.harness.contracts.volumes import Volumes
 
 _SUFFIX = "-upgraded"
 
@@ -100,12 +100,12 @@ class TwoVersions:
         return merged
 
     async def fill_volumes(self, node: str, volumes: Volumes) -> None:
-        """See `harness.contracts._containers.FillsVolumes`."""
+        """See `harness.contracts._abilities.containers.FillsVolumes`."""
         if isinstance(self._inner, FillsVolumes):
             await self._inner.fill_volumes(self.running(node), volumes)
 
     def upgraded(self, node: str) -> SystemNode | None:
-        """See `harness.contracts._containers.KnowsVersions`."""
+        """See `harness.contracts._abilities.containers.KnowsVersions`."""
         is_new = self.running(node) != node or node in self._replaced
         return system_of(self._successor.target, self.nodes).node(node) if is_new else None
 

@@ -94,7 +94,8 @@ class HasMeasures(Protocol):
     measures: Mapping[str, Sequence[str]]
     """Maps each metric's name to the path of nested keys under which `Result.stats` holds its value.
 
-    The metrics are `staleness_ms`, `convergence_s`, `lost_writes` and `recovery_s` (see `harness.batch.comparison`).
+    The metrics are `staleness_ms`, `convergence_s`, `lost_writes` and `recovery_s` (see
+    `harness.batch._comparing.comparison`).
     """
 
 

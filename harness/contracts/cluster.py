@@ -19,9 +19,9 @@ from typing import TYPE_CHECKING, Any, ClassVar, Protocol, TypeVar, runtime_chec
 from splitbrain.harness.contracts.faults import Evidence
 
 if TYPE_CHECKING:
+    from splitbrain.harness.contracts._abilities.volumes import Volumes
     from splitbrain.harness.contracts.service import Deployable
     from splitbrain.harness.contracts.system import Command, Exit, Finished, Place
-    from splitbrain.harness.contracts.volumes import Volumes
 
 T = TypeVar("T")
 

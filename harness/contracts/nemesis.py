@@ -78,7 +78,7 @@ class Nemesis(Protocol):
     def draw(self, random: random.Random) -> Mapping[str, Any]:
         """Generates the JSON parameters of the next fault. Must have no side effects other than advancing `random`.
 
-        The parameter `when` selects the fault's timing (`harness.running.execution.faults.timing`).
+        The parameter `when` selects the fault's timing (`harness.running.execution._faults.timing`).
         """
         ...
 

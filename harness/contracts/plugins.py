@@ -18,7 +18,7 @@ KINDS = ("targets", "workloads", "nemeses", "checkers", "clusters", "reports", "
 
 A `reports` plugin renders a run directory. An `outputs` plugin renders or serves any other result of a command. There
 is one more group, `splitbrain.definitions`. The plugins in that group build a target from a definition written in a
-plan (see `harness.running.planning.target_files`).
+plan (see `harness.running.planning._targets.target_files`).
 """
 
 

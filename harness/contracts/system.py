@@ -4,7 +4,7 @@ A `System` describes the nodes: their names, files, start order, and the faults 
 of each node come from `CommandService.daemons`, because they depend on addresses and paths that the cluster chooses.
 
 Clusters provide names, addresses, images and mounts. The harness applies the start order, health checks, setup steps
-and restart policies in the same way on every cluster (`harness.running.execution.startup`).
+and restart policies in the same way on every cluster (`harness.running.execution._starting.startup`).
 """
 
 from __future__ import annotations

@@ -8,8 +8,8 @@ import shutil
 from collections.abc import Collection, Mapping
 from pathlib import Path, PurePosixPath
 
+from splitbrain.harness.contracts._abilities.volumes import Volumes
 from splitbrain.harness.contracts.errors import ClusterError
-from splitbrain.harness.contracts.volumes import Volumes
 from splitbrain.harness.images import owners
 from splitbrain.harness.images.stack import Stack
 

@@ -25,8 +25,8 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.judging import flows
 from splitbrain.harness.judging._pass_rule import measuring, rule
+from splitbrain.harness.judging._pass_rule.coverage import Coverage
 from splitbrain.harness.judging._pass_rule.planned import Planned
-from splitbrain.harness.judging.coverage import Coverage
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -45,9 +45,9 @@ At most half of the budget is reserved in total.
 class ClaimVerdict:
     """The verdict on one claim.
 
-    `expect` has the syntax of a claims file, and `coverage` is JSON (see `harness.judging.coverage`). `anomalies` lists
-    the violations found, even if a negated claim expected them and passed. `stats` holds the checker's statistics.
-    `traceback` is meant for the log, and is set only if the checker crashed.
+    `expect` has the syntax of a claims file, and `coverage` is JSON (see `harness.judging._pass_rule.coverage`).
+    `anomalies` lists the violations found, even if a negated claim expected them and passed. `stats` holds the
+    checker's statistics. `traceback` is meant for the log, and is set only if the checker crashed.
     """
 
     id: str

@@ -53,7 +53,7 @@ def fields_of(item: pytest.Item, seed: int) -> dict[str, Any]:
         fields["target"] = marker.args[0]
     fields.pop("seeds", None)
     if cluster := item.config.getoption("splitbrain_cluster"):
-        from splitbrain.harness.running.planning._overriding import merged
+        from splitbrain.harness.running.planning._reading.overriding import merged
 
         fields = merged(fields, {"cluster": cluster}, Path.cwd())
     return fields | {"seed": seed}

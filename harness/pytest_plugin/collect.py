@@ -11,15 +11,15 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch.gate import answer, baseline, claims_file, gate_scheduler
-from splitbrain.harness.batch.gate.claims_file import Case
-from splitbrain.harness.batch.parallel import processors
+from splitbrain.harness.batch._gate import answer, baseline, claims_file, gate_scheduler
+from splitbrain.harness.batch._gate.claims_file import Case
+from splitbrain.harness.batch._workers.parallel import processors
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.pytest_plugin.failure_text import proof
-from splitbrain.harness.running.planning._admission import admit
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.execution._starting.admission import admit
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 
 
 class ClaimsFile(pytest.File):

@@ -9,7 +9,7 @@ from splitbrain.harness.contracts.foreign_text import printable
 
 
 def proof(case: Mapping[str, Any]) -> str:
-    """Formats the result of one test case from a claims file (see `harness.batch.gate.answer`) as text."""
+    """Formats the result of one test case from a claims file (see `harness.batch._gate.answer`) as text."""
     lines = [f"{case['file']}:{case['line']}: {case['name']}: {case['verdict']}", case["why"]]
     if shown := case["shown"]:
         lines += ["", f"{shown['anomaly']}: {shown['message']}", *(f"    {line}" for line in shown["witness"])]

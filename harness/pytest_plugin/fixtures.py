@@ -8,21 +8,21 @@ from typing import Any, TypeVar
 
 import pytest
 
-from splitbrain.harness.batch.gate import judged_run
-from splitbrain.harness.batch.gate.judged_run import JudgedRun, Keep
-from splitbrain.harness.batch.worker_processes import WorkerPool
+from splitbrain.harness.batch._gate import judged_run
+from splitbrain.harness.batch._gate.judged_run import JudgedRun, Keep
+from splitbrain.harness.batch._workers.worker_processes import WorkerPool
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.cluster import Cluster, SupervisedCluster
 from splitbrain.harness.contracts.errors import HarnessError, Unsupported
 from splitbrain.harness.contracts.target import Built
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.execution._starting import RunningSystem
-from splitbrain.harness.running.execution.installing import installed
+from splitbrain.harness.running.execution._starting.admission import admit
+from splitbrain.harness.running.execution._starting.installing import installed
+from splitbrain.harness.running.execution._starting.running_system import RunningSystem
 from splitbrain.harness.running.planning import command_line
-from splitbrain.harness.running.planning._admission import admit
-from splitbrain.harness.running.planning._claims import claims_of
-from splitbrain.harness.running.planning._overriding import merged
-from splitbrain.harness.running.planning.experiment import Experiment, resolve
+from splitbrain.harness.running.planning._reading.overriding import merged
+from splitbrain.harness.running.planning._resolving.claims import claims_of
+from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan
 
 T = TypeVar("T")

@@ -16,10 +16,10 @@ from splitbrain.harness.contracts.cluster import HasKinds
 from splitbrain.harness.contracts.errors import HarnessError, SplitbrainError
 from splitbrain.harness.contracts.option_signatures import REQUIRED
 from splitbrain.harness.contracts.optional_attributes import OfTarget
+from splitbrain.harness.judging._models import models
 from splitbrain.harness.reference import docstrings
-from splitbrain.harness.running.planning import models
-from splitbrain.harness.running.planning._clusters import clusters_of
-from splitbrain.harness.running.planning.nemesis_packages import ALL, PACKAGES
+from splitbrain.harness.running.planning._nemeses.nemesis_packages import ALL, PACKAGES
+from splitbrain.harness.running.planning._resolving.clusters import clusters_of
 
 KINDS = tuple(kind for kind in plugins.KINDS if kind not in ("reports", "outputs"))
 """The kinds of plugin that can be selected in a plan."""

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from splitbrain.harness.contracts.nemesis import Nemesis
 from splitbrain.harness.contracts.units import format_duration
-from splitbrain.harness.running.execution.faults.schedule import first_start_s
-from splitbrain.harness.running.planning.experiment import Experiment
-from splitbrain.harness.running.planning.nemesis_packages import PACKAGES
+from splitbrain.harness.running.execution._faults.schedule import first_start_s
+from splitbrain.harness.running.planning._nemeses.nemesis_packages import PACKAGES
+from splitbrain.harness.running.planning._resolving.experiment import Experiment
 
 INTERVALS_S = (0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 30, 60, 120, 300)
 """The fault intervals that a hint may suggest."""

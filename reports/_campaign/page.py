@@ -10,9 +10,9 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
+from splitbrain.harness.batch._gate.confidence import percent
 from splitbrain.harness.batch.campaign._overview.sentences import advice, describe, impossible
-from splitbrain.harness.batch.campaign.profile import Profile
-from splitbrain.harness.batch.gate.confidence import percent
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.reports._campaign import diagram
 from splitbrain.reports._campaign.system import System
 from splitbrain.reports._campaign.tallies import Grid, Sum, entries

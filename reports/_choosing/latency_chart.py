@@ -10,7 +10,7 @@ from typing import Any
 from markupsafe import Markup
 
 from splitbrain.harness.batch._comparing import cells
-from splitbrain.harness.judging.consistency_models import LADDER
+from splitbrain.harness.judging._models.consistency_models import LADDER
 from splitbrain.reports.charts import PALETTE, Scale, chart, decades, join, label, tag
 from splitbrain.reports.figures import Figure, Table
 from splitbrain.reports.text import show

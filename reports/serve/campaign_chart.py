@@ -13,8 +13,8 @@ from dataclasses import dataclass
 
 from markupsafe import Markup
 
-from splitbrain.harness.batch.campaign.findings import findings
-from splitbrain.harness.batch.campaign.record import Run
+from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.batch.campaign._results.findings import findings
 from splitbrain.reports.charts import Scale, chart, label, tag
 from splitbrain.reports.serve.times import moment
 from splitbrain.reports.text import count, show

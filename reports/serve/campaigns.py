@@ -1,7 +1,7 @@
 """The campaigns in a runs directory, read from `campaigns/<name>/campaign.jsonl`.
 
 That file, the campaign's record, can have a hundred thousand lines, so its summary is cached until the file changes.
-`harness.batch.campaign.record` validates the record. A validation error is shown on the campaign's page.
+`harness.batch.campaign._recording.record` validates the record. A validation error is shown on the campaign's page.
 """
 
 from __future__ import annotations
@@ -13,8 +13,8 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
 
-from splitbrain.harness.batch.campaign.findings import document, findings, unchecked_in, verdict
-from splitbrain.harness.batch.campaign.record import FILE, FOLDER, Record, Run, lines
+from splitbrain.harness.batch.campaign._recording.record import FILE, FOLDER, Record, Run, lines
+from splitbrain.harness.batch.campaign._results.findings import document, findings, unchecked_in, verdict
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.renamed import renamed_attributes
 from splitbrain.reports.serve import links

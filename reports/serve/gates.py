@@ -1,6 +1,6 @@
 """The saved results of `splitbrain gate`, read from `gates/<claims file>.json`.
 
-`harness.batch.gate.answer` defines the file format.
+`harness.batch._gate.answer` defines the file format.
 
 Missing or mistyped fields are treated as empty. A file that is not a gate result is listed with an error.
 """

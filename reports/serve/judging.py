@@ -14,12 +14,12 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from splitbrain.harness import _core
-from splitbrain.harness.batch.worker_processes import WorkerPool
+from splitbrain.harness.batch._workers.worker_processes import WorkerPool
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.history import History
+from splitbrain.harness.running._launch.run import conclude
 from splitbrain.harness.running.execution.live_checks import Standing
 from splitbrain.harness.running.planning import plan as plans
-from splitbrain.harness.running.run import conclude
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.reports.serve.store import RunName
 
@@ -141,7 +141,7 @@ class Judge:
 
 
 def _again(folder: RunFolder) -> str:
-    from splitbrain.harness.running.planning.experiment import resolve
+    from splitbrain.harness.running.planning._resolving.experiment import resolve
 
     return conclude(resolve(plans.load(folder.plan)), folder).verdict.value
 
@@ -150,7 +150,7 @@ def _so_far(folder: RunFolder) -> Sequence[Standing]:
     """Returns the current status of each claim of a live run."""
     from splitbrain.harness.running.execution.live_checks import Watch
     from splitbrain.harness.running.execution.streaming import watching
-    from splitbrain.harness.running.planning.experiment import resolve
+    from splitbrain.harness.running.planning._resolving.experiment import resolve
 
     watch = Watch(_Recorded(History.read(folder.history)), watching(resolve(plans.load(folder.plan))))
     watch.look()

@@ -54,7 +54,7 @@ from splitbrain.harness.node import Node as Node
 from splitbrain.harness.node import RpcError as RpcError
 from splitbrain.harness.pytest_plugin._scenario.system import Service as Service
 from splitbrain.harness.pytest_plugin._scenario.system import System as System
-from splitbrain.harness.running.execution._scenario.protocol import FaultNotApplied as FaultNotApplied
+from splitbrain.harness.running.execution._loads.scenario.protocol import FaultNotApplied as FaultNotApplied
 from splitbrain.targets.toy import Toy as Toy
 
 __version__: str

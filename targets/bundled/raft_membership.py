@@ -12,7 +12,7 @@ from typing import Any
 from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import NodeError
-from splitbrain.harness.running.execution.rpc import call
+from splitbrain.harness.running.execution._clients.rpc import call
 from splitbrain.targets.toy import leaders
 
 CHANGE_S_MAX = 5.0

@@ -10,10 +10,11 @@ from typing import Any
 from pydantic import ValidationError
 
 from splitbrain.harness.contracts.suggestions import listed, no_such
-from splitbrain.harness.running.planning import documents, target_files
+from splitbrain.harness.running.planning._reading import documents
+from splitbrain.harness.running.planning._reading.documents import Document
 from splitbrain.harness.running.planning._secrets import withholding
 from splitbrain.harness.running.planning._secrets.literal_secrets import withheld
-from splitbrain.harness.running.planning.documents import Document
+from splitbrain.harness.running.planning._targets import target_files
 from splitbrain.targets.compose import (
     planning,
     provenance,

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from splitbrain.harness.contracts.errors import PlanError
-from splitbrain.harness.running.planning import documents
+from splitbrain.harness.running.planning._reading import documents
 from splitbrain.targets.compose.interpolation import Lookup, substitute
 from splitbrain.targets.compose.provenance import Variable, revealed
 from splitbrain.targets.compose.tree import Budget

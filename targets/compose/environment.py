@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from splitbrain.harness.running.planning.documents import Document, Location
+from splitbrain.harness.running.planning._reading.documents import Document, Location
 from splitbrain.targets.compose import provenance
 from splitbrain.targets.compose.interpolation import Lookup, substitute
 from splitbrain.targets.compose.tree import Budget

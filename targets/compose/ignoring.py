@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from pathlib import Path
 
-from splitbrain.harness.running.planning.documents import Location
+from splitbrain.harness.running.planning._reading.documents import Location
 from splitbrain.targets.compose.fields import SETTINGS
 from splitbrain.targets.compose.normalizing import host_path
 from splitbrain.targets.compose.tree import Node

@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from functools import cache
 from pathlib import Path
 
-from splitbrain.harness.running.planning.documents import DEPTH_MAX, Document
+from splitbrain.harness.running.planning._reading.documents import DEPTH_MAX, Document
 from splitbrain.targets.compose import env_files, merging, syntax
 from splitbrain.targets.compose.environment import Environment, Journal, interpolated
 from splitbrain.targets.compose.normalizing import host_path, normalized

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from splitbrain.harness.contracts.suggestions import no_such
-from splitbrain.harness.running.planning.documents import DEPTH_MAX, Location
+from splitbrain.harness.running.planning._reading.documents import DEPTH_MAX, Location
 from splitbrain.targets.compose.tree import RESET, Budget, Node
 
 EXTENDS = "extends"

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from splitbrain.harness.running.planning.documents import Location
+from splitbrain.harness.running.planning._reading.documents import Location
 from splitbrain.targets.compose.fields import REMOTE
 from splitbrain.targets.compose.interpolation import Lookup
 from splitbrain.targets.compose.syntax import text_of

@@ -11,7 +11,7 @@ from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.contracts.system import ALL_FAULTS, Condition
 from splitbrain.harness.images.image import Defaults, Healthcheck, Image
-from splitbrain.harness.running.planning import documents
+from splitbrain.harness.running.planning._reading import documents
 from splitbrain.targets.compose import mounts, networks, references
 from splitbrain.targets.compose.fields import Service
 from splitbrain.targets.compose.planned import PlannedHealth, PlannedService

@@ -12,8 +12,8 @@ from pydantic import ValidationError
 
 from splitbrain.harness.contracts.errors import PlanError
 from splitbrain.harness.contracts.suggestions import no_such
-from splitbrain.harness.running.planning import documents
-from splitbrain.harness.running.planning.documents import Document
+from splitbrain.harness.running.planning._reading import documents
+from splitbrain.harness.running.planning._reading.documents import Document
 from splitbrain.targets.compose import env_files, ignoring, loading, provenance, references, support, syntax
 from splitbrain.targets.compose.environment import Environment, Journal
 from splitbrain.targets.compose.fields import (

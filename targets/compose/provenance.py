@@ -17,10 +17,10 @@ from pathlib import Path
 from typing import Any, Self
 
 from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.running.planning._reading.documents import Location
 from splitbrain.harness.running.planning._secrets import secret_references as references
 from splitbrain.harness.running.planning._secrets import secret_store
 from splitbrain.harness.running.planning._secrets.confidential import Confidential
-from splitbrain.harness.running.planning.documents import Location
 from splitbrain.targets.compose import words
 from splitbrain.targets.compose.interpolation import Lookup, substitute
 

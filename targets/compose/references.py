@@ -9,7 +9,7 @@ from ipaddress import IPv4Address, IPv4Network
 from splitbrain.harness.clusters.supervised.nodes import RESERVED_NAMES
 from splitbrain.harness.contracts.errors import PlanError
 from splitbrain.harness.contracts.suggestions import no_such
-from splitbrain.harness.running.planning.documents import Document, Location
+from splitbrain.harness.running.planning._reading.documents import Document, Location
 from splitbrain.harness.running.planning.plan import NODES_MAX
 from splitbrain.targets.compose.fields import (
     DEFAULT_NETWORK,

@@ -12,8 +12,8 @@ from typing import Any, TypeVar
 from pydantic import BaseModel, Field, ValidationError
 
 from splitbrain.harness.contracts.scalars import Record, conform
-from splitbrain.harness.running.planning import documents
-from splitbrain.harness.running.planning.documents import Document
+from splitbrain.harness.running.planning._reading import documents
+from splitbrain.harness.running.planning._reading.documents import Document
 from splitbrain.targets.compose import loading, merging, project, syntax
 from splitbrain.targets.compose.environment import Environment, interpolated
 from splitbrain.targets.compose.fields import SETTINGS

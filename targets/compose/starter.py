@@ -11,7 +11,7 @@ from typing import Any
 
 from splitbrain.harness.contracts.errors import PlanError
 from splitbrain.harness.contracts.system import ALL_FAULTS
-from splitbrain.harness.running.planning.compose_starter import Starter
+from splitbrain.harness.running.planning._targets.compose_starter import Starter
 from splitbrain.targets.compose import description, references, settings, suite_services
 from splitbrain.targets.compose.fields import Service
 from splitbrain.targets.compose.planned import role_of

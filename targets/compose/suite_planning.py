@@ -8,7 +8,7 @@ from typing import Any
 
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.images.image import Image
-from splitbrain.harness.running.planning.documents import Document
+from splitbrain.harness.running.planning._reading.documents import Document
 from splitbrain.targets.compose import references, suite_services, words
 from splitbrain.targets.compose.planned import PlannedService
 from splitbrain.targets.compose.project import Project

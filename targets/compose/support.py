@@ -11,7 +11,7 @@ from pathlib import Path
 
 from splitbrain.harness.contracts.errors import PlanError
 from splitbrain.harness.contracts.suggestions import did_you_mean
-from splitbrain.harness.running.planning.documents import Document, Location
+from splitbrain.harness.running.planning._reading.documents import Document, Location
 from splitbrain.targets.compose import references, words
 from splitbrain.targets.compose.fields import SETTINGS, ComposeFile, Service, Volume
 from splitbrain.targets.compose.values import HOST_GATEWAY

@@ -16,8 +16,8 @@ from typing import Any
 import yaml
 
 from splitbrain.harness.contracts.errors import PlanError
-from splitbrain.harness.running.planning import documents
-from splitbrain.harness.running.planning.documents import DEPTH_MAX, Document
+from splitbrain.harness.running.planning._reading import documents
+from splitbrain.harness.running.planning._reading.documents import DEPTH_MAX, Document
 from splitbrain.targets.compose.tree import OVERRIDE, RESET, Budget, Node, Sourced
 
 _PARSER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)

@@ -13,14 +13,14 @@ from typing import Any
 from pydantic import Field, ValidationError
 
 from splitbrain.harness.clusters import voidstar
+from splitbrain.harness.contracts._load.command_suite import WORKLOAD, CommandSuite
 from splitbrain.harness.contracts.cluster import Cluster
-from splitbrain.harness.contracts.command_suite import WORKLOAD, CommandSuite
 from splitbrain.harness.contracts.observations import ASSERTIONS
 from splitbrain.harness.contracts.system import ALL_FAULTS, READY_S, System, SystemNode
 from splitbrain.harness.contracts.target import CommandService
 from splitbrain.harness.images import sources
-from splitbrain.harness.running.planning import documents
-from splitbrain.harness.running.planning.compose_starter import Starter
+from splitbrain.harness.running.planning._reading import documents
+from splitbrain.harness.running.planning._targets.compose_starter import Starter
 from splitbrain.targets.compose import suite_services
 from splitbrain.targets.compose.planned import PlannedService, ServiceName, unescaped
 from splitbrain.targets.program import readiness

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from splitbrain.harness.contracts.errors import PlanError
-from splitbrain.harness.running.planning.documents import DEPTH_MAX, Document, Location
+from splitbrain.harness.running.planning._reading.documents import DEPTH_MAX, Document, Location
 
 RESET, OVERRIDE = "!reset", "!override"
 """The YAML tags with which a value removes or replaces an earlier value, instead of being merged with it."""

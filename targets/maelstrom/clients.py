@@ -10,7 +10,7 @@ from splitbrain.harness.contracts.client import Client, Failed, Indeterminate
 from splitbrain.harness.contracts.cluster import Connection
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.node.errors import KEY_DOES_NOT_EXIST
-from splitbrain.harness.running.execution.rpc import call
+from splitbrain.harness.running.execution._clients.rpc import call
 from splitbrain.workloads.connected import Connected
 
 Connect = Callable[[], Awaitable[Connection]]

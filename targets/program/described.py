@@ -15,10 +15,10 @@ from typing import TYPE_CHECKING
 from pydantic import ValidationError
 
 from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts._load.command_suite import WORKLOAD, CommandSuite
 from splitbrain.harness.contracts.claims import Claim, Expectation
 from splitbrain.harness.contracts.client import Client
 from splitbrain.harness.contracts.cluster import Cluster, RunsCommands, StartsClients
-from splitbrain.harness.contracts.command_suite import WORKLOAD, CommandSuite
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.faults.description import installed_description
 from splitbrain.harness.contracts.observations import HEALTHY, NO_CRASH
@@ -28,7 +28,7 @@ from splitbrain.harness.contracts.suggestions import listed
 from splitbrain.harness.contracts.system import Command, Place, SetupStep, System, SystemNode
 from splitbrain.harness.contracts.target import Bug, CommandService, Trial
 from splitbrain.harness.contracts.workload import Workload
-from splitbrain.harness.running.planning import documents
+from splitbrain.harness.running.planning._reading import documents
 from splitbrain.targets.program import readiness, start_dates, suite
 from splitbrain.targets.program._api import tokens
 from splitbrain.targets.program._api.settings import WORKLOAD as API

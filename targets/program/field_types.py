@@ -14,8 +14,8 @@ from splitbrain.harness.clusters.linux.programs import check_path
 from splitbrain.harness.contracts._validation import read_by
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.units import duration_s
+from splitbrain.harness.running.planning._reading.documents import Location
 from splitbrain.harness.running.planning._secrets import withholding
-from splitbrain.harness.running.planning.documents import Location
 from splitbrain.targets.program import command_line, templates
 from splitbrain.targets.program.variables import in_word, resolved, substituted
 

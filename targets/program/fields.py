@@ -16,8 +16,8 @@ from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.scalars import JsonText
 from splitbrain.harness.contracts.suggestions import did_you_mean, listed, no_such
 from splitbrain.harness.contracts.system import ALL_FAULTS
-from splitbrain.harness.running.planning.documents import Location
-from splitbrain.harness.running.planning.plugin_types import EXPECTATION
+from splitbrain.harness.running.planning._reading.documents import Location
+from splitbrain.harness.running.planning._reading.plugin_types import EXPECTATION
 from splitbrain.targets.program import result_paths, start_dates, templates
 from splitbrain.targets.program._api import settings as api_settings
 from splitbrain.targets.program.field_types import (

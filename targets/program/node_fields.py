@@ -14,7 +14,7 @@ from pydantic import AfterValidator, BeforeValidator
 
 from splitbrain.harness.contracts.suggestions import did_you_mean, listed
 from splitbrain.harness.contracts.system import Condition
-from splitbrain.harness.running.planning.documents import Location
+from splitbrain.harness.running.planning._reading.documents import Location
 from splitbrain.harness.running.planning.plan import NODES_MAX
 from splitbrain.targets.program import templates
 from splitbrain.targets.program.field_types import (

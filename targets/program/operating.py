@@ -9,7 +9,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
-from splitbrain.harness.contracts._containers import replace_disk
+from splitbrain.harness.contracts._abilities.containers import replace_disk
 from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.contracts.cluster import Cluster, RunsCommands, whole
 from splitbrain.harness.contracts.errors import NodeError, Unsupported

@@ -8,8 +8,15 @@ from dataclasses import replace
 from functools import partial
 from pathlib import PurePosixPath
 
+from splitbrain.harness.contracts._load.command_suite import (
+    DRIVERS,
+    TIMEOUT_S,
+    WORKLOAD,
+    CommandSuite,
+    Kind,
+    SuiteCommand,
+)
 from splitbrain.harness.contracts.claims import Expectation
-from splitbrain.harness.contracts.command_suite import DRIVERS, TIMEOUT_S, WORKLOAD, CommandSuite, Kind, SuiteCommand
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.observations import EXIT_CODES
 from splitbrain.harness.contracts.suggestions import listed

@@ -14,7 +14,7 @@ from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.suggestions import listed
 from splitbrain.harness.contracts.system import ALL_FAULTS, HealthCheck, Place, Restart, System, SystemNode
 from splitbrain.harness.contracts.target import CommandService, Daemon
-from splitbrain.harness.running.planning import documents
+from splitbrain.harness.running.planning._reading import documents
 from splitbrain.targets.program import templates
 from splitbrain.targets.program.described import ANSWER_S_MAX as ANSWER_S_MAX
 from splitbrain.targets.program.described import POLL_S as POLL_S

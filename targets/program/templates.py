@@ -8,8 +8,8 @@ from typing import Any
 
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.suggestions import did_you_mean, listed
+from splitbrain.harness.running.planning._reading.documents import Location
 from splitbrain.harness.running.planning._secrets.confidential import LITERAL_BRACE, REFERENCE
-from splitbrain.harness.running.planning.documents import Location
 from splitbrain.targets.program import encodings
 
 VARIABLES = ("name", "address", "port", "data", "nodes", "peers")

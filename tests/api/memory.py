@@ -20,7 +20,7 @@ from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging._pass_rule.planned import Planned
 from splitbrain.harness.judging.judge import ClaimVerdict, judge
 from splitbrain.harness.running.execution.interpreter import interpret
-from splitbrain.harness.running.planning._factories import checker_factory
+from splitbrain.harness.running.planning._resolving.factories import checker_factory
 from splitbrain.targets.program._api.client import ApiClient, used_values
 from splitbrain.targets.request_errors import Broken, NotSent
 from splitbrain.workloads._api.learned.model import Learned

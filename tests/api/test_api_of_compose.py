@@ -8,7 +8,7 @@ from pathlib import Path
 import yaml
 
 from splitbrain.harness.cli.new_target import write_for_compose
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from tests import images
 

@@ -11,9 +11,9 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch._spending import process_cpu_s
-from splitbrain.harness.running import _learning
-from splitbrain.harness.running.planning.experiment import Experiment, resolve
+from splitbrain.harness.batch._workers.spending import process_cpu_s
+from splitbrain.harness.running._launch import learning
+from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run_directory import RunFolder
 from tests.api.project import EXAMPLE
@@ -40,15 +40,15 @@ def installed(name: str, folder: Path) -> None:
 
 def learn(file: Path, monkeypatch: pytest.MonkeyPatch) -> float:
     """Learns the API of a target file, and returns the CPU time that this took."""
-    play, nodes_s = _learning.play, []
+    play, nodes_s = learning.play, []
 
     def measured(experiment: Experiment, folder: RunFolder, *rest: Any) -> None:
         play(experiment, folder, *rest)
         nodes_s.append(folder.simulated_cpu_s())
 
-    monkeypatch.setattr(_learning, "play", measured)
+    monkeypatch.setattr(learning, "play", measured)
     before_s = process_cpu_s()
-    _learning.informed(resolve(Plan.build({"target": str(file)})), file.parent / "runs")
+    learning.informed(resolve(Plan.build({"target": str(file)})), file.parent / "runs")
     return process_cpu_s() - before_s + sum(nodes_s)
 
 

@@ -10,8 +10,8 @@ import pytest
 import yaml
 
 from splitbrain.harness.contracts.errors import NodeError, UsageError
-from splitbrain.harness.running import _learning
-from splitbrain.harness.running.planning.experiment import Experiment, resolve
+from splitbrain.harness.running._launch import learning
+from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.targets.program._api import tokens
 from splitbrain.workloads._api.learned.file import as_data
@@ -27,7 +27,7 @@ class Shop:
     def __init__(self, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         self.folder, self.file = folder, folder / "shop.learned.yaml"
         self.result, self.times_learned = as_data(LEARNED), 0
-        monkeypatch.setattr(_learning, "_learn", self._learn)
+        monkeypatch.setattr(learning, "_learn", self._learn)
 
     def _learn(self, _plan: Plan, _runs: Path) -> str:
         self.times_learned += 1
@@ -36,7 +36,7 @@ class Shop:
     def experiment(self, fields: Any = None, **api: Any) -> Experiment:
         described = {"command": "sleep 9", "api": {"openapi": "/openapi.json"} | api} | (fields or {})
         (self.folder / "shop.yaml").write_text(yaml.safe_dump(described))
-        return _learning.informed(resolve(Plan.build({"target": str(self.folder / "shop.yaml")})), self.folder)
+        return learning.informed(resolve(Plan.build({"target": str(self.folder / "shop.yaml")})), self.folder)
 
     def edit(self, old: str, new: str) -> None:
         assert old in self.file.read_text()
@@ -61,7 +61,7 @@ def test_an_api_is_learned_once_and_its_plan_needs_no_file(shop: Shop) -> None:
     assert experiment.plan.nodes == 1
     shop.file.unlink()
     stored = resolve(Plan.model_validate(yaml.safe_load(experiment.plan.to_yaml())))
-    assert _learning.informed(stored, shop.folder).workload.resources == ["/boards", CARDS]
+    assert learning.informed(stored, shop.folder).workload.resources == ["/boards", CARDS]
     assert shop.times_learned == 1
 
 

@@ -18,7 +18,7 @@ from benchmarks.searching.orders import Sample
 from benchmarks.searching.rows import CAMPAIGN, MEASURING, SCHEDULE, UNFINISHED, Row
 from benchmarks.searching.summary import summary
 from benchmarks.searching.watching import Watched
-from splitbrain.harness.batch.campaign.record import Failure, Run
+from splitbrain.harness.batch.campaign._recording.record import Failure, Run
 from splitbrain.harness.contracts.verdict import Verdict
 
 CASES = {case.name: case for case in search.CASES}

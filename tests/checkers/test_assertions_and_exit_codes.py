@@ -13,8 +13,8 @@ from splitbrain.harness.contracts.faults import spans
 from splitbrain.harness.contracts.observations import properties
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._pass_rule.coverage import coverage
 from splitbrain.harness.judging.answers import client_answers
-from splitbrain.harness.judging.coverage import coverage
 from tests.observations import Script
 
 EXIT = {"type": "exit", "status": 3, "text": "lost 7", "log": ["lost 7"]}

@@ -11,7 +11,7 @@ from splitbrain.checkers.rw_register import RwRegister
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning._factories import checker_factory
+from splitbrain.harness.running.planning._resolving.factories import checker_factory
 from tests.checkers.test_list_append import BUDGET, SKEWED
 from tests.checkers.transactions import recorded
 

@@ -10,7 +10,7 @@ from splitbrain.checkers.no_crash import NoCrash
 from splitbrain.harness.contracts.checker import Budget, Result
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.execution._observing.log_excerpt import excerpt
+from splitbrain.harness.judging._failures.log_excerpt import excerpt
 from tests.observations import Script
 
 CRASHED = "n1 crashed at start: db ended with status 2; the last lines of its log:\npanic: oh"

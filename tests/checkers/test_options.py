@@ -16,7 +16,7 @@ from splitbrain.harness.contracts.checker import Budget, Checker
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.option_signatures import REQUIRED
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning.models import LEVELS, checker_for, options_of
+from splitbrain.harness.judging._models.models import LEVELS, checker_for, options_of
 from tests.checkers.lines import done, history
 from tests.tiers import examples
 

@@ -6,7 +6,7 @@ import pytest
 
 from splitbrain.checkers import check
 from splitbrain.harness.contracts import plugins
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from tests.checkers.lines import done, history
 

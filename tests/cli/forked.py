@@ -75,7 +75,7 @@ def _main(command: list[str], cwd: Path, env: dict[str, str], outputs: list[Path
     from splitbrain.__main__ import main
     from splitbrain.harness.cli import ticker
     from splitbrain.harness.contracts import plugins
-    from splitbrain.harness.running import run as running
+    from splitbrain.harness.running._launch import run as running
 
     # What a command prints must not depend on how busy the machine is.
     ticker.PLAIN_EVERY_S = running.REPEATING_S_MIN = 3600.0

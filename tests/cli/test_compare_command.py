@@ -9,7 +9,16 @@ from typing import Any
 import pytest
 from cli.conftest import Splitbrain
 
-from splitbrain.harness.cli.cap_table import BEGIN, END, across, down, heads, markdown, unmeasured, write_markdown
+from splitbrain.harness.cli._comparing.cap_table import (
+    BEGIN,
+    END,
+    across,
+    down,
+    heads,
+    markdown,
+    unmeasured,
+    write_markdown,
+)
 from splitbrain.harness.cli.live import Overview
 from splitbrain.harness.contracts.errors import UsageError
 
@@ -90,7 +99,7 @@ def test_progress_names_the_runs_that_are_not_done() -> None:
 
 
 def column(**changes: Any) -> Mapping[str, Any]:
-    """What `harness.batch.comparison` measures, in short."""
+    """What `harness.batch._comparing.comparison` measures, in short."""
     measured = {
         "verdict": "pass",
         "workload": "register",

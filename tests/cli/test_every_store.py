@@ -15,7 +15,7 @@ from cli.conftest import Splitbrain
 from splitbrain.harness.batch.selftest import subjects
 from splitbrain.harness.clusters.linux import ledger
 from splitbrain.harness.contracts.target import Target
-from splitbrain.harness.running.planning import nemesis_packages
+from splitbrain.harness.running.planning._nemeses import nemesis_packages
 from tests.cli.fixed_faults import write_plan
 
 STORES = subjects()

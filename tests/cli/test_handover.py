@@ -14,10 +14,10 @@ from pathlib import Path
 import pytest
 from cli.conftest import Splitbrain
 
+from splitbrain.harness.running._launch.run import decide
+from splitbrain.harness.running._replay import differences, importing
 from splitbrain.harness.running.planning import plan_file
-from splitbrain.harness.running.planning.experiment import resolve
-from splitbrain.harness.running.replay import differences, importing
-from splitbrain.harness.running.run import decide
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from tests import images
 from tests.supervised import needs_namespaces, needs_supervisor
 from tests.tiers import needs

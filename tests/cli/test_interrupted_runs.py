@@ -11,10 +11,10 @@ import pytest
 
 from splitbrain.harness.cli import live, run_command
 from splitbrain.harness.contracts.operation import Operation
-from splitbrain.harness.running.planning import target_files
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running._launch.run import decide
+from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.planning._targets import target_files
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run import decide
 from tests.supervised import needs_supervisor
 
 

@@ -16,7 +16,7 @@ from splitbrain.harness.cli import maelstrom_runs, serve_command
 from splitbrain.harness.cli.maelstrom_command import command
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.history import History
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.results.maelstrom_store import Store
 from tests.cli.conftest import Splitbrain

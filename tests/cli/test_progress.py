@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from splitbrain.harness.batch.parallel import Lost, Task
+from splitbrain.harness.batch._workers.parallel import Lost, Task
 from splitbrain.harness.batch.selftest import BugSearch, CleanRun, Detection, clean, hunt
 from splitbrain.harness.cli.progress import Progress
 from splitbrain.harness.contracts.target import Bug

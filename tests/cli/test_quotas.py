@@ -19,9 +19,9 @@ from splitbrain.harness.contracts.errors import QuotaExceeded
 from splitbrain.harness.contracts.quotas import Quotas
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running._launch.run import conclude, decide
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run import conclude, decide
 from splitbrain.harness.running.supervised.events import Reader, Writer
 from tests.cli.conftest import Splitbrain
 from tests.supervised import needs_supervisor

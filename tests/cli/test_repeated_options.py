@@ -8,9 +8,9 @@ from typing import Any
 import click
 import pytest
 
+from splitbrain.harness.cli._options.plan_from_options import options_of, plan_from
+from splitbrain.harness.cli._options.repeated_options import CommaList
 from splitbrain.harness.cli.main import cli
-from splitbrain.harness.cli.plan_from_options import options_of, plan_from
-from splitbrain.harness.cli.repeated_options import CommaList
 from splitbrain.harness.contracts.errors import UsageError
 
 Path = tuple[str, ...]

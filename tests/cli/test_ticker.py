@@ -17,9 +17,9 @@ from splitbrain.harness.cli.live import Live
 from splitbrain.harness.cli.ticker import Ticker
 from splitbrain.harness.clusters.docker import image
 from splitbrain.harness.contracts.operation import Operation
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running._launch.run import decide
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run import decide
 
 
 class Steps(Ticker):

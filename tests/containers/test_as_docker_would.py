@@ -13,7 +13,7 @@ import pytest
 import splitbrain
 from splitbrain import Verdict
 from splitbrain.harness.images import sources
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from tests import images
 from tests.supervised import needs_namespaces

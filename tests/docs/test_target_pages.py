@@ -10,7 +10,7 @@ import pages
 import pytest
 import yaml
 
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.targets.program import fields
 from splitbrain.targets.program.operations import OPERATIONS, has_result

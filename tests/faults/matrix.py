@@ -18,8 +18,8 @@ from stages import Stage
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import Unsupported
 from splitbrain.harness.contracts.faults import Evidence, Status
-from splitbrain.harness.running.planning._admission import admit
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.execution._starting.admission import admit
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from tests.tiers import unavailable
 

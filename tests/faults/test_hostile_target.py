@@ -12,9 +12,9 @@ from stages import options
 from splitbrain.harness.cli import show
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.target import NodeService
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running._launch.run import execute
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run import execute
 from splitbrain.targets.toy import Toy
 from tests.reports.markup import parse
 

@@ -14,9 +14,9 @@ from splitbrain.harness.clusters.sim import cpu_watchdog, machine
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.target import NodeService
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running._launch.run import Outcome, attempt
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run import Outcome, attempt
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.targets.toy import Toy
 

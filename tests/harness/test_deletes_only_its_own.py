@@ -10,19 +10,19 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.harness.batch import fingerprint, ray_worker
-from splitbrain.harness.batch.gate.judged_run import Keep
-from splitbrain.harness.batch.worker_processes import WorkerDied, WorkerPool
+from splitbrain.harness.batch._gate.judged_run import Keep
+from splitbrain.harness.batch._workers import fingerprint, ray_worker
+from splitbrain.harness.batch._workers.worker_processes import WorkerDied, WorkerPool
 from splitbrain.harness.clusters.linux import ledger
 from splitbrain.harness.clusters.maelstrom import local_folders
 from splitbrain.harness.clusters.supervised import folder as simulation_folder
 from splitbrain.harness.contracts.errors import ClusterError, UsageError
 from splitbrain.harness.downloads import fetching
 from splitbrain.harness.downloads.package import Package
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running._launch.run import execute
+from splitbrain.harness.running._replay import replay_until
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.replay import replay_until
-from splitbrain.harness.running.run import execute
 
 PLAN = Plan.model_validate({"target": "crdt", "workload": "set", "time": 0.2, "settle": 0, "nodes": 1, "seed": 5})
 NO_PROCESS = 2**22 + 1

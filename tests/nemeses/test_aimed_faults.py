@@ -9,12 +9,12 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.contracts import faults
+from splitbrain.harness.contracts._abilities.simulated_disks import EVENTS
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import Evidence, Status
-from splitbrain.harness.contracts.simulated_disks import EVENTS
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running._launch.run import attempt
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run import attempt
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.nemeses.kill import Kill
 from splitbrain.nemeses.power import Power

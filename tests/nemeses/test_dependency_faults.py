@@ -17,8 +17,8 @@ import splitbrain
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.system import System, SystemNode
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning.aiming import aimed
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning._nemeses.aiming import aimed
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.nemeses.dependency import Dependency
 from splitbrain.nemeses.exchange import Exchange, ExchangeKill

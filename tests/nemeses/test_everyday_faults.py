@@ -12,14 +12,14 @@ import pytest
 
 import splitbrain
 from splitbrain import Outcome, UsageError, Verdict
-from splitbrain.harness.batch.campaign.search_space import Bounds, menu
+from splitbrain.harness.batch.campaign._search.search_space import Bounds, menu
 from splitbrain.harness.clusters.linux.disks import files
+from splitbrain.harness.contracts._abilities.volumes import own_volumes
 from splitbrain.harness.contracts.system import Container, Mount, System, SystemNode
-from splitbrain.harness.contracts.volumes import own_volumes
-from splitbrain.harness.running.planning._admission import check_nodes
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running._replay.differences import explain
+from splitbrain.harness.running.execution._starting.admission import check_nodes
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.replay.differences import explain
 from splitbrain.reports.finding import write_finding
 from tests.harness.batch.campaign.searching import plans_of
 from tests.supervised import needs_supervisor

@@ -13,12 +13,12 @@ import pytest
 
 import splitbrain
 from splitbrain.checkers.no_crash import NoCrash
-from splitbrain.harness.batch.campaign.search_space import Bounds, menu
+from splitbrain.harness.batch.campaign._search.search_space import Bounds, menu
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.faults import Effect, FaultDescription
 from splitbrain.harness.contracts.faults.description import description_of, implied
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from splitbrain.nemeses import down
 from splitbrain.nemeses.kill import Kill

@@ -15,10 +15,10 @@ from splitbrain.harness.contracts.checker import Budget
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running._launch.run import Outcome, keep
 from splitbrain.harness.running.planning import plan_file
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run import Outcome, keep
 from splitbrain.reports.finding import write_finding
 from tests.supervised import needs_supervisor
 from tests.targets.installed import NEEDS

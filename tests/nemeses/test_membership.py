@@ -15,8 +15,8 @@ from splitbrain.harness.contracts.errors import HarnessError, NodeError, Unsuppo
 from splitbrain.harness.contracts.faults import Evidence, Fault, Status, spans
 from splitbrain.harness.contracts.nemesis import FaultImpact
 from splitbrain.harness.contracts.randomness import Streams
-from splitbrain.harness.running.execution._observing.watchdog import crashes
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.judging._failures.crashes import crashes
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.nemeses.kill import Kill
 from splitbrain.nemeses.membership import Members

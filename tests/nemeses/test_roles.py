@@ -13,9 +13,9 @@ from splitbrain.harness.contracts.faults import Status, spans
 from splitbrain.harness.contracts.nemesis import FaultImpact, TooFewNodes
 from splitbrain.harness.contracts.system import System, SystemNode
 from splitbrain.harness.judging.partition_sides import Side, regimes
-from splitbrain.harness.running.execution.active_faults import InForce
-from splitbrain.harness.running.planning.aiming import aimed
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.execution._faults.active_faults import InForce
+from splitbrain.harness.running.planning._nemeses.aiming import aimed
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.nemeses.kill import Kill
 from splitbrain.nemeses.partition import Partition

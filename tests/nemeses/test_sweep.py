@@ -15,16 +15,16 @@ import pytest
 
 import splitbrain
 from splitbrain.harness.batch.explain.sentences import sentences
-from splitbrain.harness.contracts._requests import FAMILY_OF, Aim, counted, extent, merged
+from splitbrain.harness.contracts._draws.requests import FAMILY_OF, Aim, counted, extent, merged
 from splitbrain.harness.contracts.errors import ClusterError, HarnessError, Unsupported, UsageError
 from splitbrain.harness.contracts.faults.description import covers
 from splitbrain.harness.contracts.system import System, SystemNode
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.execution.active_faults import InForce
-from splitbrain.harness.running.execution.faults._sweeping import SweepInjector
-from splitbrain.harness.running.planning._single_hits import grouped, with_single_hits
-from splitbrain.harness.running.planning.aiming import aimed
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.execution._faults.active_faults import InForce
+from splitbrain.harness.running.execution._faults.sweeping import SweepInjector
+from splitbrain.harness.running.planning._nemeses.aiming import aimed
+from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.planning._script.single_hits import grouped, with_single_hits
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.results.explanation import Explanation
 from splitbrain.nemeses._sweep import Sweep, SweepKill, SweepPause

@@ -9,7 +9,7 @@ import pytest
 
 import splitbrain
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 
 

@@ -11,9 +11,9 @@ import pytest
 
 import splitbrain
 from splitbrain import UsageError, Verdict
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running._replay.differences import explain
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.replay.differences import explain
 from splitbrain.reports.finding import write_finding
 from tests import images
 from tests.supervised import needs_namespaces, needs_supervisor

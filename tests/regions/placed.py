@@ -10,9 +10,9 @@ from typing import Any, NamedTuple
 from splitbrain.harness.contracts.faults import load_end_ns
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Operation, Type
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running._launch.run import Outcome, execute
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run import Outcome, execute
 
 THREE_REGIONS = {
     "hyderabad": {"nodes": ["n1", "n2"], "round_trip": {"london": "120ms", "virginia": "190ms"}},

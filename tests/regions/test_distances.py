@@ -12,7 +12,7 @@ import pytest
 from splitbrain.harness.contracts.cluster import Shape
 from splitbrain.harness.contracts.faults import Status, spans
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from tests.regions.placed import ONE_NODE_EACH, THREE_REGIONS, median_ms, requests, run
 from tests.supervised import needs_supervisor

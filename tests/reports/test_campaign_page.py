@@ -9,9 +9,9 @@ from typing import Any
 
 import pytest
 
+from splitbrain.harness.batch.campaign._recording.record import Failure, Record
+from splitbrain.harness.batch.campaign._results.findings import document
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Place, PlaceKind
-from splitbrain.harness.batch.campaign.findings import document
-from splitbrain.harness.batch.campaign.record import Failure, Record
 from splitbrain.reports._campaign.diagram import WIDTH
 from splitbrain.reports._campaign.page import context, write_campaign
 from tests.harness.batch.campaign.accounts import DRIFT, STEPS, answer, kill, lost, random_system, run_with, scope

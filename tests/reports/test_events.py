@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
+from splitbrain.harness.running._timeline import exchanges
+from splitbrain.harness.running._timeline.entries import Entry
 from splitbrain.harness.running.run_directory import Epoch, RunFolder
-from splitbrain.harness.running.timeline import exchanges
-from splitbrain.harness.running.timeline.entries import Entry
 from splitbrain.reports.data import RunData
 from splitbrain.reports.events import _selected, events
 from splitbrain.reports.html import report, save

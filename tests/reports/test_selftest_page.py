@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch.parallel import Lost
+from splitbrain.harness.batch._workers.parallel import Lost
 from splitbrain.harness.batch.scorecard import Scorecard
 from splitbrain.harness.batch.selftest import Clean, Found, Hunt
 from splitbrain.harness.contracts.errors import RecordingError, UsageError

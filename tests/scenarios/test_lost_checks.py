@@ -8,7 +8,7 @@ import sys
 import pytest
 
 from splitbrain import FaultNotApplied
-from splitbrain.harness.batch.verify._new_build import changed_test
+from splitbrain.harness.batch._verify.new_build import changed_test
 from splitbrain.harness.contracts.errors import NodeError, Unsupported, UsageError
 from splitbrain.harness.pytest_plugin._scenario.system import System
 from splitbrain.harness.pytest_plugin._scenario.unapplied import Unapplied

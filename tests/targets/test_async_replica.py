@@ -6,9 +6,9 @@ import asyncio
 from pathlib import Path
 
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running._launch.run import attempt
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run import attempt
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.targets.bundled.async_replica import async_replica
 from tests.targets.lab import NODES, Lab, in_lab

@@ -14,8 +14,8 @@ from splitbrain.harness.contracts.client import Failed
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.execution.installing import installed
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.execution._starting.installing import installed
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.targets.kafka import encoding, kafka
 from splitbrain.targets.rabbitmq import rabbitmq

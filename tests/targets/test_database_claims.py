@@ -8,8 +8,8 @@ import pytest
 
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.plugins import load
-from splitbrain.harness.running.planning._factories import checker_factory
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.planning._resolving.factories import checker_factory
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.targets.galera import galera
 from splitbrain.targets.mariadb import mariadb

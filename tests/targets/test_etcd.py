@@ -15,7 +15,7 @@ from splitbrain.harness.contracts.errors import NodeError, UnknownName, UsageErr
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.plugins import load
 from splitbrain.harness.running.execution._observing.replicas import compare_replicas
-from splitbrain.harness.running.planning._factories import checker_factory
+from splitbrain.harness.running.planning._resolving.factories import checker_factory
 from splitbrain.targets.etcd import etcd, target
 from splitbrain.targets.etcd.asking import demand
 from tests.targets.installed import NEEDS

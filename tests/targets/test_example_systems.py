@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running._launch.run import decide
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan, load
-from splitbrain.harness.running.run import decide
 from tests.supervised import needs_supervisor
 from tests.targets.runs import applied, fault
 from tests.tiers import needs

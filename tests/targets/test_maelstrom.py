@@ -17,11 +17,11 @@ from splitbrain.harness.contracts.cluster import Shape
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.faults import Evidence, Status
 from splitbrain.harness.contracts.operation import Operation, Type
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running._launch.run import Outcome, attempt
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.maelstrom import Options, conditions, plan_of, plans_of
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.results.likely_mistakes import likely
-from splitbrain.harness.running.run import Outcome, attempt
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.targets.maelstrom import leaders
 from splitbrain.targets.maelstrom.clients import CLIENTS

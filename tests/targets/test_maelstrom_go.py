@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running._launch.run import Outcome, attempt
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.maelstrom import Options, plan_of
-from splitbrain.harness.running.run import Outcome, attempt
 from splitbrain.harness.running.run_directory import RunFolder
 from tests.supervised import needs_supervisor
 from tests.tiers import needs

@@ -13,9 +13,9 @@ from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.node.errors import TEMPORARILY_UNAVAILABLE, RpcError
 from splitbrain.harness.node.wire import Numbering
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running._launch.run import Outcome, attempt
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.maelstrom import Options, plan_of
-from splitbrain.harness.running.run import Outcome, attempt
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.targets.maelstrom.clients import CLIENTS
 from tests.supervised import needs_supervisor

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.maelstrom import Options, plan_of, plans_of
 from splitbrain.harness.running.planning.plan import Plan
 

@@ -13,7 +13,7 @@ from splitbrain.harness.contracts.errors import NodeError, UnknownName, UsageErr
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.plugins import load
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning._factories import checker_factory
+from splitbrain.harness.running.planning._resolving.factories import checker_factory
 from splitbrain.targets.mongodb import clients, mongodb, target
 from tests.supervised import needs_supervisor
 from tests.targets.installed import NEEDS

@@ -15,7 +15,7 @@ from splitbrain.harness.contracts.errors import NodeError, UnknownName, UsageErr
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.plugins import load
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning._factories import checker_factory
+from splitbrain.harness.running.planning._resolving.factories import checker_factory
 from splitbrain.targets.nats import nats, target
 from splitbrain.targets.nats.daemons import CLIENT_PORT
 from splitbrain.targets.nats.jetstream import STREAM, JetStream

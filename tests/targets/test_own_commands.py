@@ -14,10 +14,10 @@ from splitbrain.harness.contracts.faults import phases
 from splitbrain.harness.contracts.observations import commands
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning._admission import admit
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running._launch.run import Outcome, decide, needs_replay
+from splitbrain.harness.running.execution._starting.admission import admit
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run import Outcome, decide, needs_replay
 from tests.supervised import needs_supervisor
 from tests.targets.test_program_runs import SERVER
 

@@ -14,7 +14,7 @@ from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.run import Outcome
+from splitbrain.harness.running._launch.run import Outcome
 from splitbrain.targets.postgresql import postgresql
 from tests.supervised import needs_supervisor
 from tests.targets.installed import NEEDS

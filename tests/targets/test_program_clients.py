@@ -16,7 +16,7 @@ from splitbrain.harness.clusters.linux.client_programs import ClientPrograms
 from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.contracts.errors import Unsupported
 from splitbrain.harness.contracts.operation import Operation
-from splitbrain.harness.running.planning import documents
+from splitbrain.harness.running.planning._reading import documents
 from splitbrain.targets.program.fields import Request
 from splitbrain.targets.program.http import Requests
 from splitbrain.targets.program.http_client import HttpClient

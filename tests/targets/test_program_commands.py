@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan, load
 
 

@@ -13,7 +13,7 @@ from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.contracts.errors import NodeError, UnknownName, UsageError
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.plugins import load
-from splitbrain.harness.running.planning._factories import checker_factory
+from splitbrain.harness.running.planning._resolving.factories import checker_factory
 from splitbrain.targets.redis import redis, target
 from splitbrain.targets.redis.daemons import SENTINEL_PORT, server_port
 from splitbrain.targets.redis.errors import failure

@@ -14,10 +14,10 @@ from splitbrain.harness.contracts.errors import NodeError, UnknownName, Unsuppor
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.plugins import load
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning._factories import checker_factory
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running._launch.run import attempt
+from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.planning._resolving.factories import checker_factory
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run import attempt
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.targets import registers
 from splitbrain.targets.hashicorp_raft import building, hashicorp_raft

@@ -14,9 +14,9 @@ from splitbrain.harness.contracts.client import Failed
 from splitbrain.harness.contracts.errors import UnknownName, UsageError
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running._launch.run import Outcome
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run import Outcome
 from splitbrain.targets.mariadb import mariadb
 from splitbrain.targets.postgresql import postgresql
 from splitbrain.targets.request_errors import Refusal

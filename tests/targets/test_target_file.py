@@ -8,10 +8,10 @@ from typing import Any
 import pytest
 import yaml
 
-from splitbrain.harness.batch.gate import claims_file
+from splitbrain.harness.batch._gate import claims_file
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.errors import SplitbrainError, UsageError
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan, load
 from splitbrain.targets.program.operations import OPERATIONS
 from splitbrain.targets.toy import CLIENTS

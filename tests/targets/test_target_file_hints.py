@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.contracts.errors import SplitbrainError
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from tests.harness.batch.campaign.planning import described
 from tests.harness.batch.campaign.searching import plans_of
 from tests.supervised import needs_supervisor

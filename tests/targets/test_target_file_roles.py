@@ -10,7 +10,7 @@ import pytest
 
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.system import Command, Place, Restart
-from splitbrain.harness.running.planning.experiment import Experiment, resolve
+from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan, load
 
 SYSTEM = """

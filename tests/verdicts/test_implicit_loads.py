@@ -9,7 +9,7 @@ import pytest
 
 from splitbrain.harness.contracts.faults import phases
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from tests.supervised import needs_supervisor
 from tests.targets.test_own_commands import plan_of, run
 

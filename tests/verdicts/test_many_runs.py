@@ -6,8 +6,8 @@ import json
 from dataclasses import replace
 from typing import Any
 
-from splitbrain.harness.batch.campaign.findings import verdict
-from splitbrain.harness.batch.campaign.record import Run
+from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.batch.campaign._results.findings import verdict
 from splitbrain.harness.contracts.verdict import Verdict
 from tests.harness.batch.gate.test_case_status import CLEAN, UNSURE, after, standing
 

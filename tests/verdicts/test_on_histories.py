@@ -10,7 +10,7 @@ from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule.planned import Planned
 from splitbrain.harness.judging.judge import ClaimVerdict, judge
-from splitbrain.harness.running.planning._factories import checker_factory
+from splitbrain.harness.running.planning._resolving.factories import checker_factory
 from tests.verdicts import scripted
 from tests.verdicts.tables import AWKWARD, BROKEN, LOADS, crossed
 

@@ -11,7 +11,7 @@ from splitbrain.checkers.isolation import NAMED
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.generators import clients, limit, simulate
 from splitbrain.harness.contracts.operation import Operation, Type
-from splitbrain.harness.running.planning._factories import checker_factory
+from splitbrain.harness.running.planning._resolving.factories import checker_factory
 from splitbrain.workloads.append import Append
 
 

@@ -19,7 +19,7 @@ from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging import flows
-from splitbrain.harness.running.planning._factories import checker_factory
+from splitbrain.harness.running.planning._resolving.factories import checker_factory
 from splitbrain.nemeses.partition import Partition
 from splitbrain.targets.bundled.multi_leader import multi_leader
 from splitbrain.targets.bundled.outbox import outbox

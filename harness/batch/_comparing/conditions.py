@@ -9,11 +9,11 @@ from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import FaultSpan, Status
 from splitbrain.harness.contracts.target import Target
-from splitbrain.harness.running.planning._clusters import cluster_class
-from splitbrain.harness.running.planning._factories import first_workload, make
-from splitbrain.harness.running.planning._fixed_load import FREE_CLIENTS_MAX, fixed_rate
-from splitbrain.harness.running.planning._narrower_workloads import can_run
-from splitbrain.harness.running.planning.experiment import Experiment
+from splitbrain.harness.running.planning._loads.fixed_load import FREE_CLIENTS_MAX, fixed_rate
+from splitbrain.harness.running.planning._loads.narrower_workloads import can_run
+from splitbrain.harness.running.planning._resolving.clusters import cluster_class
+from splitbrain.harness.running.planning._resolving.experiment import Experiment
+from splitbrain.harness.running.planning._resolving.factories import first_workload, make
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
 _WITHOUT_CAS = "read-write"

@@ -19,12 +19,12 @@ from typing import Annotated, Any
 
 from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.scalars import Record, json_text
-from splitbrain.harness.running.planning import _spellings as spellings
-from splitbrain.harness.running.planning import documents, target_files
+from splitbrain.harness.running.planning._reading import documents, spellings
+from splitbrain.harness.running.planning._reading.documents import Document, Location
+from splitbrain.harness.running.planning._reading.plugin_types import TARGET
 from splitbrain.harness.running.planning._secrets import literal_secrets
-from splitbrain.harness.running.planning.documents import Document, Location
+from splitbrain.harness.running.planning._targets import target_files
 from splitbrain.harness.running.planning.plan import PluginSpec
-from splitbrain.harness.running.planning.plugin_types import TARGET
 
 SEEDS_MAX = 1000
 

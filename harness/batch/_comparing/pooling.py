@@ -11,9 +11,9 @@ import statistics
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from splitbrain.harness.batch import tradeoff
+from splitbrain.harness.batch._comparing import tradeoff
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.judging.consistency_models import LADDER
+from splitbrain.harness.judging._models.consistency_models import LADDER
 
 Figures = Mapping[str, Any]
 

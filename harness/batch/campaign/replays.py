@@ -8,12 +8,12 @@ from __future__ import annotations
 from collections.abc import Collection
 from pathlib import Path
 
-from splitbrain.harness.batch.campaign.findings import findings
-from splitbrain.harness.batch.campaign.record import Record
-from splitbrain.harness.batch.parallel import Task, perform
+from splitbrain.harness.batch._workers.parallel import Task, perform
+from splitbrain.harness.batch.campaign._recording.record import Record
+from splitbrain.harness.batch.campaign._results.findings import findings
+from splitbrain.harness.running._launch.run import assess, explain
 from splitbrain.harness.running.planning import plan_file
-from splitbrain.harness.running.planning.experiment import resolve
-from splitbrain.harness.running.run import assess, explain
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.run_directory import RunFolder
 
 

@@ -12,25 +12,25 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Protocol
 
-from splitbrain.harness.batch.campaign._cpu_budget import CpuBudget
-from splitbrain.harness.batch.campaign._deadline import default_recovery_s
-from splitbrain.harness.batch.campaign._observations import Derivation, Observations
+from splitbrain.harness.batch._gate import judged_run
+from splitbrain.harness.batch._gate.judged_run import Keep, Observe
+from splitbrain.harness.batch._workers.parallel import processors
+from splitbrain.harness.batch._workers.worker_processes import Done, Pool, WorkerPool
+from splitbrain.harness.batch.campaign._costs.cpu_budget import CpuBudget
+from splitbrain.harness.batch.campaign._recording.observations import Derivation, Observations
+from splitbrain.harness.batch.campaign._recording.record import Recorder, Run
+from splitbrain.harness.batch.campaign._recording.run_summary import MESSAGE_CHARS_MAX as MESSAGE_CHARS_MAX
+from splitbrain.harness.batch.campaign._recording.run_summary import study, summary
+from splitbrain.harness.batch.campaign._results.log_notes import Examples
+from splitbrain.harness.batch.campaign._results.reached import Reached
 from splitbrain.harness.batch.campaign._search.aims import Aims
 from splitbrain.harness.batch.campaign._search.chooser import Chooser
+from splitbrain.harness.batch.campaign._search.deadline import default_recovery_s
 from splitbrain.harness.batch.campaign._search.effects import Effects, EffectsObserver
 from splitbrain.harness.batch.campaign._search.experiments import USUAL_LOAD
+from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.batch.campaign._search.stored import Attempt
-from splitbrain.harness.batch.campaign.log_notes import Examples
-from splitbrain.harness.batch.campaign.reached import Reached
-from splitbrain.harness.batch.campaign.record import Recorder, Run
 from splitbrain.harness.batch.campaign.replays import replay_smallest
-from splitbrain.harness.batch.campaign.run_summary import MESSAGE_CHARS_MAX as MESSAGE_CHARS_MAX
-from splitbrain.harness.batch.campaign.run_summary import study, summary
-from splitbrain.harness.batch.campaign.search_space import SearchSpace
-from splitbrain.harness.batch.gate import judged_run
-from splitbrain.harness.batch.gate.judged_run import Keep, Observe
-from splitbrain.harness.batch.parallel import processors
-from splitbrain.harness.batch.worker_processes import Done, Pool, WorkerPool
 from splitbrain.harness.contracts.errors import HarnessError
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning.plan import Plan

@@ -7,16 +7,16 @@ import subprocess
 from collections.abc import Callable
 from pathlib import Path
 
-from splitbrain.harness.batch import fingerprint
-from splitbrain.harness.batch.campaign.findings import Finding
-from splitbrain.harness.batch.shrink import Limits, aim, shrink
-from splitbrain.harness.batch.shrink.reductions import Failing
+from splitbrain.harness.batch._shrink import Limits, aim, shrink
+from splitbrain.harness.batch._shrink.reductions import Failing
+from splitbrain.harness.batch._workers import fingerprint
+from splitbrain.harness.batch.campaign._results.findings import Finding
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.running._launch.run import execute
 from splitbrain.harness.running.planning import plan_file
-from splitbrain.harness.running.planning.experiment import packages_of, resolve
+from splitbrain.harness.running.planning._resolving.experiment import packages_of, resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run import execute
 from splitbrain.harness.running.run_directory import RunFolder
 
 

@@ -8,20 +8,20 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 from itertools import islice, takewhile
 
-from splitbrain.harness.batch import log_patterns
-from splitbrain.harness.batch._spending import Spending
-from splitbrain.harness.batch.attempts import Attempt, Attempts
+from splitbrain.harness.batch._known_failures import log_patterns
+from splitbrain.harness.batch._known_failures.attempts import Attempt, Attempts
+from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+from splitbrain.harness.batch._shrink.ddmin import fewest_of
+from splitbrain.harness.batch._verify.failure_rate import FailureRate
+from splitbrain.harness.batch._workers.spending import Spending
 from splitbrain.harness.batch.explain.sentences import sentences
-from splitbrain.harness.batch.known_failure import KnownFailure
-from splitbrain.harness.batch.shrink.ddmin import fewest_of
-from splitbrain.harness.batch.verify.failure_rate import FailureRate
 from splitbrain.harness.contracts.faults import spans
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.execution._observing.log_text import severity
+from splitbrain.harness.judging._failures.log_text import severity
 from splitbrain.harness.running.planning import plan_file
-from splitbrain.harness.running.planning._single_hits import grouped, with_single_hits
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.planning._script.single_hits import grouped, with_single_hits
 from splitbrain.harness.running.planning.plan import Branch, Plan
 from splitbrain.harness.running.planning.variations import timed, variation, with_faults
 from splitbrain.harness.running.results.explanation import Continuation, Explanation, Share, TellingLine

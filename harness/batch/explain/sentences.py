@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from splitbrain.harness.contracts._requests import SUMMARY, cause_of
+from splitbrain.harness.contracts._draws.requests import SUMMARY, cause_of
 from splitbrain.harness.running.results.explanation import Explanation
 
 _NAMED_MAX = 6

@@ -15,7 +15,8 @@ from splitbrain.harness.contracts.errors import UnknownName
 from splitbrain.harness.contracts.scalars import ReadAs
 from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.downloads.package import Package
-from splitbrain.harness.running.planning import documents, target_files
+from splitbrain.harness.running.planning._reading import documents
+from splitbrain.harness.running.planning._targets import target_files
 from splitbrain.harness.running.planning.plan import Plan
 
 FOLDER = Path(str(files("splitbrain"))) / "bugs"

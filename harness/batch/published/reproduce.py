@@ -11,14 +11,14 @@ from itertools import chain, takewhile
 from pathlib import Path
 from typing import Any
 
-from splitbrain.harness.batch._spending import Spending
-from splitbrain.harness.batch.gate.judged_run import Judged, JudgedRun, Keep, run_and_judge
+from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun, Keep, run_and_judge
+from splitbrain.harness.batch._workers.spending import Spending
+from splitbrain.harness.batch._workers.worker_processes import WorkerPool
 from splitbrain.harness.batch.published.catalog import PublishedBug, Release
-from splitbrain.harness.batch.worker_processes import WorkerPool
 from splitbrain.harness.contracts.errors import SplitbrainError
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.execution.installing import download
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.execution._starting.installing import download
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 
 
 @dataclass(frozen=True, slots=True)

@@ -15,7 +15,7 @@ from typing import IO, TYPE_CHECKING, Any
 
 from splitbrain.harness.clusters.docker import engine, names
 from splitbrain.harness.clusters.linux import ledger
-from splitbrain.harness.contracts.volumes import Volumes
+from splitbrain.harness.contracts._abilities.volumes import Volumes
 
 if TYPE_CHECKING:
     from docker import APIClient

@@ -42,11 +42,11 @@ from splitbrain.harness.clusters.linux.disks.capability import OF_A_VOLUME
 from splitbrain.harness.clusters.linux.identity import Identity
 from splitbrain.harness.clusters.linux.programs import programs
 from splitbrain.harness.clusters.linux.work import to_its_end
+from splitbrain.harness.contracts._abilities.volumes import Volumes
 from splitbrain.harness.contracts.cluster import CAPABILITIES, IMPAIRMENTS, Network, Processes
 from splitbrain.harness.contracts.errors import ClusterError, HarnessError, Unsupported, UsageError
 from splitbrain.harness.contracts.service import NodeService, Service, has_system, system_of
 from splitbrain.harness.contracts.system import Place, System
-from splitbrain.harness.contracts.volumes import Volumes
 
 if TYPE_CHECKING:
     from docker import APIClient
@@ -189,7 +189,7 @@ class DockerCluster(AgentCluster):
         self._clients.end(name)
 
     async def fill_volumes(self, node: str, volumes: Volumes) -> None:
-        """See `harness.contracts._containers.FillsVolumes`."""
+        """See `harness.contracts._abilities.containers.FillsVolumes`."""
         await to_its_end(partial(_refilling.refill, self._record, self._members[node].settings, volumes))
 
     async def collect_logs(self, directory: Path) -> None:

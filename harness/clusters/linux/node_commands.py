@@ -49,7 +49,7 @@ class NodeCommands:
         return await to_its_end(lambda: [one for node in self._nodes.values() for one in node.take_exits()])
 
     async def reports(self, last: bool) -> dict[str, list[dict[str, Any]]]:
-        """See `harness.contracts.command_suite.ReadsSdkOutput`."""
+        """See `harness.contracts._load.command_suite.ReadsSdkOutput`."""
         return {
             name: self._readers.setdefault(name, sdk_output.Reader(node.logs / logs.SDK)).read(last)
             for name, node in self._nodes.items()

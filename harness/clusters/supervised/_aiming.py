@@ -8,13 +8,13 @@ from typing import Any
 
 from splitbrain.harness.clusters.supervised.control import Control
 from splitbrain.harness.clusters.supervised.nodes import HARNESS
-from splitbrain.harness.contracts._requests import NODES, RESET_S, Aim, Hit, Repetition
+from splitbrain.harness.contracts._draws.requests import NODES, RESET_S, Aim, Hit, Repetition
 from splitbrain.harness.contracts.dependencies import CLIENTS
 from splitbrain.harness.contracts.system import System
 
 
 class Aiming:
-    """The part of the simulated network that implements `harness.contracts._requests.AimsAtRequests`."""
+    """The part of the simulated network that implements `harness.contracts._draws.requests.AimsAtRequests`."""
 
     _control: Control
     _known_hits: Sequence[Hit] = ()

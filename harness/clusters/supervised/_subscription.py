@@ -7,7 +7,7 @@ import socket
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from splitbrain.harness.contracts._changes import Changes
+from splitbrain.harness.contracts._abilities.changes import Changes
 
 _ENDED = "ended "
 

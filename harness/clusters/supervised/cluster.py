@@ -34,6 +34,7 @@ from splitbrain.harness.clusters.supervised.network import Network
 from splitbrain.harness.clusters.supervised.nodes import Node
 from splitbrain.harness.clusters.supervised.processes import Processes
 from splitbrain.harness.clusters.supervised.view import View, is_native
+from splitbrain.harness.contracts._abilities.volumes import Volumes
 from splitbrain.harness.contracts.cluster import CAPABILITIES, IMPAIRMENTS, Cluster, Connection
 from splitbrain.harness.contracts.dependencies import DISRUPTION_CAPABILITIES, EXCHANGES
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
@@ -41,7 +42,6 @@ from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.options import choices, flag, integer, number
 from splitbrain.harness.contracts.service import CommandService, Daemon, LineService, NodeService, has_system, system_of
 from splitbrain.harness.contracts.system import Command, Exit, Finished, Place
-from splitbrain.harness.contracts.volumes import Volumes
 from splitbrain.harness.images import _refilling, node_roots
 from splitbrain.harness.node.connection import TcpConnection
 
@@ -233,7 +233,7 @@ class ProgramsCluster(Cluster):
         return await self._commands.execute(node, command)
 
     async def fill_volumes(self, node: str, volumes: Volumes) -> None:
-        """See `harness.contracts._containers.FillsVolumes`."""
+        """See `harness.contracts._abilities.containers.FillsVolumes`."""
         images = self._home / "images"
         places = node_roots.disk_of(images, node)
         _refilling.refill(images, node, places, volumes)
@@ -249,7 +249,7 @@ class ProgramsCluster(Cluster):
         return self.processes.exits(since)
 
     async def reports(self, last: bool = False) -> Mapping[str, Sequence[Mapping[str, Any]]]:
-        """See `harness.contracts.command_suite.ReadsSdkOutput`."""
+        """See `harness.contracts._load.command_suite.ReadsSdkOutput`."""
         written: dict[str, list[str]] = {}
         for node, name in self._control.ask("sdk"):
             written.setdefault(node, []).append(name)

@@ -37,11 +37,11 @@ class Dependencies:
         return sorted((_named(caller), callee) for caller, callee in links if callee != HARNESS)
 
     async def requests(self) -> Sequence[tuple[str, int, int, int]]:
-        """See `harness.contracts.command_suite.CountsRequests`."""
+        """See `harness.contracts._load.command_suite.CountsRequests`."""
         return [(node, age_ns, sent, served) for node, age_ns, sent, served in self._control.ask("requests")]
 
     async def reach(self) -> Mapping[str, Any]:
-        """See `harness.running.execution.commands._requests.SeesReach`."""
+        """See `harness.running.execution._loads.commands.requests.SeesReach`."""
         found: Mapping[str, Any] = self._control.ask("requests", reach=True)
         return found
 

@@ -13,11 +13,11 @@ from splitbrain.harness.clusters.linux.disks import files
 from splitbrain.harness.clusters.supervised.control import Control
 from splitbrain.harness.clusters.supervised.nodes import Node
 from splitbrain.harness.clusters.supervised.processes import PAUSED, STOPPED, Processes
+from splitbrain.harness.contracts._abilities.simulated_disks import Aim
+from splitbrain.harness.contracts._abilities.volumes import Volumes
 from splitbrain.harness.contracts.cluster import IMPAIRMENTS, Corruption, Impairment
 from splitbrain.harness.contracts.errors import UsageError, check_nodes
 from splitbrain.harness.contracts.faults import Evidence, Status
-from splitbrain.harness.contracts.simulated_disks import Aim
-from splitbrain.harness.contracts.volumes import Volumes
 from splitbrain.harness.images import node_roots
 
 POLL_S = 0.01
@@ -54,11 +54,11 @@ class Disks:
         return self._cut_power(nodes, loses="some")
 
     async def lose_all_unsynced(self, nodes: Sequence[str]) -> Mapping[str, Evidence]:
-        """See `harness.contracts.simulated_disks.SimulatedDisks`."""
+        """See `harness.contracts._abilities.simulated_disks.SimulatedDisks`."""
         return self._cut_power(nodes, loses="all")
 
     async def sync_all(self) -> None:
-        """See `harness.contracts.simulated_disks.SimulatedDisks`."""
+        """See `harness.contracts._abilities.simulated_disks.SimulatedDisks`."""
         self._control.ask("sync")
 
     def _cut_power(self, nodes: Sequence[str], *, loses: str) -> dict[str, Evidence]:
@@ -76,7 +76,7 @@ class Disks:
         return evidence
 
     async def pause_at(self, fault: str, nodes: Sequence[str], aim: Aim) -> Mapping[str, str]:
-        """See `harness.contracts.simulated_disks.SimulatedDisks`."""
+        """See `harness.contracts._abilities.simulated_disks.SimulatedDisks`."""
         try:
             for node in check_nodes(self._processes.nodes, nodes):
                 times = {"selective_ms": aim.selective_s * 1000, "sync_delay_ms": aim.sync_delay_s[node] * 1000}

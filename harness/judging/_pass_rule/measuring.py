@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING
 from splitbrain.harness.contracts.faults import phases, spans
 from splitbrain.harness.contracts.observations import REQUESTS, command_requests, markers
 from splitbrain.harness.judging._pass_rule import outcomes
+from splitbrain.harness.judging._pass_rule.coverage import Coverage, coverage
 from splitbrain.harness.judging._pass_rule.planned import Planned
 from splitbrain.harness.judging.answers import Answers, client_answers
 from splitbrain.harness.judging.common_errors import most_common_error
-from splitbrain.harness.judging.coverage import Coverage, coverage
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History

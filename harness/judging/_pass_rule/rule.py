@@ -22,7 +22,7 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule.outcomes import REQUEST
 
 if TYPE_CHECKING:
-    from splitbrain.harness.judging.coverage import Coverage, FamilyCoverage
+    from splitbrain.harness.judging._pass_rule.coverage import Coverage, FamilyCoverage
 
 _MORE_LOAD = "raise --time or --rate"
 _MORE_FAULTS = "raise --time, or lower --interval"

@@ -20,14 +20,14 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch.worker_processes import WorkerPool
+from splitbrain.harness.batch._workers.worker_processes import WorkerPool
 from splitbrain.harness.contracts.errors import SplitbrainError
 from splitbrain.harness.contracts.foreign_text import printable
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.pytest_plugin import _marker
 from splitbrain.harness.pytest_plugin._scenario import exchange, planning, worker
 from splitbrain.harness.pytest_plugin._scenario.worker import Executed
-from splitbrain.harness.running.execution._scenario.protocol import Ending
+from splitbrain.harness.running.execution._loads.scenario.protocol import Ending
 
 _NO_DEBUGGER = "note: --pdb and --trace cannot enter a scenario, which runs in another process, without a terminal"
 

@@ -77,7 +77,7 @@ def _names(fields: dict[str, Any], field: str) -> list[str]:
 
 def _target(raw: object, item: pytest.Item) -> tuple[str, dict[str, Any]]:
     """Returns the name and options of the target. A file is looked for from the test's directory upwards."""
-    from splitbrain.harness.running.planning import _spellings as spellings
+    from splitbrain.harness.running.planning._reading import spellings
 
     try:
         name, options = spellings.target_and_options(os.fspath(raw) if isinstance(raw, os.PathLike) else raw)

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.execution._scenario.protocol import RESULT_FILE, STACK_FILE, Ending
+from splitbrain.harness.running.execution._loads.scenario.protocol import RESULT_FILE, STACK_FILE, Ending
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,10 +33,10 @@ class Executed:
 def execute(fields: Mapping[str, Any], runs_root: Path, keeps_all: bool) -> Executed:
     """Executes and judges a run. Raises `UsageError` for an invalid plan."""
     # The user's session imports this module for `Executed`, and needs none of these.
-    from splitbrain.harness.running import run
+    from splitbrain.harness.running._launch import run
+    from splitbrain.harness.running.execution._starting.admission import admit
     from splitbrain.harness.running.planning import plan_file
-    from splitbrain.harness.running.planning._admission import admit
-    from splitbrain.harness.running.planning.experiment import resolve
+    from splitbrain.harness.running.planning._resolving.experiment import resolve
     from splitbrain.harness.running.planning.plan import Plan
     from splitbrain.harness.running.run_directory import RunFolder
 

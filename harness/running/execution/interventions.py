@@ -11,7 +11,7 @@ from splitbrain.harness.contracts.cluster import Cluster, Reseeds, RunsCommands
 from splitbrain.harness.contracts.errors import NodeError
 from splitbrain.harness.contracts.randomness import BranchingStreams
 from splitbrain.harness.contracts.system import Command, Finished
-from splitbrain.harness.running.planning.experiment import Experiment
+from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.run_directory import RunFolder
 
 _QUESTION, _ANSWER = "question.json", "answer.json"

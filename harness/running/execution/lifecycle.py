@@ -17,7 +17,7 @@ from typing import Any, Protocol
 
 from splitbrain.harness._core import Recorder
 from splitbrain.harness.contracts import payloads
-from splitbrain.harness.contracts._changes import Pacer, Signal, changes_of
+from splitbrain.harness.contracts._abilities.changes import Pacer, Signal, changes_of
 from splitbrain.harness.contracts.cluster import Cluster, SupervisedCluster
 from splitbrain.harness.contracts.errors import HarnessError, HealError, NodeError, RecordingError
 from splitbrain.harness.contracts.generators import Generator, any, clients, concat, nemesis, on, phases
@@ -26,28 +26,29 @@ from splitbrain.harness.contracts.operation import PHASE, REPLICAS, Operation
 from splitbrain.harness.contracts.optional_attributes import OfTarget, OfWorkload
 from splitbrain.harness.contracts.quotas import EnforcesQuotas
 from splitbrain.harness.contracts.target import Replicated, WritesLogs
-from splitbrain.harness.running.execution import _distant_clients, _guessed_client, interventions
-from splitbrain.harness.running.execution._deadline_reads import settle_time
+from splitbrain.harness.running.execution import interventions
+from splitbrain.harness.running.execution._clients import distant_clients, guessed_client
+from splitbrain.harness.running.execution._clients.large_values import PayloadClient
+from splitbrain.harness.running.execution._faults.active_faults import InForce
+from splitbrain.harness.running.execution._faults.after_load import AfterLoad, IfConnected
+from splitbrain.harness.running.execution._faults.injector import FaultInjector, healing
+from splitbrain.harness.running.execution._loads.load_phase import injectors_of, load_of
+from splitbrain.harness.running.execution._loads.scenario.load import ScenarioLoad
 from splitbrain.harness.running.execution._observing.quotas import within
 from splitbrain.harness.running.execution._observing.replicas import compare_replicas
+from splitbrain.harness.running.execution._observing.self_checks import SelfChecks
 from splitbrain.harness.running.execution._observing.watchdog import WATCHDOG, Watchdog
-from splitbrain.harness.running.execution._scenario.load import ScenarioLoad
-from splitbrain.harness.running.execution._starting import RunningSystem
-from splitbrain.harness.running.execution.active_faults import InForce
-from splitbrain.harness.running.execution.after_load import AfterLoad, IfConnected
+from splitbrain.harness.running.execution._probes.probes import Probes
+from splitbrain.harness.running.execution._settling.deadline_reads import settle_time
+from splitbrain.harness.running.execution._settling.settling import settling
+from splitbrain.harness.running.execution._starting.running_system import RunningSystem
 from splitbrain.harness.running.execution.background import Spawn, background
-from splitbrain.harness.running.execution.faults.injector import FaultInjector, healing
 from splitbrain.harness.running.execution.interpreter import interpret
 from splitbrain.harness.running.execution.journal import Journal
-from splitbrain.harness.running.execution.large_values import PayloadClient
 from splitbrain.harness.running.execution.live_checks import Standings, Stop, Watch, until_violation
-from splitbrain.harness.running.execution.load_phase import injectors_of, load_of
-from splitbrain.harness.running.execution.probes import Probes
-from splitbrain.harness.running.execution.self_checks import SelfChecks
-from splitbrain.harness.running.execution.settling import settling
 from splitbrain.harness.running.execution.streaming import Watched
+from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning._secrets.confidential import RedactingRecorder
-from splitbrain.harness.running.planning.experiment import Experiment
 from splitbrain.harness.running.run_directory import Epoch, RunFolder
 
 HARNESS = "harness"
@@ -219,7 +220,7 @@ class _Life:
         operations = probes.remembering(workload.generator())
         load = load_of(self.experiment, injectors, self.recorder, operations)
         load = scenario.generator(load, HARNESS) if scenario else checks.load(load, injectors)
-        unless_rejected = partial(_guessed_client.unless_rejected, self.experiment.target, self.recorder)
+        unless_rejected = partial(guessed_client.unless_rejected, self.experiment.target, self.recorder)
         rehearsals = [settling(self.experiment, self.recorder)] if plan.recovery else []
         last_checks = [*compared, *checks.final(HARNESS), *map(unless_rejected, probes.final(HARNESS))]
         healed = concat(
@@ -254,7 +255,7 @@ class _Life:
     def _clients(self, in_force: InForce, spawn: Spawn) -> Callable[[str], Any]:
         """Returns a function that creates a client for a node, in that node's region."""
         experiment, plan = self.experiment, self.experiment.plan
-        views = _distant_clients.views(self.cluster, experiment.layout, experiment.system.serving, in_force, spawn)
+        views = distant_clients.views(self.cluster, experiment.layout, experiment.system.serving, in_force, spawn)
 
         def make(node: str) -> Any:
             client = experiment.target.client(plan.workload.name, views[node], node)

@@ -18,8 +18,8 @@ from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.judging import flows
-from splitbrain.harness.running.planning._factories import checker_factory
-from splitbrain.harness.running.planning.experiment import Experiment
+from splitbrain.harness.running.planning._resolving.experiment import Experiment
+from splitbrain.harness.running.planning._resolving.factories import checker_factory
 
 
 class Stream(Protocol):

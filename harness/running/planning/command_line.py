@@ -9,7 +9,7 @@ from typing import Any
 
 from splitbrain.harness.contracts.errors import SplitbrainError
 from splitbrain.harness.contracts.units import format_duration, format_size
-from splitbrain.harness.running.planning._factories import first_workload
+from splitbrain.harness.running.planning._resolving.factories import first_workload
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
 _SIMPLE = ("nodes", "concurrency")

@@ -266,7 +266,7 @@ def _nodes(options: Options) -> tuple[int, int]:
 
 
 def _with_handovers(options: Options, cluster: str, seed: int) -> Plan:
-    """Returns a plan that isolates each new leader (`harness.running.execution.faults.handover`).
+    """Returns a plan that isolates each new leader (`harness.running.execution._faults.handover`).
 
     The timeout is long enough for a former leader to respond after the partition heals.
     """

@@ -23,7 +23,7 @@ from pydantic import (
 )
 
 from splitbrain.harness.contracts import payloads
-from splitbrain.harness.contracts._arrivals import Arrivals
+from splitbrain.harness.contracts._load.arrivals import Arrivals
 from splitbrain.harness.contracts._validation import Duration as Duration
 from splitbrain.harness.contracts._validation import Strict
 from splitbrain.harness.contracts.claims import Expectation
@@ -31,12 +31,13 @@ from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.quotas import Quotas
 from splitbrain.harness.contracts.units import format_size, size_bytes
 from splitbrain.harness.downloads.package import Package
-from splitbrain.harness.running.planning import _overriding as overriding
-from splitbrain.harness.running.planning import _regions, documents, target_files, target_paths
+from splitbrain.harness.running.planning._reading import documents, overriding
+from splitbrain.harness.running.planning._reading.plugin_types import CLUSTER, EXPECTATION, NEMESIS, TARGET, WORKLOAD
+from splitbrain.harness.running.planning._reading.spellings import name_and_options as name_and_options
+from splitbrain.harness.running.planning._regions import regions as _regions
 from splitbrain.harness.running.planning._script import entries, layout
 from splitbrain.harness.running.planning._secrets import secret_references
-from splitbrain.harness.running.planning._spellings import name_and_options as name_and_options
-from splitbrain.harness.running.planning.plugin_types import CLUSTER, EXPECTATION, NEMESIS, TARGET, WORKLOAD
+from splitbrain.harness.running.planning._targets import target_files, target_paths
 
 NODES_MAX = 100
 CONCURRENCY_MAX = 10_000

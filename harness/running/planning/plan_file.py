@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import os
 
-from splitbrain.harness.running.planning import target_paths
+from splitbrain.harness.running.planning._resolving.experiment import secrets_of
 from splitbrain.harness.running.planning._script.entries import Entry
 from splitbrain.harness.running.planning._secrets import literal_secrets, secret_references
-from splitbrain.harness.running.planning.experiment import secrets_of
+from splitbrain.harness.running.planning._targets import target_paths
 from splitbrain.harness.running.planning.inputs import Inputs, field_hashes
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec, load
 from splitbrain.harness.running.run_directory import RunFolder

@@ -9,15 +9,15 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from splitbrain.harness.contracts import _own_faults
-from splitbrain.harness.contracts._draws import COMMAND, ELECTION, ROTATION
+from splitbrain.harness.contracts._draws.parameters import COMMAND, ELECTION, ROTATION
+from splitbrain.harness.contracts._load import own_faults
 from splitbrain.harness.contracts.faults import Status, family_of
 from splitbrain.harness.contracts.nemesis import ROLES
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.system import System
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning._script import entries, recording, trimming
-from splitbrain.harness.running.planning._single_hits import with_single_hits
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning._script.single_hits import with_single_hits
 from splitbrain.harness.running.planning.plan import FaultTime, Plan, PluginSpec
 
 _STRETCH_MAX = 1.25
@@ -49,7 +49,7 @@ def timed(plan: Plan, spans: Sequence[Mapping[str, Any]]) -> Plan:
     """
     experiment = resolve(with_single_hits(plan, spans))
     plan, system = experiment.plan, experiment.system
-    spans = _own_faults.of_plan(spans)
+    spans = own_faults.of_plan(spans)
     injected = [span for span in spans if span["status"] != Status.SKIPPED]
     planned = plan.timed_faults
     reacting = {span["family"] for span in spans if _when(span) not in _SCRIPTABLE and span["id"] not in planned}

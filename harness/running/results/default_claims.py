@@ -16,9 +16,9 @@ from pathlib import Path
 from typing import Any
 
 from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts._load.command_suite import HasCaveats
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.claims import Claim
-from splitbrain.harness.contracts.command_suite import HasCaveats
 from splitbrain.harness.contracts.faults import nemesis_ops, phases, spans
 from splitbrain.harness.contracts.faults.description import covers
 from splitbrain.harness.contracts.history import History
@@ -44,10 +44,11 @@ from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.contracts.units import format_duration
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._failures.start_errors import failed_starts
 from splitbrain.harness.judging.judge import ClaimVerdict
-from splitbrain.harness.judging.start_errors import failed_starts
-from splitbrain.harness.running.execution import _guessed_client, probes
-from splitbrain.harness.running.planning.experiment import Experiment
+from splitbrain.harness.running.execution._clients import guessed_client
+from splitbrain.harness.running.execution._probes import probes
+from splitbrain.harness.running.planning._resolving.experiment import Experiment
 
 _SUBJECTS = {
     EXIT: NO_CRASH,
@@ -65,7 +66,7 @@ def judge(experiment: Experiment, history: History, logs: Path) -> tuple[list[Cl
     defaults = _defaults(experiment, history)
     verdicts = replace(experiment, claims=[*experiment.claims, *defaults]).judge(history, logs)
     target = experiment.target
-    if advice := _guessed_client.advice(target, history):
+    if advice := guessed_client.advice(target, history):
         verdicts = [
             replace(verdict, why=advice) if verdict.verdict is Verdict.INCONCLUSIVE else verdict for verdict in verdicts
         ]

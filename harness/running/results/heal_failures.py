@@ -16,9 +16,9 @@ from splitbrain.harness.contracts.faults import Effect, FaultSpan, Status, nemes
 from splitbrain.harness.contracts.faults.description import STARTING
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.judging._failures.crashes import CRASH, RESTART
+from splitbrain.harness.judging._failures.start_errors import FailedStart, failed_starts
 from splitbrain.harness.judging.common_errors import error_text
-from splitbrain.harness.judging.start_errors import FailedStart, failed_starts
-from splitbrain.harness.running.execution._observing.watchdog import CRASH, RESTART
 
 RELAPSE_NS = 5_000_000_000
 """A node must stay up for this long after a restart. If it crashes sooner, its recovery counts as failed."""

@@ -10,7 +10,7 @@ from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running.planning import command_line
-from splitbrain.harness.running.planning.experiment import Experiment
+from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.run_directory import FORMAT, RunFolder
 
 

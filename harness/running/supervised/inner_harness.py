@@ -6,10 +6,10 @@ import sys
 from pathlib import Path
 
 from splitbrain.harness.contracts.errors import SplitbrainError
-from splitbrain.harness.running.execution.first_start import set_up_and_stop
+from splitbrain.harness.running.execution._starting.first_start import set_up_and_stop
 from splitbrain.harness.running.execution.lifecycle import run_on_cluster
 from splitbrain.harness.running.execution.streaming import ending
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import load
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.harness.running.supervised import events

@@ -19,20 +19,20 @@ from splitbrain.harness.clusters.supervised import refusals
 from splitbrain.harness.clusters.supervised._layers import storage as layer_storage
 from splitbrain.harness.clusters.supervised.cluster import collect_logs
 from splitbrain.harness.clusters.supervised.supervisor import Supervisor
+from splitbrain.harness.contracts._load.command_suite import HasCommandSuite
 from splitbrain.harness.contracts.cluster import SupervisedCluster
-from splitbrain.harness.contracts.command_suite import HasCommandSuite
 from splitbrain.harness.contracts.errors import ClusterError
 from splitbrain.harness.contracts.foreign_text import printable
 from splitbrain.harness.contracts.service import system_of
 from splitbrain.harness.downloads.fetching import COMPLETE, cache
-from splitbrain.harness.running.execution.installing import installed
+from splitbrain.harness.running.execution._probes.probes import bound_s
+from splitbrain.harness.running.execution._starting.installing import installed
 from splitbrain.harness.running.execution.lifecycle import Progress
 from splitbrain.harness.running.execution.live_checks import Stop
-from splitbrain.harness.running.execution.probes import bound_s
-from splitbrain.harness.running.planning import target_paths
-from splitbrain.harness.running.planning._scenario.libraries import installed_versions
+from splitbrain.harness.running.planning._loads.scenario.libraries import installed_versions
+from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning._secrets.masks import rewrite
-from splitbrain.harness.running.planning.experiment import Experiment, resolve
+from splitbrain.harness.running.planning._targets import target_paths
 from splitbrain.harness.running.planning.inputs import Inputs
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run_directory import RunFolder
@@ -62,7 +62,7 @@ def run_in_simulation(experiment: Experiment, run: RunFolder, progress: Progress
     Writes the supervisor's report to `run.simulation`.
     """
     reader, report = simulate(experiment, run, progress)
-    # Relay the inner harness's warnings, unless a batch command disabled them (`harness.batch.worker_processes`).
+    # Relay the inner harness's warnings, unless a batch command disabled them (`harness.batch._workers`).
     if logging.getLogger("splitbrain").isEnabledFor(logging.WARNING):
         sys.stderr.write(printable(experiment.confidential.hide(reader.output), keep="\n\t"))
     run.write(run.simulation, json.dumps(experiment.confidential.masks.encode_record(report), indent=1) + "\n")

@@ -13,8 +13,8 @@ from pathlib import Path
 from typing import Any
 
 from splitbrain.harness.contracts.errors import ClusterError
-from splitbrain.harness.running.planning import target_paths
-from splitbrain.harness.running.planning.experiment import Experiment
+from splitbrain.harness.running.planning._resolving.experiment import Experiment
+from splitbrain.harness.running.planning._targets import target_paths
 from splitbrain.harness.running.planning.file_records import is_below
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from splitbrain.harness.running.supervised.disk_copy import DiskCopy

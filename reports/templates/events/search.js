@@ -1,4 +1,4 @@
-// The search syntax. `harness/running/timeline/search.py` describes it.
+// The search syntax. `harness/running/_timeline/search.py` describes it.
 const literal = (text) => text.replace(/[.*+?^${}()|[\]\\]/g, "\\$&");
 const isNumber = (text) => /^\d+$/.test(text);
 

@@ -8,7 +8,7 @@ from splitbrain._compat.constants import INT64_MAX
 from splitbrain.harness.contracts.checker import Budget, Checker, Result
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.history import History
-from splitbrain.harness.running.planning.stored_tests import Translating
+from splitbrain.harness.judging._models.stored_tests import Translating
 
 
 def whole(name: str, value: object) -> int:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from pathlib import Path
 
-from splitbrain.harness.running.planning import documents
+from splitbrain.harness.running.planning._reading import documents
 from splitbrain.targets.compose import merging, normalizing, tree
 
 

@@ -12,7 +12,7 @@ from splitbrain.harness.contracts.generators.context import Context
 from splitbrain.harness.contracts.generators.protocol import Answer, Generator, node
 from splitbrain.harness.contracts.nemesis import Nemesis
 from splitbrain.harness.contracts.randomness import Streams
-from splitbrain.harness.running.execution.faults.schedule import FAILOVER, HANDOVER, ROTATION, schedule, when_of
+from splitbrain.harness.running.execution._faults.schedule import FAILOVER, HANDOVER, ROTATION, schedule, when_of
 
 
 def why_never_bit(family: str, resolved: Mapping[str, Any], healed: Mapping[str, Evidence]) -> str:

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.running.planning import documents
+from splitbrain.harness.running.planning._reading import documents
 from splitbrain.harness.running.planning.plan import CONCURRENCY_MAX as CONCURRENCY_MAX
 from splitbrain.harness.running.planning.plan import NODES_MAX as NODES_MAX
 from splitbrain.harness.running.planning.plan import CheckBudget, Plan, PluginSpec

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from splitbrain.harness.batch.attempts import try_plan
+from splitbrain.harness.batch._known_failures.attempts import try_plan
 from splitbrain.harness.running.planning.plan import Plan
 
 

@@ -1,4 +1,4 @@
-"""The client of the run that learns an API (see `harness.contracts._learning`)."""
+"""The client of the run that learns an API (see `harness.contracts._load.learning`)."""
 
 from __future__ import annotations
 

@@ -30,7 +30,7 @@ _log = logging.getLogger("splitbrain")
 
 
 class ApiNotebook:
-    """Implements `harness.contracts._learning.Notebook`. `settings` have the values of their secrets."""
+    """Implements `harness.contracts._load.learning.Notebook`. `settings` have the values of their secrets."""
 
     workload = WORKLOAD
 

@@ -14,7 +14,7 @@ from splitbrain.harness.contracts.client import Client
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.contracts.workload import Workload
-from splitbrain.harness.running.planning import documents
+from splitbrain.harness.running.planning._reading import documents
 from splitbrain.harness.running.planning._secrets.secret_references import map_texts
 from splitbrain.targets.program import templates
 from splitbrain.targets.program._api.client import ApiClient, used_values

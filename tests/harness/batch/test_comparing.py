@@ -10,16 +10,15 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch import tradeoff
-from splitbrain.harness.batch._comparing import cells, conditions, contenders
+from splitbrain.harness.batch._comparing import cells, conditions, contenders, tradeoff
+from splitbrain.harness.batch._comparing.comparison import columns, judged_on_something
 from splitbrain.harness.batch._comparing.pooling import pooled
-from splitbrain.harness.batch.comparison import columns, judged_on_something
-from splitbrain.harness.cli import _comparison_csv, cap_table
-from splitbrain.harness.contracts._arrivals import SPARE_PROCESS, UNSERVED
+from splitbrain.harness.cli._comparing import cap_table, csv_rows
+from splitbrain.harness.contracts._load.arrivals import SPARE_PROCESS, UNSERVED
 from splitbrain.harness.contracts.errors import PlanError, UsageError
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running._launch.run import Outcome
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
-from splitbrain.harness.running.run import Outcome
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.reports.compare import ComparisonRow, comparison
 from splitbrain.workloads.checkout import Checkout
@@ -133,7 +132,7 @@ def test_the_pooled_model_is_the_strongest_that_no_run_refuted() -> None:
 def test_the_page_the_markdown_and_the_csv_have_the_same_figures(three_runs: dict[str, Any], tmp_path: Path) -> None:
     targets = {"=raft": three_runs}
     assert "| east | =raft | 400 (100–900) | 200 | 50.0 % (25.0–75.0) |" in cap_table.markdown(targets, "caption")
-    rows = list(csv.reader(io.StringIO(_comparison_csv.text(targets))))
+    rows = list(csv.reader(io.StringIO(csv_rows.text(targets))))
     assert ["'=raft", "east", "latency_ms.read.p50", "400.0", "100.0", "900.0"] in rows
     assert ["'=raft", "east", "cut_off.share", "0.5", "0.25", "0.75"] in rows
     page = parse(comparison([ComparisonRow.of("=raft", three_runs, tmp_path)]))

@@ -8,12 +8,12 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch.comparison import columns, everybody, rank
+from splitbrain.harness.batch._comparing.comparison import columns, everybody, rank
 from splitbrain.harness.contracts.history import History
-from splitbrain.harness.running.planning._factories import first_workload
-from splitbrain.harness.running.planning.experiment import Experiment, resolve
+from splitbrain.harness.running._launch.run import Outcome
+from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
+from splitbrain.harness.running.planning._resolving.factories import first_workload
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run import Outcome
 from splitbrain.harness.running.run_directory import RunFolder
 from tests.histories import FAIL, INFO, Script
 

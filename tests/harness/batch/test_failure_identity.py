@@ -10,15 +10,15 @@ from pathlib import Path
 import pytest
 import yaml
 
-from splitbrain.harness.batch.campaign.findings import findings
-from splitbrain.harness.batch.campaign.record import Failure
-from splitbrain.harness.batch.causes import causes_of
-from splitbrain.harness.batch.gate import baseline
-from splitbrain.harness.batch.gate.answer import fingerprint
-from splitbrain.harness.batch.gate.baseline import Accepted
-from splitbrain.harness.batch.gate.judged_run import ANOMALIES_MAX, Judged, Violation, _retained
-from splitbrain.harness.batch.known_failure import KnownFailure, subject_of
+from splitbrain.harness.batch._gate import baseline
+from splitbrain.harness.batch._gate.answer import fingerprint
+from splitbrain.harness.batch._gate.baseline import Accepted
+from splitbrain.harness.batch._gate.judged_run import ANOMALIES_MAX, Judged, Violation, _retained
+from splitbrain.harness.batch._known_failures.known_failure import KnownFailure, subject_of
+from splitbrain.harness.batch.campaign._recording.record import Failure
+from splitbrain.harness.batch.campaign._results.findings import findings
 from splitbrain.harness.contracts.checker import Anomaly
+from splitbrain.harness.judging._failures.causes import causes_of
 from splitbrain.harness.running.run_directory import RunFolder
 from tests.harness.batch.campaign.runs import FAIL, PASS, ran
 from tests.harness.batch.gate.test_case_status import TODAY, after, standing

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from splitbrain.harness import __version__
-from splitbrain.harness.batch import fingerprint
-from splitbrain.harness.batch.fingerprint import CODE, PROGRAM
+from splitbrain.harness.batch._workers import fingerprint
+from splitbrain.harness.batch._workers.fingerprint import CODE, PROGRAM
 from splitbrain.harness.contracts.target import LineService
 
 

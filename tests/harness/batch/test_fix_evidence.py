@@ -9,10 +9,10 @@ from math import comb
 import pytest
 import yaml
 
-from splitbrain.harness.batch.log_patterns import Line, pattern
-from splitbrain.harness.batch.verify.evidence import RARER, lowest_rate, runs_needed
-from splitbrain.harness.batch.verify.failure_rate import FAILURES_ENOUGH
-from splitbrain.harness.batch.verify.regression import _with_claim
+from splitbrain.harness.batch._known_failures.log_patterns import Line, pattern
+from splitbrain.harness.batch._verify.evidence import RARER, lowest_rate, runs_needed
+from splitbrain.harness.batch._verify.failure_rate import FAILURES_ENOUGH
+from splitbrain.harness.batch._verify.regression import _with_claim
 
 needed = cache(runs_needed)
 

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.harness.batch.gate import answer, claims_file
-from splitbrain.harness.batch.gate.case_status import CaseStatus
-from splitbrain.harness.batch.gate.judged_run import Judged, JudgedRun
+from splitbrain.harness.batch._gate import answer, claims_file
+from splitbrain.harness.batch._gate.case_status import CaseStatus
+from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun
 from splitbrain.harness.cli import gate_table
 from splitbrain.harness.contracts.observations import Property
 from splitbrain.harness.contracts.verdict import Verdict

@@ -11,10 +11,10 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch import fingerprint, machines, ray_pool, ray_worker
-from splitbrain.harness.batch.gate.judged_run import Keep
-from splitbrain.harness.batch.ray_worker import VersionMismatch
-from splitbrain.harness.batch.worker_processes import WorkerDied, WorkerPool
+from splitbrain.harness.batch._gate.judged_run import Keep
+from splitbrain.harness.batch._workers import fingerprint, machines, ray_pool, ray_worker
+from splitbrain.harness.batch._workers.ray_worker import VersionMismatch
+from splitbrain.harness.batch._workers.worker_processes import WorkerDied, WorkerPool
 from splitbrain.harness.contracts.errors import ClusterError, UsageError
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from tests.sockets import reserved_port

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.harness.batch import run_archive
+from splitbrain.harness.batch._workers import run_archive
 from splitbrain.harness.contracts.errors import HarnessError
 
 

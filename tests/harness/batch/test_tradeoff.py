@@ -8,13 +8,13 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch import tradeoff
-from splitbrain.harness.batch.comparison import columns
+from splitbrain.harness.batch._comparing import tradeoff
+from splitbrain.harness.batch._comparing.comparison import columns
 from splitbrain.harness.contracts import plugins
-from splitbrain.harness.running.planning._factories import checker_factory
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running._launch.run import attempt
+from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.planning._resolving.factories import checker_factory
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run import attempt
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.workloads.checkout import Checkout
 from splitbrain.workloads.register import Register

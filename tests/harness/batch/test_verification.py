@@ -11,13 +11,12 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.batch import _objections as objections
-from splitbrain.harness.batch.attempts import Attempt, try_plan
-from splitbrain.harness.batch.gate import claims_file
-from splitbrain.harness.batch.gate.judged_run import Keep, run_and_judge
-from splitbrain.harness.batch.known_failure import KnownFailure
-from splitbrain.harness.batch.verify import _new_build as new_build
-from splitbrain.harness.batch.verify import failure_rate
-from splitbrain.harness.batch.verify.verification import Verification
+from splitbrain.harness.batch._gate import claims_file
+from splitbrain.harness.batch._gate.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch._known_failures.attempts import Attempt, try_plan
+from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+from splitbrain.harness.batch._verify import failure_rate, new_build
+from splitbrain.harness.batch._verify.verification import Verification
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.errors import PlanError
 from splitbrain.harness.contracts.history import History

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.harness.batch.worker_processes import WorkerDied, WorkerPool
+from splitbrain.harness.batch._workers.worker_processes import WorkerDied, WorkerPool
 from splitbrain.harness.contracts.errors import HarnessError
 
 WAIT_S = 60.0
@@ -148,7 +148,7 @@ def test_waiting_ends_in_time() -> None:
 
 CONTROLLER = """
 import sys
-from splitbrain.harness.batch.worker_processes import WorkerPool
+from splitbrain.harness.batch._workers.worker_processes import WorkerPool
 from test_worker_processes import linger
 if __name__ == "__main__":
     with WorkerPool(1) as workers:

@@ -26,8 +26,8 @@ from splitbrain.harness.contracts.errors import ClusterError, NodeError, Unsuppo
 from splitbrain.harness.contracts.faults import Status
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.target import CommandService, Daemon
-from splitbrain.harness.running.planning._admission import admit
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.execution._starting.admission import admit
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 
 NODES = ("n1", "n2", "n3")

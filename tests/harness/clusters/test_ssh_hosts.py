@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from splitbrain.harness.clusters.ssh import hosts
 from splitbrain.harness.clusters.ssh.hosts import Host, Settings
 from splitbrain.harness.contracts.errors import PlanError, UsageError
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 
 
@@ -57,7 +57,7 @@ def test_whatever_is_written_is_a_machine_or_a_usage_error(text: str) -> None:
     ],
 )
 def test_a_secret_in_a_plan_is_refused_before_the_run_has_a_folder_and_not_repeated(options: dict[str, object]) -> None:
-    """`resolve` comes before anything is written, see `harness.running.run.execute`."""
+    """`resolve` comes before anything is written, see `harness.running._launch.run.execute`."""
     plan = Plan.build({"target": "raft", "nodes": 1, "cluster": {"ssh": options}})
     with pytest.raises(UsageError) as refused:
         resolve(plan)

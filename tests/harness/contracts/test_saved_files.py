@@ -9,12 +9,12 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from splitbrain.harness.batch.gate import claims_file
+from splitbrain.harness.batch._gate import claims_file
 from splitbrain.harness.cli.check_command import command as check
 from splitbrain.harness.cli.history_command import command as history
 from splitbrain.harness.contracts.errors import HistoryError, PlanError
 from splitbrain.harness.contracts.history import History
-from splitbrain.harness.running.planning import documents
+from splitbrain.harness.running.planning._reading import documents
 
 EDN = """{:process 0, :type :invoke, :f :write, :value "é", :time 10}
 {:process 0, :type :ok, :f :write, :value "é", :time 20}

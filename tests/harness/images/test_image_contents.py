@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running._launch.run import decide
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run import decide
 from splitbrain.targets.program import start_dates
 from tests.images import Entry, directory, entry, layer, oci_archive, programs
 from tests.supervised import needs_namespaces

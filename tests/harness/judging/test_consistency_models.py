@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from splitbrain.harness.contracts import plugins
-from splitbrain.harness.judging.consistency_models import LADDER
+from splitbrain.harness.judging._models.consistency_models import LADDER
 
 
 def test_every_rung_names_checkers_that_exist() -> None:

@@ -3,8 +3,8 @@
 from collections.abc import Collection
 
 from splitbrain.harness.contracts.faults import spans
+from splitbrain.harness.judging._pass_rule.coverage import TRIED, Coverage, coverage
 from splitbrain.harness.judging.answers import client_answers
-from splitbrain.harness.judging.coverage import TRIED, Coverage, coverage
 from tests.histories import FAIL, INFO, Script, applied, indeterminate, skipped
 
 

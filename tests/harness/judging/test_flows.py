@@ -13,7 +13,7 @@ from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging import flows
 from splitbrain.harness.judging.judge import ClaimVerdict, judge, validate
-from splitbrain.harness.running.planning._factories import checker_factory
+from splitbrain.harness.running.planning._resolving.factories import checker_factory
 from splitbrain.workloads.catalog import Catalog
 from splitbrain.workloads.shop import Shop
 from tests.histories import FAIL, Script

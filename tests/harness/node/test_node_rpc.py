@@ -10,7 +10,7 @@ import pytest
 
 from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.node import RpcError
-from splitbrain.harness.running.execution import rpc
+from splitbrain.harness.running.execution._clients import rpc
 
 
 class Raising:

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from splitbrain.harness.clusters.sim import SimCluster
 from splitbrain.harness.contracts.faults import Status, spans
 from splitbrain.harness.judging.partition_sides import Side, regimes
-from splitbrain.harness.running.execution.active_faults import FaultImpact, InForce
+from splitbrain.harness.running.execution._faults.active_faults import FaultImpact, InForce
 from splitbrain.harness.running.planning.command_line import command
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.nemeses.kill import Kill

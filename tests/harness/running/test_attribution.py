@@ -6,7 +6,7 @@ from typing import Any
 
 from splitbrain.harness.clusters.supervised.nodes import HARNESS
 from splitbrain.harness.judging.messages import Topic, decoded
-from splitbrain.harness.running.replay._attribution import Attribution
+from splitbrain.harness.running._replay.attribution import Attribution
 from tests.histories import Script, ns
 
 OPAQUE = {"type": "binary"}

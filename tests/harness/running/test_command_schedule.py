@@ -11,15 +11,15 @@ from typing import Any, NamedTuple
 import pytest
 
 from splitbrain.harness._core import Recorder
-from splitbrain.harness.contracts.command_suite import Kind, SuiteCommand
+from splitbrain.harness.contracts._load.command_suite import Kind, SuiteCommand
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.observations import commands
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.system import Command, Finished
+from splitbrain.harness.running.execution._loads.commands.launcher import Launcher
+from splitbrain.harness.running.execution._loads.commands.runner import Runner
+from splitbrain.harness.running.execution._loads.commands.selection import select
 from splitbrain.harness.running.execution.background import background
-from splitbrain.harness.running.execution.commands.launcher import Launcher
-from splitbrain.harness.running.execution.commands.runner import Runner
-from splitbrain.harness.running.execution.commands.selection import select
 from splitbrain.harness.running.execution.journal import Journal
 from tests.simulated import in_virtual_time
 

@@ -7,12 +7,12 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch.gate.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch._gate.judged_run import Keep, run_and_judge
 from splitbrain.harness.clusters.sim.machine import Process
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running._launch.run import Outcome, conclude, execute
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run import Outcome, conclude, execute
 
 KILL = {"nemeses": [{"name": "kill", "targets": ["n1"]}], "fault_times": {"kill-1": {"at": 0.1, "lasts": 0.3}}}
 

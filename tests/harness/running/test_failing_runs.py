@@ -19,11 +19,11 @@ from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.judge import violations
 from splitbrain.harness.judging.witness import witness
+from splitbrain.harness.running._launch.run import execute
+from splitbrain.harness.running._replay.attribution import Attribution
 from splitbrain.harness.running.planning import maelstrom
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.replay._attribution import Attribution
-from splitbrain.harness.running.run import execute
 from tests.tiers import unavailable
 
 LONER = Path(__file__).parents[2] / "targets" / "maelstrom_nodes" / "loner.py"
@@ -92,7 +92,9 @@ def explained(
     caplog: pytest.LogCaptureFixture,
     capsys: pytest.CaptureFixture[str],
 ) -> Any:
-    monkeypatch.setattr("splitbrain.harness.running.run.REPEATING_S_MIN", 3600.0)  # a busy machine must not matter
+    monkeypatch.setattr(
+        "splitbrain.harness.running._launch.run.REPEATING_S_MIN", 3600.0
+    )  # a busy machine must not matter
 
     def check(plan: Plan) -> None:
         outcome = execute(resolve(plan), tmp_path)

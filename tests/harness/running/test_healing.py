@@ -10,20 +10,20 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch import comparison
-from splitbrain.harness.batch.gate import claims_file
-from splitbrain.harness.batch.gate.baseline import Accepted
-from splitbrain.harness.batch.gate.case_status import CaseStatus
-from splitbrain.harness.batch.gate.judged_run import Judged, JudgedRun, Keep, run_and_judge
-from splitbrain.harness.cli import compare
+from splitbrain.harness.batch._comparing import comparison
+from splitbrain.harness.batch._gate import claims_file
+from splitbrain.harness.batch._gate.baseline import Accepted
+from splitbrain.harness.batch._gate.case_status import CaseStatus
+from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun, Keep, run_and_judge
+from splitbrain.harness.cli._comparing import compare
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import NodeError
 from splitbrain.harness.contracts.faults import Evidence, Fault, Status, nemesis_ops
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running._launch.run import Outcome, conclude, execute
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run import Outcome, conclude, execute
 from splitbrain.nemeses.kill import Kill
 from splitbrain.nemeses.partition import Partition
 

@@ -14,9 +14,9 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.contracts.errors import SplitbrainError, UsageError
+from splitbrain.harness.running._replay import importing, secret_files
 from splitbrain.harness.running.planning._secrets.confidential import Confidential
 from splitbrain.harness.running.planning.file_records import CACHED_BYTES_MIN, describe, sha256
-from splitbrain.harness.running.replay import importing, secret_files
 from tests.tiers import examples
 
 CONTENT = b"content"

@@ -6,10 +6,10 @@ import json
 
 import pytest
 
-from splitbrain.harness.batch.gate import claims_file
+from splitbrain.harness.batch._gate import claims_file
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.running.planning._admission import admit
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.execution._starting.admission import admit
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan, load
 
 SECRET = "c2VjcmV0IG9mIGEgdGVzdA"

@@ -13,9 +13,9 @@ from splitbrain.harness.batch.published.difference import label
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Type
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running._launch.run import execute
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run import execute
 
 
 def why(*answers: tuple[str, Any]) -> str:

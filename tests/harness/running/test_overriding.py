@@ -10,11 +10,11 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.batch import selftest
-from splitbrain.harness.batch.gate import claims_file
-from splitbrain.harness.cli.plan_from_options import plan_from
+from splitbrain.harness.batch._gate import claims_file
+from splitbrain.harness.cli._options.plan_from_options import plan_from
 from splitbrain.harness.cli.run_command import command as run
 from splitbrain.harness.contracts.errors import PlanError, UsageError
-from splitbrain.harness.running.planning._spellings import target_and_options
+from splitbrain.harness.running.planning._reading.spellings import target_and_options
 from splitbrain.harness.running.planning.plan import Plan
 
 THIN = "target: {name: quorum, n: 5, r: 1, w: 1}\n"

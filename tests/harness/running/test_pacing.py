@@ -10,15 +10,15 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch.shrink import Limits, shrink
+from splitbrain.harness.batch._shrink import Limits, shrink
 from splitbrain.harness.contracts.faults import phases
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.execution.faults.injector import FaultInjector
+from splitbrain.harness.running._launch.run import Outcome, attempt
+from splitbrain.harness.running.execution._faults.injector import FaultInjector
 from splitbrain.harness.running.planning import command_line
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run import Outcome, attempt
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.targets.toy import Toy
 

@@ -10,8 +10,8 @@ import pytest
 
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.errors import PlanError, UsageError
-from splitbrain.harness.running.planning._factories import make
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.planning._resolving.factories import make
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from splitbrain.nemeses.victims import SPECS
 

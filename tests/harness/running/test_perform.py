@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.harness.batch.parallel import Lost, Task, perform
+from splitbrain.harness.batch._workers.parallel import Lost, Task, perform
 from splitbrain.harness.clusters.linux.processes import alive
 from splitbrain.harness.contracts.errors import HarnessError
 
@@ -117,7 +117,7 @@ def test_one_that_is_closed_leaves_nothing() -> None:
 
 def test_workers_of_a_killed_controller_end_and_clear_up(tmp_path: Path) -> None:
     code = (
-        "from splitbrain.harness.batch.parallel import Task, perform\n"
+        "from splitbrain.harness.batch._workers.parallel import Task, perform\n"
         "from tests.harness.running.test_perform import stays\n"
         "list(perform([Task('long', stays, (3600, 'mark'))] * 2, 2))\n"
     )

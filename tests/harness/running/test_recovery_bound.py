@@ -19,9 +19,9 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.node import Node, RpcError
 from splitbrain.harness.node.host import Host
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running._launch.run import Outcome, attempt
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run import Outcome, attempt
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.targets.toy import Toy
 from splitbrain.workloads.set import Set

@@ -15,9 +15,9 @@ import pytest
 from splitbrain.harness.contracts.errors import HarnessError, UsageError
 from splitbrain.harness.downloads import fetching
 from splitbrain.harness.downloads.package import Package
-from splitbrain.harness.running.execution.installing import installed
+from splitbrain.harness.running.execution._starting.installing import installed
 from splitbrain.harness.running.planning import command_line
-from splitbrain.harness.running.planning.experiment import packages_of, resolve
+from splitbrain.harness.running.planning._resolving.experiment import packages_of, resolve
 from splitbrain.harness.running.planning.plan import Plan, load
 
 

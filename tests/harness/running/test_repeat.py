@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.cli.plan_from_options import plan_from
+from splitbrain.harness.cli._options.plan_from_options import plan_from
 from splitbrain.harness.cli.run_command import command as run
 from splitbrain.harness.running.planning.command_line import command
 from splitbrain.harness.running.planning.plan import Plan

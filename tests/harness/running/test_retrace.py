@@ -10,11 +10,11 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.contracts.checker import Anomaly
-from splitbrain.harness.running.planning.experiment import Experiment, resolve
+from splitbrain.harness.running._launch.run import Outcome, execute
+from splitbrain.harness.running._replay import violation_messages as repeating
+from splitbrain.harness.running._replay.violation_messages import retrace
+from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
-from splitbrain.harness.running.replay import violation_messages as repeating
-from splitbrain.harness.running.replay.violation_messages import retrace
-from splitbrain.harness.running.run import Outcome, execute
 
 
 def experiment(target: str, **fields: Any) -> Experiment:

@@ -15,9 +15,9 @@ from splitbrain.harness.contracts.generators import any as any_of
 from splitbrain.harness.contracts.generators import clients, repeat, simulate, stagger, time_limit
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.randomness import Streams
-from splitbrain.harness.running.execution.active_faults import FaultImpact, InForce
-from splitbrain.harness.running.execution.faults.injector import FaultInjector, healing
-from splitbrain.harness.running.execution.faults.schedule import opening, schedule
+from splitbrain.harness.running.execution._faults.active_faults import FaultImpact, InForce
+from splitbrain.harness.running.execution._faults.injector import FaultInjector, healing
+from splitbrain.harness.running.execution._faults.schedule import opening, schedule
 from splitbrain.nemeses.kill import Kill
 from splitbrain.nemeses.partition import Partition
 from splitbrain.nemeses.pause import Pause

@@ -8,18 +8,18 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch.attempts import try_plan
+from splitbrain.harness.batch._known_failures.attempts import try_plan
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.errors import PlanError
 from splitbrain.harness.contracts.system import System, SystemNode
-from splitbrain.harness.running.planning._admission import check_nodes
+from splitbrain.harness.running._launch.run import attempt
+from splitbrain.harness.running.execution._starting.admission import check_nodes
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning._script import draws, entries, recording
 from splitbrain.harness.running.planning._script.nodes import with_present_nodes
 from splitbrain.harness.running.planning._script.trimming import within_load
-from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.planning.variations import timed, variation, with_faults
-from splitbrain.harness.running.run import attempt
 from splitbrain.harness.running.run_directory import RunFolder
 
 SMALL = {"target": "multi-leader", "workload": {"name": "register", "rate": 5}, "time": 3, "settle": 0, "seed": 1}

@@ -23,10 +23,10 @@ from splitbrain.harness.contracts.errors import ClusterError
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.messages import Fate, Heard, readable
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running._launch.run import Outcome, attempt, conclude, explain, keep
+from splitbrain.harness.running._replay import replay_until
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.replay import replay_until
-from splitbrain.harness.running.run import Outcome, attempt, conclude, explain, keep
 from splitbrain.harness.running.run_directory import RunFolder
 from tests.harness.clusters.waiting import until
 from tests.supervised import needs_namespaces, needs_supervisor

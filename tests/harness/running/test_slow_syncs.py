@@ -5,10 +5,10 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-from splitbrain.harness.running.planning import target_files
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running._launch.run import Outcome, attempt
+from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.planning._targets import target_files
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run import Outcome, attempt
 from splitbrain.harness.running.run_directory import RunFolder
 from tests.supervised import needs_supervisor
 

@@ -23,9 +23,9 @@ from splitbrain.harness.contracts.system import (
     System,
     SystemNode,
 )
-from splitbrain.harness.running.execution.active_faults import InForce
-from splitbrain.harness.running.execution.restarts import Restarts
-from splitbrain.harness.running.execution.startup import Startup
+from splitbrain.harness.running.execution._faults.active_faults import InForce
+from splitbrain.harness.running.execution._starting.restarts import Restarts
+from splitbrain.harness.running.execution._starting.startup import Startup
 from tests.simulated import in_virtual_time
 
 

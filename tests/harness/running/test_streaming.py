@@ -8,7 +8,7 @@ import pytest
 
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.running.execution.streaming import ending, watching
-from splitbrain.harness.running.planning.experiment import Experiment, resolve
+from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
 

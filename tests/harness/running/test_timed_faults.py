@@ -12,9 +12,9 @@ from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.generators import simulate, time_limit
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.randomness import Streams
-from splitbrain.harness.running.execution.faults.schedule import schedule
-from splitbrain.harness.running.execution.faults.timed_faults import faults_of
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.execution._faults.schedule import schedule
+from splitbrain.harness.running.execution._faults.timed_faults import faults_of
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import FaultTime, Plan
 
 SECOND = 1_000_000_000

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.harness.running.replay.traces import Comparison, compare
+from splitbrain.harness.running._replay.traces import Comparison, compare
 
 TRACE = """\
   opens /usr/lib/python3.11/os.py

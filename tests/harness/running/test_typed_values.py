@@ -9,14 +9,14 @@ import random
 import pytest
 import yaml
 
-from splitbrain.harness.batch.gate import baseline, claims_file
-from splitbrain.harness.cli.plan_from_options import options_of
+from splitbrain.harness.batch._gate import baseline, claims_file
+from splitbrain.harness.cli._options.plan_from_options import options_of
 from splitbrain.harness.contracts import option_signatures, options
 from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.scalars import JsonText, conform, json_text
 from splitbrain.harness.contracts.units import duration_s, rate_kbit, size_bytes
-from splitbrain.harness.running.planning import documents
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning._reading import documents
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan, load
 
 NUMBERS = ["1.10", "027", "12:30", "1e3", "1.0e+3", "0x10", "0b11", "1_000", "+5", ".5", ".inf", "7"]

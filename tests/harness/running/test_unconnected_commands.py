@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.running.execution.commands import _requests
+from splitbrain.harness.running.execution._loads.commands import requests as _requests
 
 
 @dataclass

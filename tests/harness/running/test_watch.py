@@ -16,11 +16,11 @@ from splitbrain.harness.contracts.generators import clients, phases, repeat, sim
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running._launch.run import execute
 from splitbrain.harness.running.execution.live_checks import Standing, Stop, Watch, summary, until_violation
 from splitbrain.harness.running.execution.streaming import Watched
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run import execute
 
 
 def recorder_of(ops: int) -> Recorder:

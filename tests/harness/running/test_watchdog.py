@@ -14,8 +14,9 @@ from splitbrain.harness.clusters.sim import SimCluster
 from splitbrain.harness.contracts.errors import NodeError
 from splitbrain.harness.contracts.faults import Evidence, Status, spans
 from splitbrain.harness.contracts.operation import Operation
-from splitbrain.harness.running.execution._observing.watchdog import Watchdog, crashes
-from splitbrain.harness.running.execution.active_faults import FaultImpact, InForce
+from splitbrain.harness.judging._failures.crashes import crashes
+from splitbrain.harness.running.execution._faults.active_faults import FaultImpact, InForce
+from splitbrain.harness.running.execution._observing.watchdog import Watchdog
 from splitbrain.harness.running.planning.command_line import command
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.nemeses.kill import Kill

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.harness.batch.campaign.record import FILE, FOLDER, Failure, Recorder, Run
+from splitbrain.harness.batch.campaign._recording.record import FILE, FOLDER, Failure, Recorder, Run
 from splitbrain.reports.serve import campaign_chart
 from splitbrain.reports.serve.campaigns import Campaigns
 from splitbrain.reports.serve.store import Missing, RunName, Store

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from splitbrain.harness._core import Recorder
-from splitbrain.harness.batch.campaign.record import Recorder as Recording
+from splitbrain.harness.batch.campaign._recording.record import Recorder as Recording
 from tests.harness.batch.campaign.runs import ERROR, FAIL, PASS, UNSURE, ran
 from tests.reports.axe import judge
 from tests.reports.chromium import Chromium

@@ -16,8 +16,8 @@ from splitbrain.harness.contracts.system import Restart
 from splitbrain.harness.contracts.target import CommandService, Daemon
 from splitbrain.harness.images import sources
 from splitbrain.harness.images.image import Image
+from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning._secrets.confidential import REFERENCE
-from splitbrain.harness.running.planning.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan, load
 from splitbrain.targets.compose.planned import escaped, unescaped
 from tests.images import entry, layer, oci_archive

@@ -15,14 +15,14 @@ from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
 from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.running._launch.run import Outcome, conclude, decide
+from splitbrain.harness.running._replay import differences, importing
+from splitbrain.harness.running._replay.exporting import export
+from splitbrain.harness.running.execution._starting.admission import admit
 from splitbrain.harness.running.planning import plan as plans
 from splitbrain.harness.running.planning import plan_file
-from splitbrain.harness.running.planning._admission import admit
-from splitbrain.harness.running.planning.experiment import Experiment, resolve
+from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.replay import differences, importing
-from splitbrain.harness.running.replay.exporting import export
-from splitbrain.harness.running.run import Outcome, conclude, decide
 from splitbrain.harness.running.run_directory import RunFolder
 from tests import images
 from tests.supervised import needs_namespaces

@@ -13,8 +13,8 @@ import yaml
 from splitbrain.harness.cli.new_target import write_for_compose
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.system import Command, Place
-from splitbrain.harness.running.planning._admission import check_nodes
-from splitbrain.harness.running.planning.experiment import Experiment, resolve
+from splitbrain.harness.running.execution._starting.admission import check_nodes
+from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.targets.program.suite import TEMPLATES
 from tests.images import entry, layer, oci_archive, symlink

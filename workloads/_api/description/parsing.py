@@ -14,7 +14,7 @@ from typing import Any
 import yaml
 
 from splitbrain.harness.contracts.errors import PlanError
-from splitbrain.harness.running.planning.documents import not_yaml
+from splitbrain.harness.running.planning._reading.documents import not_yaml
 
 SIZE_BYTES_MAX = 32 << 20
 """The descriptions of GitHub and Stripe have less than a third of this size."""

@@ -9,7 +9,7 @@ from typing import Any, ClassVar
 
 from splitbrain.checkers._api.evidence import Extent
 from splitbrain.checkers._api.operations import DESCRIPTION, READ
-from splitbrain.harness.contracts._learning import LEARN
+from splitbrain.harness.contracts._load.learning import LEARN
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.generators import Generator, lift
 from splitbrain.harness.contracts.operation import Operation
@@ -135,7 +135,7 @@ def _reading(description: str) -> Task[None]:
 
 
 def _learning() -> Task[None]:
-    """Asks the target's client for news until it has learned the API (see `harness.contracts._learning`)."""
+    """Asks the target's client for news until it has learned the API (see `harness.contracts._load.learning`)."""
     while True:
         [reply] = yield [Call(Operation(LEARN))]
         if not reply.ok or "progress" not in reply.event.value:

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from splitbrain.harness.batch.campaign._costs.model import Costs
-from splitbrain.harness.contracts.command_suite import WORKLOAD as COMMANDS
+from splitbrain.harness.contracts._load.command_suite import WORKLOAD as COMMANDS
 from splitbrain.harness.contracts.faults import Effect, phases, spans
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.judging.answers import client_answers

@@ -6,8 +6,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from splitbrain.harness.batch.campaign._costs.model import USUAL, Costs
-from splitbrain.harness.batch.campaign.profile import Profile
-from splitbrain.harness.contracts.command_suite import WORKLOAD as COMMANDS
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
+from splitbrain.harness.contracts._load.command_suite import WORKLOAD as COMMANDS
 from splitbrain.harness.contracts.faults.description import Effect, installed_description
 from splitbrain.harness.contracts.units import duration_s, format_duration
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec

@@ -17,9 +17,9 @@ from dataclasses import asdict
 from typing import Any
 
 from splitbrain.harness.batch.campaign._overview.gaps import NO_FAULTS, GapKind, gaps
+from splitbrain.harness.batch.campaign._recording.record import Record, Run
 from splitbrain.harness.batch.campaign._search.account import Account, Outcome, State, Tally, accounts, outcomes
 from splitbrain.harness.batch.campaign._search.experiments import Experiment
-from splitbrain.harness.batch.campaign.record import Record, Run
 
 Shown = tuple[str, str, Iterable[Run]]
 """The fingerprint of a distinct failure, a claim that it violates, and the runs that show it."""

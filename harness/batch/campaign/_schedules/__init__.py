@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from random import Random
 
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._schedules import (
     any_system,
     applications,
@@ -22,8 +23,7 @@ from splitbrain.harness.batch.campaign._schedules import (
 from splitbrain.harness.batch.campaign._schedules.probe import probe
 from splitbrain.harness.batch.campaign._schedules.subject import Subject, groups_of
 from splitbrain.harness.batch.campaign._search.schedule import Schedule
-from splitbrain.harness.batch.campaign.profile import Profile
-from splitbrain.harness.batch.campaign.search_space import SearchSpace
+from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 
 __all__ = ["catalogue", "groups_of", "probe"]
 

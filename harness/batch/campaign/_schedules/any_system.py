@@ -15,7 +15,7 @@ from splitbrain.harness.batch.campaign._search.schedule import (
     ScriptedSchedule,
     fault,
 )
-from splitbrain.harness.contracts.command_suite import WORKLOAD as COMMANDS
+from splitbrain.harness.contracts._load.command_suite import WORKLOAD as COMMANDS
 from splitbrain.harness.contracts.units import format_duration
 from splitbrain.harness.contracts.workload import LOST_WRITES, STALE_READS
 from splitbrain.harness.running.planning.swarm import LATENCY, STALLS

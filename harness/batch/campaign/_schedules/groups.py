@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from splitbrain.harness.batch.campaign._given_schedules import given
 from splitbrain.harness.batch.campaign._schedules.subject import Subject
+from splitbrain.harness.batch.campaign._search.given_schedules import given
 from splitbrain.harness.batch.campaign._search.schedule import (
     Alternatives,
     Conditions,

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from splitbrain.harness.batch.campaign._profiling.profile import RoleDependency
 from splitbrain.harness.batch.campaign._schedules.scripts import Block, Step
 from splitbrain.harness.batch.campaign._search.schedule import fault
-from splitbrain.harness.batch.campaign.profile import RoleDependency
 from splitbrain.harness.contracts.system import System
 from splitbrain.harness.contracts.units import format_duration
 

@@ -6,12 +6,12 @@ from random import Random
 
 from splitbrain.harness.batch.campaign._costs.model import USUAL
 from splitbrain.harness.batch.campaign._costs.sizing import MEASURING_MAX
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._schedules import links
 from splitbrain.harness.batch.campaign._schedules.scripts import Step, duration_s, in_turn, within
 from splitbrain.harness.batch.campaign._schedules.subject import USUAL_NODES, Subject
 from splitbrain.harness.batch.campaign._search.schedule import Conditions, Load, ScriptedSchedule, fault
-from splitbrain.harness.batch.campaign.profile import Profile
-from splitbrain.harness.batch.campaign.search_space import SearchSpace
+from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 
 _RATE = 20
 

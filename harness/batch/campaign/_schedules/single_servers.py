@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._schedules.groups import WRITING
 from splitbrain.harness.batch.campaign._schedules.subject import Subject
 from splitbrain.harness.batch.campaign._search.schedule import (
@@ -14,7 +15,6 @@ from splitbrain.harness.batch.campaign._search.schedule import (
     Schedule,
     fault,
 )
-from splitbrain.harness.batch.campaign.profile import Profile
 from splitbrain.harness.contracts.units import format_duration
 from splitbrain.harness.contracts.workload import LOST_WRITES
 from splitbrain.harness.running.planning.swarm import SYNC

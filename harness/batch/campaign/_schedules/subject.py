@@ -9,8 +9,8 @@ from random import Random
 from typing import TypeVar
 
 from splitbrain.harness.batch.campaign._costs.sizing import Allowance
-from splitbrain.harness.batch.campaign.profile import Profile, RoleDependency
-from splitbrain.harness.batch.campaign.search_space import SearchSpace
+from splitbrain.harness.batch.campaign._profiling.profile import Profile, RoleDependency
+from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.contracts.system import System
 
 T = TypeVar("T")

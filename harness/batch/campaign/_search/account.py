@@ -10,9 +10,9 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from enum import StrEnum
 
+from splitbrain.harness.batch.campaign._recording.record import Record, Run
 from splitbrain.harness.batch.campaign._search.experiments import Experiment, Place
 from splitbrain.harness.batch.campaign._search.stored import Impossible
-from splitbrain.harness.batch.campaign.record import Record, Run
 from splitbrain.harness.contracts.verdict import Verdict
 
 

@@ -9,13 +9,13 @@ from dataclasses import dataclass, field
 from functools import cache
 from typing import Any
 
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._search.drafting import Draft
 from splitbrain.harness.batch.campaign._search.effects import AppliedFault, Effects
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Place, PlaceKind
 from splitbrain.harness.batch.campaign._search.schedule import AT_RANDOM, ScriptedSchedule
+from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.batch.campaign._search.stored import FaultCount
-from splitbrain.harness.batch.campaign.profile import Profile
-from splitbrain.harness.batch.campaign.search_space import SearchSpace
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.nemesis import ROLES
 from splitbrain.harness.contracts.system import System

@@ -9,6 +9,7 @@ from functools import lru_cache
 from random import Random
 
 from splitbrain.harness.batch.campaign._costs.sizing import cost_s
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._schedules import catalogue
 from splitbrain.harness.batch.campaign._search import priors
 from splitbrain.harness.batch.campaign._search.aims import Aims, aims_of
@@ -23,8 +24,7 @@ from splitbrain.harness.batch.campaign._search.schedule import (
     TrialSchedule,
     swarmed,
 )
-from splitbrain.harness.batch.campaign.profile import Profile
-from splitbrain.harness.batch.campaign.search_space import SearchSpace, nodes_min
+from splitbrain.harness.batch.campaign._search.search_space import SearchSpace, nodes_min
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.running.planning.plan import Plan
 

@@ -11,6 +11,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
+from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.batch.campaign._results.unchecked import unchecked
 from splitbrain.harness.batch.campaign._search import sweeping
 from splitbrain.harness.batch.campaign._search.candidates import Candidate, Candidates, Part
 from splitbrain.harness.batch.campaign._search.effects import Effects
@@ -19,11 +22,8 @@ from splitbrain.harness.batch.campaign._search.ledger import Ledger
 from splitbrain.harness.batch.campaign._search.owed_claims import OwedClaims, required_claims
 from splitbrain.harness.batch.campaign._search.plans import plan_of
 from splitbrain.harness.batch.campaign._search.scope import scope_of
+from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.batch.campaign._search.stored import Attempt, Scope
-from splitbrain.harness.batch.campaign.profile import Profile
-from splitbrain.harness.batch.campaign.record import Run
-from splitbrain.harness.batch.campaign.search_space import SearchSpace
-from splitbrain.harness.batch.campaign.unchecked import unchecked
 from splitbrain.harness.running.planning.plan import Plan
 
 _LAG_MIN, _LAG_MAX = 8, 256

@@ -21,7 +21,7 @@ from splitbrain.harness.batch.campaign._search.schedule import (
     TrialSchedule,
     swarmed,
 )
-from splitbrain.harness.batch.campaign.search_space import SearchSpace, is_timed, measures_time, nodes_min
+from splitbrain.harness.batch.campaign._search.search_space import SearchSpace, is_timed, measures_time, nodes_min
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.nemesis import ROLES
 from splitbrain.harness.running.planning.plan import PluginSpec

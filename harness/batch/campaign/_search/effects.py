@@ -6,15 +6,15 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from splitbrain.harness.batch._gate.judged_run import Observe
 from splitbrain.harness.batch.campaign._search import sweeping
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Place, PlaceKind
-from splitbrain.harness.batch.gate.judged_run import Observe
 from splitbrain.harness.contracts.faults import Evidence, FaultDescription, Status
 from splitbrain.harness.contracts.faults.effect_check import why_no_effect
 from splitbrain.harness.contracts.system import System
-from splitbrain.harness.running.planning.experiment import Experiment
+from splitbrain.harness.running._launch.run import Outcome
+from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning.plan import FaultTime
-from splitbrain.harness.running.run import Outcome
 
 _LONG_S = 10.0
 """A scripted fault that is to last longer than this is about its duration."""

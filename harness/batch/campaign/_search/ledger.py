@@ -6,10 +6,10 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 from math import fsum
 
+from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.batch.campaign._search.account import Outcome, outcomes
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Experiment, PlaceKind
 from splitbrain.harness.batch.campaign._search.stored import Attempt
-from splitbrain.harness.batch.campaign.record import Run
 
 _WEIGHTS = {
     Outcome.PASSED: 1.0,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from splitbrain.harness.batch.campaign._search.schedule import Alternatives
-from splitbrain.harness.batch.campaign.search_space import SearchSpace
+from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.faults.description import covers, installed_description
 from splitbrain.harness.running.planning.plan import PluginSpec

@@ -8,7 +8,8 @@ from random import Random
 from typing import Any
 
 from splitbrain.harness.batch.campaign._costs.sizing import Allowance, fitted
-from splitbrain.harness.batch.campaign._deadline import default_recovery_s
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
+from splitbrain.harness.batch.campaign._search.deadline import default_recovery_s
 from splitbrain.harness.batch.campaign._search.drafting import Draft
 from splitbrain.harness.batch.campaign._search.schedule import (
     PACES,
@@ -17,9 +18,8 @@ from splitbrain.harness.batch.campaign._search.schedule import (
     ScriptedSchedule,
     TrialSchedule,
 )
-from splitbrain.harness.batch.campaign.profile import Profile
-from splitbrain.harness.batch.campaign.search_space import SearchSpace, measures_time
-from splitbrain.harness.contracts.command_suite import WORKLOAD as COMMANDS
+from splitbrain.harness.batch.campaign._search.search_space import SearchSpace, measures_time
+from splitbrain.harness.contracts._load.command_suite import WORKLOAD as COMMANDS
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.target import Trial
 from splitbrain.harness.contracts.units import duration_s

@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from typing import Literal, NamedTuple
 
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._schedules import groups_of
 from splitbrain.harness.batch.campaign._search.drafting import Draft
 from splitbrain.harness.batch.campaign._search.schedule import RandomSchedule, TrialSchedule
-from splitbrain.harness.batch.campaign.profile import Profile
-from splitbrain.harness.batch.campaign.search_space import SearchSpace
-from splitbrain.harness.contracts.command_suite import WORKLOAD as COMMANDS
+from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
+from splitbrain.harness.contracts._load.command_suite import WORKLOAD as COMMANDS
 
 Kind = Literal["group", "application", "server", "python_store"]
 

@@ -8,8 +8,8 @@ from splitbrain.harness.batch.campaign._search import scripts
 from splitbrain.harness.batch.campaign._search.candidates import Candidate, Candidates, claimed_families
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance
 from splitbrain.harness.batch.campaign._search.schedule import RandomSchedule, Schedule, ScriptedSchedule, TrialSchedule
+from splitbrain.harness.batch.campaign._search.search_space import SearchSpace, measures_time
 from splitbrain.harness.batch.campaign._search.stored import Impossible, Planned, Scope
-from splitbrain.harness.batch.campaign.search_space import SearchSpace, measures_time
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.faults.description import covers
 from splitbrain.harness.running.planning.plan import PluginSpec

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from splitbrain.harness.batch.campaign._search.schedule import AT_RANDOM, Episode, RandomSchedule, ScriptedSchedule
-from splitbrain.harness.batch.campaign.search_space import Bounds
+from splitbrain.harness.batch.campaign._search.search_space import Bounds
 from splitbrain.harness.running.planning.plan import PluginSpec
 
 

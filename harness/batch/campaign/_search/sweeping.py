@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable, Mapping
 from typing import Any
 
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Place, PlaceKind
-from splitbrain.harness.contracts._requests import FAMILY_OF, NODES
+from splitbrain.harness.contracts._draws.requests import FAMILY_OF, NODES
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
 

@@ -42,7 +42,7 @@ class AgentCluster(RealCluster):
         return self._exits[since:]
 
     async def reports(self, last: bool = False) -> Mapping[str, Sequence[Mapping[str, Any]]]:
-        """See `harness.contracts.command_suite.ReadsSdkOutput`."""
+        """See `harness.contracts._load.command_suite.ReadsSdkOutput`."""
         agents = dict.fromkeys(self._agents().values())
         found = await asyncio.gather(*(agent.call("nodes.reports", last) for agent in agents))
         return {node: messages for one in found for node, messages in one.items()}

@@ -20,7 +20,7 @@ from splitbrain.harness.pytest_plugin._scenario.inner.session import Session
 from splitbrain.harness.pytest_plugin._scenario.plugin import RUNNING_SYSTEM
 from splitbrain.harness.pytest_plugin._scenario.system import System
 from splitbrain.harness.pytest_plugin._scenario.unapplied import Unapplied
-from splitbrain.harness.running.execution._scenario.protocol import STACK_FILE
+from splitbrain.harness.running.execution._loads.scenario.protocol import STACK_FILE
 
 _KEPT_VARIABLES = ("PATH", "LANG", "TZ", "LD_LIBRARY_PATH", "PYTHONHASHSEED", "PYTHONDONTWRITEBYTECODE")
 

@@ -1,4 +1,4 @@
-"""The test's end of the connection to the harness (`harness.running.execution._scenario.protocol`)."""
+"""The test's end of the connection to the harness (`harness.running.execution._loads.scenario.protocol`)."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from queue import SimpleQueue
 from typing import Any
 
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.running.execution._scenario.protocol import ERRORS
+from splitbrain.harness.running.execution._loads.scenario.protocol import ERRORS
 
 
 class Connection:

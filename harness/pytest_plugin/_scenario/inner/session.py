@@ -17,7 +17,7 @@ from splitbrain.harness.pytest_plugin._scenario import exchange, option_words
 from splitbrain.harness.pytest_plugin._scenario.inner import hints
 from splitbrain.harness.pytest_plugin._scenario.system import Call
 from splitbrain.harness.pytest_plugin._scenario.unapplied import Unapplied
-from splitbrain.harness.running.execution._scenario.protocol import Ending, FaultNotApplied
+from splitbrain.harness.running.execution._loads.scenario.protocol import Ending, FaultNotApplied
 
 _LINES_MAX = 12
 _CHARS_MAX = 300

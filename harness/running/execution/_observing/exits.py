@@ -9,7 +9,7 @@ from splitbrain.harness.contracts.cluster import Cluster, ReportsExits
 from splitbrain.harness.contracts.errors import HarnessError
 from splitbrain.harness.contracts.observations import EXIT
 from splitbrain.harness.contracts.system import Exit, System
-from splitbrain.harness.running.execution._observing.log_excerpt import excerpt
+from splitbrain.harness.judging._failures.log_excerpt import excerpt
 from splitbrain.harness.running.execution.journal import Journal
 
 RECORDED_MAX = 1000

@@ -7,13 +7,13 @@ import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from splitbrain.harness.contracts._containers import as_running
+from splitbrain.harness.contracts._abilities.containers import as_running
 from splitbrain.harness.contracts.cluster import Cluster, ReportsExits, RunsCommands
 from splitbrain.harness.contracts.errors import NodeError
 from splitbrain.harness.contracts.observations import HEALTH
 from splitbrain.harness.contracts.system import Command, Exit, HealthCheck, SystemNode
-from splitbrain.harness.judging._crash_loops import steady_at_ns
-from splitbrain.harness.running.execution._observing.log_excerpt import excerpt
+from splitbrain.harness.judging._failures.crash_loops import steady_at_ns
+from splitbrain.harness.judging._failures.log_excerpt import excerpt
 from splitbrain.harness.running.execution.journal import Journal
 
 _LIMIT_S = 60.0

@@ -6,7 +6,7 @@ import logging
 from collections.abc import Mapping
 from typing import Any
 
-from splitbrain.harness.contracts.command_suite import ReadsSdkOutput
+from splitbrain.harness.contracts._load.command_suite import ReadsSdkOutput
 from splitbrain.harness.contracts.errors import HarnessError
 from splitbrain.harness.contracts.observations import ASSERTION, SDK, violates
 from splitbrain.harness.running.execution.journal import Journal

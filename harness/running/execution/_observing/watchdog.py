@@ -2,16 +2,9 @@
 
 The watchdog polls every service a few times per second, unless the cluster reports that nothing has changed. A
 stopped service counts as crashed unless an active fault
-keeps the node down (`harness.running.execution.active_faults`). A poll is discarded if a fault started or ended during
-the poll. A restart holds the node's lock, so a fault that would stop the node waits for the restart to finish. Under
-that lock, the watchdog checks again that no fault keeps the node down.
-
-Crashes and restarts are recorded as operations of a dedicated nemesis thread:
-
-    crash, invoked     {"node": "n2", "in_force": ["limits-1"]}
-    crash, completed   {"node": ..., "in_force": ..., "nodes": {"n2": EVIDENCE}}
-    restart, invoked   {"node": "n2"}
-    restart, completed {"node": "n2", "nodes": {"n2": EVIDENCE}}, or an error if the service did not start
+keeps the node down (`harness.running.execution._faults.active_faults`). A poll is discarded if a fault started or ended
+during the poll. A restart holds the node's lock, so a fault that would stop the node waits for the restart to finish.
+Under that lock, the watchdog checks again that no fault keeps the node down.
 
 A failed restart is retried with exponential backoff.
 """
@@ -19,25 +12,23 @@ A failed restart is retried with exponential backoff.
 from __future__ import annotations
 
 import logging
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import Any
 
-from splitbrain.harness.contracts._changes import IDLE_NS, changes_of, state_pacer
+from splitbrain.harness.contracts._abilities.changes import IDLE_NS, changes_of, state_pacer
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import HarnessError
-from splitbrain.harness.contracts.faults import Evidence, Status, nemesis_ops
+from splitbrain.harness.contracts.faults import Evidence, Status
 from splitbrain.harness.contracts.generators import nemesis as on_nemesis
 from splitbrain.harness.contracts.generators.context import Context
 from splitbrain.harness.contracts.generators.protocol import Answer, Generator, Pending, node
-from splitbrain.harness.contracts.history import History
-from splitbrain.harness.contracts.operation import Operation, Type
-from splitbrain.harness.running.execution.active_faults import InForce
+from splitbrain.harness.contracts.operation import Operation
+from splitbrain.harness.judging._failures.crashes import CRASH, RESTART
+from splitbrain.harness.running.execution._faults.active_faults import InForce
 
 WATCHDOG = "watchdog"
 """The name of the watchdog's nemesis thread."""
-
-CRASH, RESTART = "crash", "restart"
 
 LOOK_S = 0.25
 """The interval at which the services and the watchdog's generator are polled."""
@@ -196,47 +187,3 @@ class _Afresh(Generator):
     def op(self, ctx: Context) -> Answer:
         op, following = self.child.op(ctx)
         return op, None if following is None else self
-
-
-@dataclass(frozen=True, slots=True)
-class Crash:
-    """A crash that no fault caused: the node, the time of detection, and the time of the restart, if any.
-
-    Times are in nanoseconds.
-    """
-
-    node: str
-    found_ns: int
-    up_ns: int | None
-
-    def to_json(self) -> dict[str, Any]:
-        """Returns the crash as it appears in the run's statistics, with times in seconds."""
-        up = None if self.up_ns is None else round(self.up_ns / 1e9, 3)
-        return {"node": self.node, "found_s": round(self.found_ns / 1e9, 3), "up_s": up}
-
-    def __str__(self) -> str:
-        then = "stayed down" if self.up_ns is None else f"was up again at {self.up_ns / 1e9:.1f} s"
-        return f"{self.node} crashed without a fault at {self.found_ns / 1e9:.1f} s and {then}"
-
-
-def crashes(history: History) -> list[Crash]:
-    """Returns the crashes that the watchdog recorded, in order."""
-    found: list[Crash] = []
-    for op in nemesis_ops(history):
-        value = op.value if isinstance(op.value, Mapping) else {}
-        name = value.get("node")
-        if not isinstance(name, str):
-            continue
-        if op.f == CRASH and op.type is Type.INVOKE:
-            found.append(Crash(name, op.time, None))
-        elif op.f == RESTART and op.type is not Type.INVOKE and op.error is None and _applied(value, name):
-            last = max((place for place, crash in enumerate(found) if crash.node == name), default=None)
-            if last is not None:
-                found[last] = Crash(name, found[last].found_ns, op.time)
-    return found
-
-
-def _applied(value: Mapping[str, Any], name: str) -> bool:
-    nodes = value.get("nodes")
-    evidence = nodes.get(name) if isinstance(nodes, Mapping) else None
-    return isinstance(evidence, Mapping) and evidence.get("status") == Status.APPLIED

@@ -1,1 +1,1 @@
-"""The generators with which `harness.running.execution.probes` continues a workload after the faults."""
+"""The generators with which `harness.running.execution._probes.probes` continues a workload after the faults."""

@@ -12,7 +12,7 @@ Failures are handled as follows:
   background.
 - If a client cannot be opened, the operation fails with `{"type": "no-client", ...}`, because nothing was sent. The
   next operation tries again.
-- A request that the generator reports as unserved (`harness.contracts._arrivals`) fails without reaching a worker.
+- A request that the generator reports as unserved (`harness.contracts._load.arrivals`) fails without reaching a worker.
 - A client that raises `Unsupported` ends the run, because the client needs a capability that the cluster lacks.
 - Timeouts apply even if a client ignores cancellation: the worker is replaced, and its late response is discarded.
 - A client that returns an invalid completion causes a `HarnessError`, not a verdict on the target.
@@ -31,7 +31,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from random import Random
 
-from splitbrain.harness.contracts._changes import Signal
+from splitbrain.harness.contracts._abilities.changes import Signal
 from splitbrain.harness.contracts.client import Client, SyncClient
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.generators import Liftable, lift

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping, Sequence
 from random import Random
 from typing import Any, Protocol
 
-from splitbrain.harness.contracts._arrivals import SPARE_PROCESS, is_unserved
+from splitbrain.harness.contracts._load.arrivals import SPARE_PROCESS, is_unserved
 from splitbrain.harness.contracts.client import Client, SyncClient
 from splitbrain.harness.contracts.errors import HarnessError, NodeError, RecordingError
 from splitbrain.harness.contracts.generators.context import NEVER, Context, Crew, pick

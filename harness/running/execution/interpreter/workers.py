@@ -16,9 +16,9 @@ from splitbrain.harness.clusters.sim.loop import VirtualLoop
 from splitbrain.harness.contracts.client import Client, Failed, Indeterminate, SyncClient
 from splitbrain.harness.contracts.errors import HarnessError, Unsupported
 from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.running.execution._clients.threads import ThreadedClient
 from splitbrain.harness.running.execution.interpreter.background_tasks import Leftovers
 from splitbrain.harness.running.execution.interpreter.deadlines import Deadlines
-from splitbrain.harness.running.execution.threads import ThreadedClient
 
 _OK, _FAIL, _INFO = Type.OK, Type.FAIL, Type.INFO
 

@@ -9,11 +9,11 @@ from collections.abc import Mapping, Sequence
 from random import Random
 from typing import Any
 
-from splitbrain.harness.contracts._draws import PRIMARIES, opening
+from splitbrain.harness.contracts._draws.parameters import PRIMARIES, opening
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.nemesis import Nemesis
 from splitbrain.harness.contracts.suggestions import listed
-from splitbrain.harness.running.planning._in_turn import TURN
+from splitbrain.harness.running.planning._nemeses.in_turn import TURN
 
 _FROM_OPTIONS = ("targets", "grudge", "when", "number", TURN)
 """The parameters that follow from an entry's options and position, and that `draw` therefore omits."""

@@ -19,7 +19,7 @@ from splitbrain.harness.contracts._validation import Duration
 from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.suggestions import listed
 from splitbrain.harness.contracts.units import format_duration
-from splitbrain.harness.running.planning.documents import Document, Location
+from splitbrain.harness.running.planning._reading.documents import Document, Location
 
 ENTRIES_MAX = 1000
 

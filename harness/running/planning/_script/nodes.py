@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from splitbrain.harness.contracts.system import System
-from splitbrain.harness.running.planning._regions import GROUPS
+from splitbrain.harness.running.planning._regions.regions import GROUPS
 
 _LISTS_OF_NODES = ("callers", "callees", "primaries")
 

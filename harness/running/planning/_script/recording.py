@@ -9,15 +9,14 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from splitbrain.harness.contracts import plugins
-from splitbrain.harness.contracts._draws import FOLLOWERS, OPERATED, PRIMARIES
+from splitbrain.harness.contracts._draws.parameters import FOLLOWERS, OPERATED, PRIMARIES
 from splitbrain.harness.contracts.faults.description import installed_description
 from splitbrain.harness.contracts.nemesis import ROLES
 from splitbrain.harness.contracts.option_signatures import options_of
 from splitbrain.harness.contracts.system import System
-from splitbrain.harness.running.planning import _single_hits
-from splitbrain.harness.running.planning._script import draws
+from splitbrain.harness.running.planning._nemeses.aiming import SPARE, TURNS
+from splitbrain.harness.running.planning._script import draws, single_hits
 from splitbrain.harness.running.planning._script.entries import Entry, by_id, number_of
-from splitbrain.harness.running.planning.aiming import SPARE, TURNS
 from splitbrain.harness.running.planning.plan import Plan
 
 Span = Mapping[str, Any]
@@ -28,8 +27,8 @@ _Drops = Mapping[str, Sequence[str]]
 
 def entry_of(span: Span, plan: Plan, system: System, at_s: float, lasts_s: float) -> Entry:
     """Returns the entry that repeats a fault of a run of `plan`."""
-    if _single_hits.is_hit(span):
-        return _single_hits.entry_of(span, plan)
+    if single_hits.is_hit(span):
+        return single_hits.entry_of(span, plan)
     family, options = span["family"], _options_of(span["id"], span["family"], plan)
     draw = draws.to_record(span.get("draw") or {})
     if naming := _naming(span, options, system):

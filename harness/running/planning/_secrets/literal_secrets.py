@@ -16,7 +16,7 @@ from typing import Any
 from urllib.parse import quote, unquote
 
 from splitbrain.harness.contracts.errors import PlanError
-from splitbrain.harness.running.planning import documents
+from splitbrain.harness.running.planning._reading import documents
 
 REFERENCE_NAME = r"secret:[\w%/.~-]+#[\w%/.~-]+"
 """The pattern of the text between the braces of a secret reference."""

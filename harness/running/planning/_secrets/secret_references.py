@@ -25,7 +25,7 @@ from urllib.parse import quote, unquote
 
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.running.planning import documents
+from splitbrain.harness.running.planning._reading import documents
 from splitbrain.harness.running.planning._secrets import literal_secrets, secret_store
 
 PATTERN = re.compile(

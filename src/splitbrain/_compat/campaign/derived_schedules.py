@@ -6,8 +6,8 @@ from random import Random
 
 from splitbrain._compat.campaign.schedules import Schedule, as_released
 from splitbrain.harness.batch.campaign import _schedules
-from splitbrain.harness.batch.campaign.profile import Profile
-from splitbrain.harness.batch.campaign.search_space import SearchSpace
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
+from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 
 
 def tracks(menu: SearchSpace, profile: Profile, depth: int, random: Random) -> list[list[Schedule]]:

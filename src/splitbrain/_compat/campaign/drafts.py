@@ -9,7 +9,7 @@ from random import Random
 from splitbrain._compat.campaign import schedules
 from splitbrain._compat.campaign.schedules import Schedule
 from splitbrain.harness.batch.campaign._search import drafting
-from splitbrain.harness.batch.campaign.search_space import SearchSpace
+from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.running.planning.plan import PluginSpec
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from splitbrain._compat.campaign.schedules import Schedule
 from splitbrain._compat.campaign.search import Search
-from splitbrain.harness.batch.campaign.search_space import SearchSpace
+from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 
 EXCHANGES = (True, True, True, False)
 

@@ -8,7 +8,7 @@ from splitbrain._compat.campaign.scheduled_plan import TIME_S as TIME_S
 from splitbrain._compat.campaign.schedules import FAMILIES_MAX as FAMILIES_MAX
 from splitbrain._compat.campaign.search import Search
 from splitbrain._compat.campaign.search import draw as draw
-from splitbrain.harness.batch.campaign.search_space import SearchSpace
+from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 
 INTERVALS_MS = (500, 1000, 2000, 3000, 5000, 8000)
 NODES = (3, 5)

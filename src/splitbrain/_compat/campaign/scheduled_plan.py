@@ -6,9 +6,9 @@ from dataclasses import replace
 
 from splitbrain._compat.campaign.drafts import Draft, as_current, draft_of
 from splitbrain._compat.campaign.schedules import SWARM, Schedule
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._search import plans
-from splitbrain.harness.batch.campaign.profile import Profile
-from splitbrain.harness.batch.campaign.search_space import SearchSpace
+from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.contracts.randomness import Streams, dealt
 from splitbrain.harness.running.planning.plan import Plan
 

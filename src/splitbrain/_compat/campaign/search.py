@@ -8,11 +8,11 @@ from typing import Any
 
 from splitbrain._compat.campaign import drafts
 from splitbrain._compat.campaign.drafts import Draft
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._search.candidates import Candidate
 from splitbrain.harness.batch.campaign._search.chooser import Chooser
 from splitbrain.harness.batch.campaign._search.plans import plan_of
-from splitbrain.harness.batch.campaign.profile import Profile
-from splitbrain.harness.batch.campaign.search_space import SearchSpace
+from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.running.planning.plan import Plan
 
 _PLACES = 200

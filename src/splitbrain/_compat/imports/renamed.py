@@ -1,13 +1,13 @@
 """The functions, classes and constants of earlier releases that have another name or module now."""
 
 RENAMED: dict[str, dict[str, str]] = {
-    "harness.running.planning.stored_tests": {"MaelstromSet": "_compat.checkers:MaelstromSet"},
+    "harness.judging._models.stored_tests": {"MaelstromSet": "_compat.checkers:MaelstromSet"},
     "harness.clusters.supervised.commands": {
         "POLL_S_MIN": "_compat.constants:COMMAND_POLL_S_MIN",
         "POLL_S_MAX": "_compat.constants:COMMAND_POLL_S_MAX",
         "POLL_SHARE": "_compat.constants:COMMAND_POLL_SHARE",
     },
-    "harness.batch.shrink.tries": {"failed": "_compat.shrinking:failed_faults"},
+    "harness.batch._shrink.tries": {"failed": "_compat.shrinking:failed_faults"},
     "targets.compose.fields": {
         "host_path": "targets.compose.normalizing:host_path",
         "mount": "targets.compose.normalizing:mount",
@@ -37,47 +37,49 @@ RENAMED: dict[str, dict[str, str]] = {
     },
     "checkers.log_files": {"TOLD_MAX": "checkers.log_files:MATCHES_MAX"},
     "checkers.rw_register": {"AXIOMATIC": "_compat.constants:AXIOMATIC"},
-    "harness.batch.campaign.findings": {"Promise": "harness.batch.campaign.findings:ClaimSummary"},
+    "harness.batch.campaign._results.findings": {"Promise": "harness.batch.campaign._results.findings:ClaimSummary"},
     "_compat.campaign.guided.message_counts": {"Heard": "_compat.campaign.guided.message_counts:MessageCounts"},
-    "harness.batch.campaign._observations": {
-        "Seen": "harness.batch.campaign._observations:Observations",
-        "Varied": "harness.batch.campaign._observations:Derivation",
+    "harness.batch.campaign._recording.observations": {
+        "Seen": "harness.batch.campaign._recording.observations:Observations",
+        "Varied": "harness.batch.campaign._recording.observations:Derivation",
     },
-    "harness.batch.campaign.unchecked": {"Unplanned": "_compat.campaign.unplanned:Unplanned"},
+    "harness.batch.campaign._results.unchecked": {"Unplanned": "_compat.campaign.unplanned:Unplanned"},
     "harness.batch.campaign.runner": {
         "Begun": "harness.batch.campaign.runner:StartedRun",
         "conduct": "harness.batch.campaign.runner:run_campaign",
     },
-    "harness.batch.campaign.search_space": {
-        "Menu": "harness.batch.campaign.search_space:SearchSpace",
+    "harness.batch.campaign._search.search_space": {
+        "Menu": "harness.batch.campaign._search.search_space:SearchSpace",
         "NODES_MIN": "_compat.constants:NODES_MIN",
         "STAYS": "_compat.constants:STAYS",
     },
-    "harness.batch.comparison": {"best_workload": "harness.running.planning._factories:first_workload"},
-    "harness.batch.gate.case_status": {"Standing": "harness.batch.gate.case_status:CaseStatus"},
-    "harness.batch.gate.gate_scheduler": {"conduct": "harness.batch.gate.gate_scheduler:run_cases"},
-    "harness.batch.gate.judged_run": {
-        "Sighting": "harness.batch.gate.judged_run:Violation",
-        "Trial": "harness.batch.gate.judged_run:JudgedRun",
-        "conduct": "harness.batch.gate.judged_run:run_and_judge",
+    "harness.batch._comparing.comparison": {
+        "best_workload": "harness.running.planning._resolving.factories:first_workload"
+    },
+    "harness.batch._gate.case_status": {"Standing": "harness.batch._gate.case_status:CaseStatus"},
+    "harness.batch._gate.gate_scheduler": {"conduct": "harness.batch._gate.gate_scheduler:run_cases"},
+    "harness.batch._gate.judged_run": {
+        "Sighting": "harness.batch._gate.judged_run:Violation",
+        "Trial": "harness.batch._gate.judged_run:JudgedRun",
+        "conduct": "harness.batch._gate.judged_run:run_and_judge",
     },
     "harness.batch.published.reproduce": {
         "Reproduced": "harness.batch.published.reproduce:Reproduction",
         "Tried": "harness.batch.published.reproduce:SeedResult",
     },
-    "harness.batch.ray_worker": {"OtherParts": "harness.batch.ray_worker:VersionMismatch"},
+    "harness.batch._workers.ray_worker": {"OtherParts": "harness.batch._workers.ray_worker:VersionMismatch"},
     "harness.batch.selftest": {
         "Clean": "harness.batch.selftest:CleanRun",
         "Found": "harness.batch.selftest:Detection",
         "Hunt": "harness.batch.selftest:BugSearch",
-        "conduct": "harness.batch.parallel:perform",
+        "conduct": "harness.batch._workers.parallel:perform",
     },
-    "harness.batch.worker_processes": {"Workers": "harness.batch.worker_processes:WorkerPool"},
-    "harness.cli.campaign_command": {"RUNS": "harness.cli.options:CAMPAIGN_RUNS"},
-    "harness.cli.options": {
-        "machines_from": "harness.cli.plan_from_options:machines_from",
-        "options_of": "harness.cli.plan_from_options:options_of",
-        "plan_from": "harness.cli.plan_from_options:plan_from",
+    "harness.batch._workers.worker_processes": {"Workers": "harness.batch._workers.worker_processes:WorkerPool"},
+    "harness.cli.campaign_command": {"RUNS": "harness.cli._options.options:CAMPAIGN_RUNS"},
+    "harness.cli._options.options": {
+        "machines_from": "harness.cli._options.plan_from_options:machines_from",
+        "options_of": "harness.cli._options.plan_from_options:options_of",
+        "plan_from": "harness.cli._options.plan_from_options:plan_from",
     },
     "harness.clusters.docker.cluster": {"T": "harness.clusters.linux.cluster:T"},
     "harness.clusters.docker.root_faults": {"Hands": "harness.clusters.docker.root_faults:RootFaults"},
@@ -93,37 +95,37 @@ RENAMED: dict[str, dict[str, str]] = {
     "harness.judging.answers": {"NOBODY": "harness.judging.answers:NO_NODE"},
     "harness.pytest_plugin": {"Any": "harness.pytest_plugin.fixtures:Any"},
     "harness.pytest_plugin.collect": {"Broken": "harness.pytest_plugin.collect:ClaimFailed"},
-    "harness.running.execution.active_faults": {"Toll": "harness.contracts.nemesis:FaultImpact"},
+    "harness.running.execution._faults.active_faults": {"Toll": "harness.contracts.nemesis:FaultImpact"},
     "harness.running.execution.interpreter": {"Journal": "harness.running.execution.interpreter:OperationRecorder"},
     "harness.running.execution.interpreter.scheduler": {
         "Journal": "harness.running.execution.interpreter.scheduler:OperationRecorder"
     },
     "harness.running.execution.lifecycle": {"conduct": "harness.running.execution.lifecycle:run_on_cluster"},
     "harness.running.execution.live_checks": {"told": "harness.running.execution.live_checks:summary"},
-    "harness.running.execution.faults.schedule": {
+    "harness.running.execution._faults.schedule": {
         "Schedule": "_compat.faults:Schedule",
-        "FaultInjector": "harness.running.execution.faults.injector:FaultInjector",
-        "Healing": "harness.running.execution.faults.injector:Healing",
-        "NemesisWorker": "harness.running.execution.faults.injector:FaultInjector",
-        "PATIENCE_INTERVALS": "harness.running.execution.faults.timing:PATIENCE_INTERVALS",
-        "PATIENCE_S_MAX": "harness.running.execution.faults.timing:PATIENCE_S_MAX",
-        "healing": "harness.running.execution.faults.injector:healing",
+        "FaultInjector": "harness.running.execution._faults.injector:FaultInjector",
+        "Healing": "harness.running.execution._faults.injector:Healing",
+        "NemesisWorker": "harness.running.execution._faults.injector:FaultInjector",
+        "PATIENCE_INTERVALS": "harness.running.execution._faults.timing:PATIENCE_INTERVALS",
+        "PATIENCE_S_MAX": "harness.running.execution._faults.timing:PATIENCE_S_MAX",
+        "healing": "harness.running.execution._faults.injector:healing",
     },
     "harness.running.planning._secrets.confidential": {
         "Journal": "harness.running.planning._secrets.confidential:RedactingRecorder"
     },
-    "harness.running.planning.experiment": {
-        "FOR_LINES": "harness.running.planning._clusters:FOR_LINES",
-        "LOCAL": "harness.running.planning._clusters:LOCAL",
-        "admit": "harness.running.planning._admission:admit",
-        "check_nodes": "harness.running.planning._admission:check_nodes",
-        "clusters_of": "harness.running.planning._clusters:clusters_of",
-        "first_workload": "harness.running.planning._factories:first_workload",
-        "needed_nodes": "harness.running.planning._factories:needed_nodes",
+    "harness.running.planning._resolving.experiment": {
+        "FOR_LINES": "harness.running.planning._resolving.clusters:FOR_LINES",
+        "LOCAL": "harness.running.planning._resolving.clusters:LOCAL",
+        "admit": "harness.running.execution._starting.admission:admit",
+        "check_nodes": "harness.running.execution._starting.admission:check_nodes",
+        "clusters_of": "harness.running.planning._resolving.clusters:clusters_of",
+        "first_workload": "harness.running.planning._resolving.factories:first_workload",
+        "needed_nodes": "harness.running.planning._resolving.factories:needed_nodes",
     },
     "harness.running.planning.plan": {"Part": "harness.running.planning.plan:PluginSpec"},
-    "harness.running.replay.message_log": {"Overhearing": "harness.running.replay.replayers:Overhearing"},
-    "harness.running.replay.violation_messages": {"same": "harness.running.replay.replayers:same"},
+    "harness.running._replay.message_log": {"Overhearing": "harness.running._replay.replayers:Overhearing"},
+    "harness.running._replay.violation_messages": {"same": "harness.running._replay.replayers:same"},
     "_compat.campaign.schedules": {"GRUDGES": "nemeses.partition:DEFAULT", "VICTIMS": "nemeses.stopping:VICTIMS"},
     "harness.contracts.faults": {
         "CUTS": "_compat.constants:CUTS",
@@ -138,18 +140,22 @@ RENAMED: dict[str, dict[str, str]] = {
         "STOPS": "_compat.constants:STOPS",
         "why_never_bit": "_compat.faults:why_never_bit",
     },
-    "harness.running.execution.faults.failover": {"fails_over": "_compat.faults:fails_over"},
-    "harness.running.execution.faults.handover": {"hands_over": "_compat.faults:hands_over"},
-    "harness.running.execution.faults.rotation": {"rotates": "_compat.faults:rotates"},
-    "harness.running.execution.faults.injector": {
-        "PATIENCE_INTERVALS": "harness.running.execution.faults.timing:PATIENCE_INTERVALS",
-        "PATIENCE_S_MAX": "harness.running.execution.faults.timing:PATIENCE_S_MAX",
+    "harness.running.execution._faults.failover": {"fails_over": "_compat.faults:fails_over"},
+    "harness.running.execution._faults.handover": {"hands_over": "_compat.faults:hands_over"},
+    "harness.running.execution._faults.rotation": {"rotates": "_compat.faults:rotates"},
+    "harness.running.execution._faults.injector": {
+        "PATIENCE_INTERVALS": "harness.running.execution._faults.timing:PATIENCE_INTERVALS",
+        "PATIENCE_S_MAX": "harness.running.execution._faults.timing:PATIENCE_S_MAX",
     },
     "reports.clocks": {"FAMILY": "_compat.constants:CLOCK_FAMILY"},
     "targets.program.described": {"NOT_CLAIMED": "_compat.constants:NOT_CLAIMED"},
     "targets.program.target": {"NOT_CLAIMED": "_compat.constants:NOT_CLAIMED"},
     "reports.markdown": {"CHARS_MAX": "_compat.constants:CHARS_MAX"},
     "reports.serve.respond": {"told": "reports.serve.respond:problem_page"},
+    "harness.running.execution._observing.watchdog": {
+        "Crash": "harness.judging._failures.crashes:Crash",
+        "crashes": "harness.judging._failures.crashes:crashes",
+    },
 }
 """The renamed attributes of each module, as `{current module: {old attribute: "module:attribute"}}`.
 

@@ -6,10 +6,10 @@ from collections.abc import Iterable, Sequence
 from random import Random
 from typing import Any
 
+from splitbrain.harness.batch.campaign._recording.record import Call, Record, Run
+from splitbrain.harness.batch.campaign._results.findings import document
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Place, PlaceKind
 from splitbrain.harness.batch.campaign._search.stored import Attempt, FaultCount, Impossible, Planned, Scope
-from splitbrain.harness.batch.campaign.findings import document
-from splitbrain.harness.batch.campaign.record import Call, Record, Run
 from tests.harness.batch.campaign.runs import FAIL, PASS, ran
 
 CLAIMS = ("held", "works-again")

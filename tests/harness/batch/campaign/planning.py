@@ -7,12 +7,12 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._schedules import catalogue
 from splitbrain.harness.batch.campaign._search.drafting import drafts
 from splitbrain.harness.batch.campaign._search.plans import plan_of
-from splitbrain.harness.batch.campaign.profile import Profile
-from splitbrain.harness.batch.campaign.search_space import Bounds, SearchSpace, menu
-from splitbrain.harness.running.planning import target_files
+from splitbrain.harness.batch.campaign._search.search_space import Bounds, SearchSpace, menu
+from splitbrain.harness.running.planning._targets import target_files
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
 

@@ -7,12 +7,12 @@ from dataclasses import replace
 from random import Random
 from typing import Any
 
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
+from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.batch.campaign._search.candidates import Candidate
 from splitbrain.harness.batch.campaign._search.chooser import Chooser
 from splitbrain.harness.batch.campaign._search.effects import AppliedFault, Effects
-from splitbrain.harness.batch.campaign.profile import Profile
-from splitbrain.harness.batch.campaign.record import Run
-from splitbrain.harness.batch.campaign.search_space import Bounds, SearchSpace, menu
+from splitbrain.harness.batch.campaign._search.search_space import Bounds, SearchSpace, menu
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec

@@ -10,6 +10,8 @@ from typing import Any
 
 import pytest
 
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
+from splitbrain.harness.batch.campaign._recording.record import Record, Recorder, Run, lines
 from splitbrain.harness.batch.campaign._search import sweeping
 from splitbrain.harness.batch.campaign._search.account import State, accounts
 from splitbrain.harness.batch.campaign._search.aims import Aims
@@ -18,10 +20,8 @@ from splitbrain.harness.batch.campaign._search.effects import AppliedFault, Effe
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Experiment, Place, PlaceKind
 from splitbrain.harness.batch.campaign._search.ledger import Ledger
 from splitbrain.harness.batch.campaign._search.stored import Attempt, FaultCount, Planned, Scope
-from splitbrain.harness.batch.campaign.profile import Profile
-from splitbrain.harness.batch.campaign.record import Record, Recorder, Run, lines
 from splitbrain.harness.contracts.system import System, SystemNode
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from tests.harness.batch.campaign.runs import FAIL, PASS, UNSURE, ran
 from tests.harness.batch.campaign.searching import space_claiming

@@ -10,6 +10,8 @@ from random import Random
 
 import pytest
 
+from splitbrain.harness.batch.campaign._profiling.profile import Profile, RoleDependency
+from splitbrain.harness.batch.campaign._recording.record import Record, Run
 from splitbrain.harness.batch.campaign._schedules import catalogue
 from splitbrain.harness.batch.campaign._schedules.groups import OF_A_GROUP
 from splitbrain.harness.batch.campaign._search.account import State, accounts
@@ -18,9 +20,7 @@ from splitbrain.harness.batch.campaign._search.chooser import Chooser
 from splitbrain.harness.batch.campaign._search.effects import Effects
 from splitbrain.harness.batch.campaign._search.priors import PRIORS
 from splitbrain.harness.batch.campaign._search.schedule import Load, RandomSchedule, fault
-from splitbrain.harness.batch.campaign.profile import Profile, RoleDependency
-from splitbrain.harness.batch.campaign.record import Record, Run
-from splitbrain.harness.batch.campaign.search_space import Bounds, menu
+from splitbrain.harness.batch.campaign._search.search_space import Bounds, menu
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from tests.harness.batch.campaign.planning import described

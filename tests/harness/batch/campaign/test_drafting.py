@@ -14,7 +14,7 @@ from splitbrain.harness.batch.campaign._search.schedule import (
     ScriptedSchedule,
     fault,
 )
-from splitbrain.harness.batch.campaign.search_space import Bounds, SearchSpace, menu
+from splitbrain.harness.batch.campaign._search.search_space import Bounds, SearchSpace, menu
 from splitbrain.harness.running.planning.plan import PluginSpec
 from tests.harness.batch.campaign.searching import space_claiming
 from tests.supervised import needs_supervisor

@@ -7,12 +7,12 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.batch.campaign._search.drafting import FAMILIES_MAX
-from splitbrain.harness.batch.campaign.search_space import Bounds, SearchSpace, menu
+from splitbrain.harness.batch.campaign._search.search_space import Bounds, SearchSpace, menu
 from splitbrain.harness.batch.selftest import subjects
 from splitbrain.harness.clusters.sim import SimCluster
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from splitbrain.nemeses.grudges import NODES_MIN
 from tests.harness.batch.campaign import searching

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from splitbrain.harness.batch.campaign import findings
-from splitbrain.harness.batch.campaign.record import Recorder
-from splitbrain.harness.batch.gate.confidence import bound
-from splitbrain.harness.batch.gate.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch._gate.confidence import bound
+from splitbrain.harness.batch._gate.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch.campaign._recording.record import Recorder
+from splitbrain.harness.batch.campaign._results import findings
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning.plan import Plan
 from tests.harness.batch.campaign.runs import ran

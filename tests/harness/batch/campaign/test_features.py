@@ -6,8 +6,8 @@ from pathlib import Path
 from typing import Any
 
 from splitbrain._compat.campaign.guided.features import Features
-from splitbrain.harness.batch.campaign._observations import Observations
-from splitbrain.harness.batch.gate.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch._gate.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch.campaign._recording.observations import Observations
 from splitbrain.harness.running.planning.plan import Plan
 
 FIELDS = {"target": "raft", "workload": "register", "time": 3, "settle": 1, "seed": 5, "nodes": 3}

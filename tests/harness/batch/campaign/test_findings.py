@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from splitbrain.harness.batch.campaign.findings import document, findings, promises
-from splitbrain.harness.batch.campaign.record import Call, Failure, Record, Run
+from splitbrain.harness.batch.campaign._recording.record import Call, Failure, Record, Run
+from splitbrain.harness.batch.campaign._results.findings import document, findings, promises
 from tests.harness.batch.campaign.runs import ERROR, FAIL, PASS, UNSURE, ran
 
 OTHER = Failure("held", "duplicate", "an update was applied twice", "0" * 32)

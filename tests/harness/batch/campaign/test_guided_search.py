@@ -11,9 +11,9 @@ import pytest
 
 from splitbrain._compat.campaign.guided.guide import UNGUIDED, Blind, Guided, distance
 from splitbrain._compat.campaign.random_plan import draw, draw_or_try
-from splitbrain.harness.batch.campaign._observations import Derivation, Observations
-from splitbrain.harness.batch.campaign.search_space import Bounds, SearchSpace, menu
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.batch.campaign._recording.observations import Derivation, Observations
+from splitbrain.harness.batch.campaign._search.search_space import Bounds, SearchSpace, menu
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
 RUNS = 60

@@ -5,8 +5,8 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-from splitbrain.harness.batch.campaign.log_notes import Examples, log_notes, logged_errors
-from splitbrain.harness.batch.campaign.record import Run
+from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.batch.campaign._results.log_notes import Examples, log_notes, logged_errors
 from tests.harness.batch.campaign.runs import FAIL, PASS, ran
 
 USUAL = "2026/01/01 10:00:01 ERROR: no certificate in /etc/tls\nINFO: 0 errors so far\n"

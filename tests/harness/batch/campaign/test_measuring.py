@@ -10,17 +10,17 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch.campaign import stored_profiles
-from splitbrain.harness.batch.campaign.measuring import measure
-from splitbrain.harness.batch.campaign.profile import Profile, RoleDependency
-from splitbrain.harness.batch.campaign.record import Record
-from splitbrain.harness.batch.campaign.search_space import Bounds, SearchSpace, menu
-from splitbrain.harness.batch.gate.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch._gate.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch.campaign._profiling import stored_profiles
+from splitbrain.harness.batch.campaign._profiling.measuring import measure
+from splitbrain.harness.batch.campaign._profiling.profile import Profile, RoleDependency
+from splitbrain.harness.batch.campaign._recording.record import Record
+from splitbrain.harness.batch.campaign._search.search_space import Bounds, SearchSpace, menu
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning._admission import admit
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running._launch.run import attempt
+from splitbrain.harness.running.execution._starting.admission import admit
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
-from splitbrain.harness.running.run import attempt
 from splitbrain.harness.running.run_directory import RunFolder
 from tests.harness.batch.campaign.planning import described, first_plans, plans_named
 from tests.supervised import needs_supervisor

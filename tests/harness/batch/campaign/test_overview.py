@@ -10,7 +10,7 @@ import pytest
 
 from splitbrain.harness.batch.campaign._search.experiments import Place, PlaceKind
 from splitbrain.harness.batch.campaign._search.stored import Attempt, FaultCount
-from splitbrain.harness.cli.campaign_table import show_answer
+from splitbrain.harness.cli._campaign.table import show_answer
 from tests.harness.batch.campaign.accounts import DRIFT, STEPS, answer, kill, lost, random_system, run_with, scope
 from tests.harness.batch.campaign.runs import FAIL, PASS, UNSURE, ran
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from splitbrain.harness.batch.campaign import findings
-from splitbrain.harness.batch.campaign.reached import NEWS_MAX, Reached
-from splitbrain.harness.batch.campaign.record import Failure, Recorder
-from splitbrain.harness.batch.campaign.run_summary import summary
-from splitbrain.harness.batch.gate.judged_run import Judged, JudgedRun, Violation
-from splitbrain.harness.batch.worker_processes import Done
+from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun, Violation
+from splitbrain.harness.batch._workers.worker_processes import Done
+from splitbrain.harness.batch.campaign._recording.record import Failure, Recorder
+from splitbrain.harness.batch.campaign._recording.run_summary import summary
+from splitbrain.harness.batch.campaign._results import findings
+from splitbrain.harness.batch.campaign._results.reached import NEWS_MAX, Reached
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.observations import Property
 from splitbrain.harness.running.planning.plan import Plan

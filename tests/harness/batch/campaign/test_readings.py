@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch.campaign.readings import Readings, profile_of
+from splitbrain.harness.batch.campaign._profiling.readings import Readings, profile_of
 from splitbrain.harness.contracts.system import System, SystemNode
 
 

@@ -12,7 +12,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from splitbrain.harness.batch.campaign.record import FILE, FOLDER, LINE_BYTES_MAX, Record, Recorder
+from splitbrain.harness.batch.campaign._recording.record import FILE, FOLDER, LINE_BYTES_MAX, Record, Recorder
 from splitbrain.harness.contracts.errors import RecordingError, UsageError
 from tests.harness.batch.campaign.runs import ERROR, FAIL, ran
 

@@ -6,9 +6,9 @@ from dataclasses import replace
 from importlib import import_module
 from random import Random
 
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._search.chooser import Chooser
-from splitbrain.harness.batch.campaign.profile import Profile
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from tests.harness.batch.campaign.searching import space_claiming
 
 schedules, drafts, scheduled_plan, derived_schedules, search = (

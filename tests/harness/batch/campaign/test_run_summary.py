@@ -6,9 +6,9 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
-from splitbrain.harness.batch.campaign.record import Failure
-from splitbrain.harness.batch.campaign.run_summary import summary
-from splitbrain.harness.batch.gate.judged_run import Judged, JudgedRun, Violation
+from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun, Violation
+from splitbrain.harness.batch.campaign._recording.record import Failure
+from splitbrain.harness.batch.campaign._recording.run_summary import summary
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning.plan import Plan

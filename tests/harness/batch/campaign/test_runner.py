@@ -11,15 +11,15 @@ from typing import Any, Self
 
 import pytest
 
-from splitbrain.harness.batch.campaign._cpu_budget import CpuBudget
+from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun, Violation
+from splitbrain.harness.batch._workers.worker_processes import Done, Pool
+from splitbrain.harness.batch.campaign._costs.cpu_budget import CpuBudget
+from splitbrain.harness.batch.campaign._recording.record import Record, Recorder
+from splitbrain.harness.batch.campaign._results.findings import findings
 from splitbrain.harness.batch.campaign._search.account import accounts
 from splitbrain.harness.batch.campaign._search.effects import AppliedFault, Effects
 from splitbrain.harness.batch.campaign._search.experiments import Place
-from splitbrain.harness.batch.campaign.findings import findings
-from splitbrain.harness.batch.campaign.record import Record, Recorder
 from splitbrain.harness.batch.campaign.runner import Settings, run_campaign, running
-from splitbrain.harness.batch.gate.judged_run import Judged, JudgedRun, Violation
-from splitbrain.harness.batch.worker_processes import Done, Pool
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning.plan import Plan
 from tests.harness.batch.campaign.searching import space_claiming

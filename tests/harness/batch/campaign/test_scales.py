@@ -9,15 +9,15 @@ from random import Random
 
 import pytest
 
+from splitbrain.harness.batch._gate.judged_run import Keep, run_and_judge
 from splitbrain.harness.batch.campaign._costs.model import Costs
+from splitbrain.harness.batch.campaign._profiling.profile import Profile, RoleDependency
 from splitbrain.harness.batch.campaign._schedules import catalogue
 from splitbrain.harness.batch.campaign._search.chooser import Chooser
-from splitbrain.harness.batch.campaign.profile import Profile, RoleDependency
-from splitbrain.harness.batch.campaign.search_space import Bounds, SearchSpace, menu
-from splitbrain.harness.batch.gate.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch.campaign._search.search_space import Bounds, SearchSpace, menu
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning.experiment import admit, resolve
+from splitbrain.harness.running.planning._resolving.experiment import admit, resolve
 from splitbrain.harness.running.planning.plan import PluginSpec
 from tests.harness.batch.campaign.planning import described, first_plans, plans_named
 from tests.harness.batch.campaign.searching import space_claiming

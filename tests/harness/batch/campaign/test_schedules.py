@@ -10,16 +10,16 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch.campaign.profile import Profile
-from splitbrain.harness.batch.campaign.search_space import Bounds, SearchSpace, menu
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
+from splitbrain.harness.batch.campaign._search.search_space import Bounds, SearchSpace, menu
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.faults.description import covers
 from splitbrain.harness.contracts.randomness import dealt
-from splitbrain.harness.running.planning import target_files
-from splitbrain.harness.running.planning._admission import admit
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running._launch.run import attempt
+from splitbrain.harness.running.execution._starting.admission import admit
+from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.planning._targets import target_files
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
-from splitbrain.harness.running.run import attempt
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.targets.bundled.raft import raft
 from splitbrain.targets.toy import Toy

@@ -10,14 +10,14 @@ from typing import Any
 
 import pytest
 
+from splitbrain.harness.batch._gate.judged_run import Keep, run_and_judge
 from splitbrain.harness.batch.campaign._costs.model import Costs
 from splitbrain.harness.batch.campaign._costs.sizing import MEASURING_MAX, RUN_MAX, cost_s, fitted
-from splitbrain.harness.batch.campaign.measuring import measure
-from splitbrain.harness.batch.campaign.profile import Profile
-from splitbrain.harness.batch.campaign.search_space import Bounds, menu
-from splitbrain.harness.batch.gate.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch.campaign._profiling.measuring import measure
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
+from splitbrain.harness.batch.campaign._search.search_space import Bounds, menu
 from splitbrain.harness.contracts.units import duration_s
-from splitbrain.harness.running.planning.experiment import admit, resolve
+from splitbrain.harness.running.planning._resolving.experiment import admit, resolve
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from tests.harness.batch.campaign.planning import described, first_plans
 from tests.supervised import needs_supervisor

@@ -5,10 +5,10 @@ from __future__ import annotations
 import json
 from typing import Any
 
-from splitbrain.harness.batch.campaign.findings import document
-from splitbrain.harness.batch.campaign.record import Call, Record, Run
-from splitbrain.harness.batch.campaign.search_space import Bounds, menu
-from splitbrain.harness.batch.campaign.unchecked import Unplanned
+from splitbrain.harness.batch.campaign._recording.record import Call, Record, Run
+from splitbrain.harness.batch.campaign._results.findings import document
+from splitbrain.harness.batch.campaign._results.unchecked import Unplanned
+from splitbrain.harness.batch.campaign._search.search_space import Bounds, menu
 from splitbrain.harness.running.planning.plan import PluginSpec
 from tests.harness.batch.campaign.runs import ERROR, FAIL, PASS, ran
 

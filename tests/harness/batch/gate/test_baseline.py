@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.harness.batch.gate.baseline import Accepted, load, renewed
+from splitbrain.harness.batch._gate.baseline import Accepted, load, renewed
 from splitbrain.harness.contracts.errors import PlanError
 
 TODAY = date(2027, 1, 15)

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.harness.batch.gate.claims_file import Case, load
+from splitbrain.harness.batch._gate.claims_file import Case, load
 from splitbrain.harness.contracts.errors import PlanError
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 
 HEAD = "claims:\n"
 

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.harness.batch.gate import gate_scheduler
-from splitbrain.harness.batch.gate.baseline import Accepted
-from splitbrain.harness.batch.gate.case_status import CaseStatus
-from splitbrain.harness.batch.gate.claims_file import Case, load
-from splitbrain.harness.batch.gate.gate_scheduler import Settings
+from splitbrain.harness.batch._gate import gate_scheduler
+from splitbrain.harness.batch._gate.baseline import Accepted
+from splitbrain.harness.batch._gate.case_status import CaseStatus
+from splitbrain.harness.batch._gate.claims_file import Case, load
+from splitbrain.harness.batch._gate.gate_scheduler import Settings
 from splitbrain.harness.contracts.verdict import Verdict
 
 DEFAULTS = "defaults: {time: 3s, nodes: 3, settle: 1s, seeds: 2, nemeses: [{name: partition, interval: 1s}]}\nclaims:\n"

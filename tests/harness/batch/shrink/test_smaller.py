@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 
 import pytest
 
-from splitbrain.harness.batch.shrink import Limits, shrink
+from splitbrain.harness.batch._shrink import Limits, shrink
 from splitbrain.harness.running.planning.plan import FaultTime, Plan
 
 PLAN = Plan.build(

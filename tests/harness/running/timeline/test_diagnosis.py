@@ -11,8 +11,8 @@ import pytest
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Type
+from splitbrain.harness.running._timeline.diagnosis.selection import Diagnosis
 from splitbrain.harness.running.run_directory import Epoch, RunFolder
-from splitbrain.harness.running.timeline._diagnosis.selection import Diagnosis
 from tests.histories import Script, applied, ns
 
 LOG = {"file": "log", "lost_bytes": 607, "size_before": 1923}

@@ -5,7 +5,7 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from splitbrain.harness.running.timeline._retention import Retention
+from splitbrain.harness.running._timeline.retention import Retention
 
 
 @given(st.sets(st.integers(0, 199), max_size=4), st.integers(16, 250))

@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
+from splitbrain.harness.running._timeline import exchanges, packets, pcapng
+from splitbrain.harness.running._timeline.entries import Entry, printable_text
+from splitbrain.harness.running._timeline.search import looks_like_error, matcher
 from splitbrain.harness.running.planning._secrets.masks import Masks
-from splitbrain.harness.running.timeline import exchanges, packets, pcapng
-from splitbrain.harness.running.timeline.entries import Entry, printable_text
-from splitbrain.harness.running.timeline.search import looks_like_error, matcher
 from tests.tiers import needs
 
 MS = 1_000_000

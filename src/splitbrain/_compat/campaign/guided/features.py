@@ -16,7 +16,7 @@ from typing import Any
 from zlib import crc32
 
 from splitbrain._compat.campaign.guided.message_counts import MessageCounts
-from splitbrain.harness.batch.campaign._observations import (
+from splitbrain.harness.batch.campaign._recording.observations import (
     FAULTS_MAX,
     MOMENTS_MAX,
     TIME_MS_MAX,
@@ -30,8 +30,8 @@ from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.observations import assertions
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.judging.messages import Tapped
-from splitbrain.harness.running.planning.experiment import Experiment
-from splitbrain.harness.running.run import Outcome
+from splitbrain.harness.running._launch.run import Outcome
+from splitbrain.harness.running.planning._resolving.experiment import Experiment
 
 MS_NS = 1_000_000
 
@@ -51,7 +51,7 @@ _REAL_TIME = re.compile(r"seconds|_s$|_ms$|bytes")
 
 
 class Features:
-    """An observer (`harness.batch.gate.judged_run.Observer`) that extracts the features of one run."""
+    """An observer (`harness.batch._gate.judged_run.Observer`) that extracts the features of one run."""
 
     def __init__(self, experiment: Experiment) -> None:
         self._message_counts = MessageCounts(experiment.plan.node_names)

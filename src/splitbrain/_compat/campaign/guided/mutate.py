@@ -7,8 +7,8 @@ from dataclasses import dataclass, replace
 from random import Random
 
 from splitbrain._compat.campaign.random_plan import draw_or_try
-from splitbrain.harness.batch.campaign._observations import FAULTS_MAX, Derivation, FaultAt, Observations
-from splitbrain.harness.batch.campaign.search_space import SearchSpace, nodes_min
+from splitbrain.harness.batch.campaign._recording.observations import FAULTS_MAX, Derivation, FaultAt, Observations
+from splitbrain.harness.batch.campaign._search.search_space import SearchSpace, nodes_min
 from splitbrain.harness.contracts.faults import family_of
 from splitbrain.harness.running.planning.plan import FaultTime, Plan, PluginSpec
 
@@ -28,7 +28,7 @@ SHORTLY_MS = (0, 1, 2, 5, 10, 20, 50, 100, 200)
 NUMBERS = 1000
 """The upper bound on the number in a fault id.
 
-That number determines the fault's parameters (`harness.running.execution.faults.schedule`).
+That number determines the fault's parameters (`harness.running.execution._faults.schedule`).
 """
 
 

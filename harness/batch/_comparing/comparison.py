@@ -1,0 +1,234 @@
+"""Comparison of targets under the same load and faults, with one column of metrics per target.
+
+A column holds measurements (`harness.batch._comparing.measure`) and does not depend on the target's claims. The
+consistency model is reported with the workload that tested it. None means that a value could not be measured, and
+`unmeasured` gives the reason.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator, Mapping
+from pathlib import Path
+from typing import Any
+
+from splitbrain.harness.batch._comparing import conditions, contenders, tradeoff
+from splitbrain.harness.batch._comparing.measure import MEASURES, PERIODS, Measure
+from splitbrain.harness.batch._comparing.regions import Requests
+from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts.faults import spans
+from splitbrain.harness.contracts.operation import Operation
+from splitbrain.harness.contracts.target import NodeService, Target
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._models.consistency_models import LADDER
+from splitbrain.harness.running._launch.run import Outcome, attempt, execute
+from splitbrain.harness.running.execution.live_checks import Standings
+from splitbrain.harness.running.execution.streaming import ending
+from splitbrain.harness.running.planning import plan_file
+from splitbrain.harness.running.planning._loads.fixed_load import fixed_rate
+from splitbrain.harness.running.planning._loads.narrower_workloads import widened
+from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
+from splitbrain.harness.running.planning._resolving.factories import make
+from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.run_directory import RunFolder
+
+TELL_S = 0.25
+"""The interval between progress reports of a run."""
+
+SIDES = ("majority", "minority")
+
+_NO_CLAIM = {"availability": {"min": 0}}
+"""The expectation of a target that claims nothing. No run can violate it."""
+
+
+def measured(plan: Plan, runs_root: Path, tell: Callable[[tuple[str, float]], None]) -> dict[str, Any]:
+    """Runs a plan and returns the target's metrics. Calls `tell((phase, elapsed seconds))` to report progress."""
+    return columns(execute(resolve(plan), runs_root, _ProgressReporter(tell)))
+
+
+def _measured_again(plan: Plan, runs_root: Path, tell: Callable[[tuple[str, float]], None]) -> dict[str, Any]:
+    """Measures a further seed of a plan. The run is stored without a report, which `splitbrain report` can add."""
+    experiment = resolve(plan)
+    folder = RunFolder.create(runs_root, plan.target.name, plan.seed)
+    plan_file.write(folder, experiment.plan)
+    outcome = attempt(experiment, folder, _ProgressReporter(tell), ending(experiment) if plan.stop_on_violation else {})
+    folder.write_faults(outcome.faults)
+    folder.write_verdict(outcome.to_json())
+    return columns(outcome)
+
+
+class _ProgressReporter:
+    """An observer that reports a run's progress.
+
+    It reports the start of each phase. Within a phase, it reports at most once every `TELL_S` seconds.
+    """
+
+    def __init__(self, tell: Callable[[tuple[str, float]], None]) -> None:
+        self._report = tell
+        self._phase = "starting"
+        self._reported_at = 0.0
+        self._watch: Standings | None = None
+        self.event: Callable[[Operation], None] | None = self._event
+
+    def phase(self, name: str) -> None:
+        self._phase = name
+        self._report((self._status(), 0.0))
+
+    def watch(self, watch: Standings) -> None:
+        self._watch = watch
+
+    def _status(self) -> str:
+        broken = [one.claim for one in self._watch.standings if one.broken] if self._watch else []
+        return f"{self._phase}, {', '.join(broken)} VIOLATED" if broken else self._phase
+
+    def _event(self, op: Operation) -> None:
+        now = time.monotonic()
+        if now - self._reported_at >= TELL_S:
+            self._reported_at = now
+            self._report((self._status(), op.time / 1e9))
+
+
+def everybody() -> list[str]:
+    """Returns the names of the installed targets that run on every cluster, including the simulator."""
+    made: dict[str, Target] = {name: plugins.load("targets", name)() for name in plugins.names("targets")}
+    return [name for name, target in made.items() if isinstance(target.service, NodeService)]
+
+
+def judged_on_something(plan: Plan) -> Plan:
+    """Ensures that a plan has a claim to check. Adds `availability` if neither the plan nor the target has a claim.
+
+    Every run needs a claim, although a comparison ignores the verdict.
+    """
+    target: Target = make("targets", plan.target)
+    plan = widened(plan, target)
+    if plan.expect or any(claim.speaks_for(plan.workload.name, plan.families) for claim in target.claims):
+        return plan
+    return plan.model_copy(update={"expect": [_NO_CLAIM]})
+
+
+def rank(column: Mapping[str, Any]) -> tuple[int, float]:
+    """Returns the sort key of a compared target. Targets with stronger consistency come first.
+
+    Targets with the same consistency model are sorted by their availability on the minority side, lowest first.
+    """
+    names = [rung.name for rung in LADDER]
+    model = column["strongest_model"]
+    return names.index(model) if model in names else len(names), column["availability"]["minority"] or 0.0
+
+
+def columns(outcome: Outcome) -> dict[str, Any]:
+    """Returns one target's metrics in the format of `compare --json`. docs/cap-table.md lists the fields."""
+    plan = outcome.experiment.plan
+    measured: dict[str, Any] = {
+        "target": plan.target.name,
+        "options": contenders.shown_options(plan.target.options),
+        "seed": plan.seed,
+        "verdict": outcome.verdict.value,
+        "has_claims": plan.expect != [_NO_CLAIM],
+        "run": str(outcome.folder.path),
+        "workload": outcome.experiment.workload.name,
+        "strongest_model": None,
+        "undecided": None,
+        "models": None,
+        "doubts": {},
+        "violation": None,
+        "availability": dict.fromkeys(SIDES),
+        "asked": dict.fromkeys(SIDES),
+        "availability_by_f": {side: {} for side in SIDES},
+        "latency_ms": {period: {"p50": None, "p99": None} for period in PERIODS},
+        "latency_ms_by_f": {},
+        "served": {},
+        "regions": {},
+        "stale_reads": None,
+        "converged": None,
+        **dict.fromkeys(MEASURES),
+        "refusals": {},
+        "figures": {},
+        "summary": "",
+        "unmeasured": {},
+        "unconfirmed_faults": 0,
+        "limits": list(conditions.limits(outcome.experiment)),
+        "problem": outcome.problem,
+    }
+    if outcome.history is None or len(outcome.history) == 0:
+        return measured
+    measure = Measure(outcome.experiment, outcome.history)
+    model, undecided, violation = measure.strongest_model()
+    figures, harm = measure.figures()
+    refusals = tradeoff.refusals(outcome.experiment.workload, outcome.history)
+    numbers = {name: measure.number(name) for name in MEASURES}
+    models = measure.models()
+    requests = Requests(outcome.history)
+    measured |= {
+        "models": {name: result.verdict.value for name, result in models.items()},
+        "doubts": {name: result.why for name, result in models.items() if result.verdict is Verdict.INCONCLUSIVE},
+        "strongest_model": model,
+        "undecided": undecided,
+        "violation": violation or harm,
+        **_availability(outcome.experiment, measure, requests),
+        "latency_ms": measure.latencies(),
+        "latency_ms_by_f": requests.latencies(),
+        "regions": requests.by_region(outcome.experiment.layout),
+        "stale_reads": measure.stale_reads(),
+        "unconfirmed_faults": conditions.unconfirmed(spans(outcome.history)),
+        "served": requests.served(),
+        "converged": measure.converged(),
+        **{name: number for name, (number, _) in numbers.items()},
+        "refusals": refusals,
+        "figures": figures,
+    }
+    if never := requests.never_served():
+        measured |= _untested(measured, f"no {' and no '.join(never)} was served")
+    measured["unmeasured"] = {name: why for name, (number, why) in numbers.items() if number is None} | dict(
+        _unmeasured(measured)
+    )
+    return measured | {"summary": tradeoff.sentence(plan.target.name, measured)}
+
+
+def _untested(column: Mapping[str, Any], why: str) -> dict[str, Any]:
+    """Returns the fields that leave undecided every model that passed. A store that takes no write violates none."""
+    passed = [name for name, verdict in column["models"].items() if verdict == Verdict.PASS.value]
+    return {
+        "models": column["models"] | dict.fromkeys(passed, Verdict.INCONCLUSIVE.value),
+        "doubts": column["doubts"] | dict.fromkeys(passed, why),
+        "undecided": why if column["strongest_model"] in passed else column["undecided"],
+    }
+
+
+def _availability(experiment: Experiment, measure: Measure, requests: Requests) -> dict[str, Any]:
+    """Returns the fields about the sides of partitions.
+
+    Fixed arrivals are counted, as in the figures of regions. Any other load needs the checker, which weights by time.
+    """
+    if fixed_rate(experiment.plan, experiment.workload) is None:
+        judged = {side: measure.side(side) for side in SIDES}
+        return {
+            "availability": {side: judged[side].get("share") for side in SIDES},
+            "asked": {side: judged[side].get("ops") for side in SIDES},
+            "availability_by_f": {side: measure.by_f(side) for side in SIDES},
+        }
+    counts = {side: requests.on_side(side, experiment.plan.node_names) for side in SIDES}
+    return {
+        "availability": {side: counts[side]["share"] for side in SIDES},
+        "asked": {side: counts[side]["asked"] for side in SIDES},
+        "availability_by_f": {side: {f: of["share"] for f, of in counts[side]["by_f"].items()} for side in SIDES},
+    }
+
+
+def _unmeasured(column: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+    """Yields the name of each field that could not be measured, with the reason.
+
+    Only the model, availability and latency fields are considered.
+    """
+    if column["strongest_model"] is None:
+        yield "strongest_model", "every applicable model was violated"
+    if column["stale_reads"] is None:
+        yield "stale_reads", f"no checker of the workload {column['workload']} measures it"
+    for side in SIDES:
+        if column["availability"][side] is None:
+            partition = "a partition whose effect was confirmed" if column["unconfirmed_faults"] else "a partition"
+            yield f"availability.{side}", f"no operation was invoked on the {side} side of {partition}"
+    for period in PERIODS:
+        if column["latency_ms"][period]["p50"] is None:
+            when = "while a fault was active" if period == "faults" else "while no fault was active"
+            yield f"latency_ms.{period}", f"no operation succeeded {when}"

@@ -1,0 +1,198 @@
+"""Measures the consistency and availability of a history, regardless of what the target claims.
+
+The consistency models that apply to the workload are checked from strongest to weakest, and the first model that is not
+violated is reported. Each metric comes from one of the workload's checkers. A checker declares the metrics that it
+measures (`harness.contracts.checker.HasMeasures`). None means that a value could not be measured.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts.checker import Result
+from splitbrain.harness.contracts.errors import SplitbrainError
+from splitbrain.harness.contracts.faults import phases
+from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging import flows
+from splitbrain.harness.judging._models.consistency_models import LADDER, Rung
+from splitbrain.harness.running.planning._resolving.experiment import Experiment
+from splitbrain.harness.running.planning._resolving.factories import checker_factory
+
+PERIODS = ("calm", "faults")
+
+MEASURES = ("recovery_s", "convergence_s", "staleness_ms", "lost_writes")
+"""The metrics that checkers can declare.
+
+`recovery_s` is the longest time from a heal until every node responded. `convergence_s` is the longest time until reads
+stopped missing earlier data. `staleness_ms` is the age of the stalest read. `lost_writes` is the number of acknowledged
+writes that were lost.
+"""
+
+_IMPLYING_ALL = ("strict serializable", "linearizable")
+"""The models that imply every weaker one, which then need not be checked."""
+
+
+class Measure:
+    """Metrics computed from one history. Each checker runs at most once, with the options that the workload sets."""
+
+    def __init__(self, experiment: Experiment, history: History) -> None:
+        self._experiment = experiment
+        self._history = history
+        installed = set(plugins.names("checkers"))
+        self._expectations = [name for name in experiment.workload.expectations if name in installed]
+        self._results: dict[tuple[str, str], Result] = {}
+
+    def strongest_model(self) -> tuple[str | None, str | None, Mapping[str, str] | None]:
+        """Finds the strongest consistency model that the history may satisfy. Returns (model, reason, violation).
+
+        The reason is None unless the check of that model was inconclusive. The violation is the first counterexample to
+        a stronger model, or None.
+        """
+        violation = None
+        for model, result in self._models():
+            if result.verdict is not Verdict.FAIL:
+                return model, result.why or None, violation
+            if violation is None and result.anomalies:
+                violation = _violation(model, result)
+        return None, None, violation
+
+    def models(self) -> dict[str, Result]:
+        """Returns the result of every model that applies. Only an inconclusive or failed result has a reason."""
+        results: dict[str, Result] = {}
+        for model, result in self._models():
+            results[model] = result
+            if result.verdict is Verdict.PASS and model in _IMPLYING_ALL:
+                return {rung.name: results.get(rung.name, result) for rung, _ in self._rungs()}
+        return results
+
+    def _models(self) -> Iterator[tuple[str, Result]]:
+        """Checks the models that apply, one at a time, from the strongest to the weakest."""
+        for rung, checkers in self._rungs():
+            results = [self._check(name) for name in checkers]
+            if any(result.verdict is Verdict.ERROR for result in results):
+                continue
+            refuted = next((result for result in results if result.verdict is Verdict.FAIL), None)
+            unsure = [result.why for result in results if result.verdict is Verdict.INCONCLUSIVE]
+            verdict = Verdict.INCONCLUSIVE if unsure else Verdict.PASS
+            yield rung.name, refuted or Result(verdict, rung.name, why="; ".join(unsure))
+
+    def _rungs(self) -> Iterator[tuple[Rung, list[str]]]:
+        losses = self._measuring("lost_writes")
+        for rung in LADDER:
+            if set(rung.checkers) <= set(self._expectations) and (losses or not rung.keeps_writes):
+                yield rung, [*rung.checkers, *(losses if rung.keeps_writes else ())]
+
+    def stale_reads(self) -> dict[str, Any] | None:
+        """Counts the `reads` of the load and the `stale` ones. Returns None if the workload cannot tell them apart.
+
+        The final reads are left out, because their number depends on the number of clients.
+        """
+        if "staleness" in self._expectations:
+            load = Measure(self._experiment, _before_final_reads(self._history))
+            counts: Any = load._check("stale_reads").stats
+        else:
+            counts = self._check("catches_up").stats.get("load") if "catches_up" in self._expectations else None
+        if not counts:
+            return None
+        reads, stale = counts["reads"], counts["stale"]
+        return {"reads": reads, "stale": stale, "share": round(stale / reads, 6) if reads else None}
+
+    def side(self, side: str, **options: Any) -> Mapping[str, Any]:
+        """Returns availability statistics for the majority or minority side of partitions.
+
+        The statistics include the number of invoked operations and the fraction that were served. A request that waits
+        until the partition heals does not count as served.
+        """
+        if "availability" not in self._expectations:
+            return {}
+        result = self._check("availability", min=0.0, side=side, during="partition", in_flight=False, **options)
+        judged: Mapping[str, Any] = result.stats["judged"]
+        return judged
+
+    def by_f(self, side: str) -> dict[str, float]:
+        """Returns the fraction of operations served on one `side` of a partition, for each operation type."""
+        shares = {f: self.side(side, of=f).get("share") for f in self._check("stats").stats["by_f"]}
+        return {f: share for f, share in shares.items() if share is not None}
+
+    def latencies(self) -> dict[str, dict[str, float | None]]:
+        """Returns the latency percentiles of successful operations.
+
+        Operations invoked while a fault was active are reported separately from the others.
+        """
+        stats = self._check("stats").stats
+        return {period: {name: stats[period]["latency_ms"][name] for name in ("p50", "p99")} for period in PERIODS}
+
+    def converged(self) -> bool | None:
+        """Returns whether all nodes agreed at the end, or None if that is unknown.
+
+        The final reads of a linearizable store differ only if an indeterminate write takes effect between them.
+        """
+        if "converges" not in self._expectations:
+            return None
+        verdict = self._check("converges").verdict
+        model, undecided, _ = self.strongest_model()
+        if verdict is Verdict.FAIL and model in _IMPLYING_ALL and not undecided:
+            return True
+        return {Verdict.PASS: True, Verdict.FAIL: False}.get(verdict)
+
+    def number(self, measure: str) -> tuple[Any, str]:
+        """Looks up a metric in the checkers' results. Returns (value, ""), or (None, reason) if it was not measured."""
+        why = f"no checker of the workload {self._experiment.workload.name} measures it"
+        for name in self._measuring(measure):
+            result = self._check(name)
+            found: Any = result.stats
+            for step in self._measures(name)[measure]:
+                found = found.get(step) if isinstance(found, Mapping) else None
+            if found is not None:
+                return found, ""
+            why = result.why or why
+        return None, why
+
+    def figures(self) -> tuple[dict[str, Any], Mapping[str, str] | None]:
+        """Returns the counts that the workload's checkers report, such as "units oversold", and the first violation."""
+        found: dict[str, Any] = {}
+        violation = None
+        for name in self._expectations:
+            words = getattr(checker_factory(name), "figures", None)
+            if not words:
+                continue
+            result = self._check(name)
+            found |= {text: result.stats.get(stat) for text, stat in words.items()}
+            if violation is None and result.anomalies:
+                violation = _violation(name, result)
+        return found, violation
+
+    def _measuring(self, measure: str) -> list[str]:
+        return [name for name in self._expectations if measure in self._measures(name)]
+
+    def _measures(self, name: str) -> Mapping[str, Sequence[str]]:
+        found: Mapping[str, Sequence[str]] = getattr(checker_factory(name), "measures", {})
+        return found
+
+    def _check(self, name: str, **options: Any) -> Result:
+        known = (name, repr(sorted(options.items())))
+        if known not in self._results:
+            workload = self._experiment.workload
+            flow, given = flows.separate({**workload.checker_options(name), **options}, workload)
+            factory = checker_factory(name)
+            checker = factory(**{**getattr(factory, "measuring_options", {}), **given})
+            try:
+                history = flows.select(self._history, flow)
+                self._results[known] = checker.check(history, budget=self._experiment.budget)
+            except SplitbrainError as problem:
+                self._results[known] = Result(Verdict.ERROR, name, why=str(problem))
+        return self._results[known]
+
+
+def _before_final_reads(history: History) -> History:
+    final = phases(history).get("final")
+    return history.select(range(bisect_left(history.column("index"), final.index))) if final else history
+
+
+def _violation(model: str, result: Result) -> Mapping[str, str]:
+    worst = result.anomalies[0]
+    return {"model": model, "type": worst.type, "message": worst.message}

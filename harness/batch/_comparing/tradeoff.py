@@ -1,0 +1,95 @@
+"""Measures a store's trade-off between two costs: refused requests and incorrect responses.
+
+A partitioned store can refuse orders, or accept orders at the risk of overselling. The business decides which is worse,
+so both are counted. Refusals are counted in the same way for every workload that describes its operations in business
+terms (`AsksFor`). The workload's checkers count the damage (`harness.contracts.checker.HasFigures`).
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
+
+from splitbrain.harness.contracts._load.arrivals import SPARE_PROCESS
+from splitbrain.harness.contracts.faults import load_end_ns
+from splitbrain.harness.contracts.operation import Type
+from splitbrain.harness.judging import flows
+from splitbrain.harness.judging.answers import client_answers
+
+if TYPE_CHECKING:
+    from splitbrain.harness.contracts.history import History
+
+_FIRST_PLURAL = re.compile(r"(?<=[a-z])s\b")
+
+Refusals = Mapping[str, Mapping[str, int]]
+"""Maps each kind of request, such as "orders", to its counts of `asked`, `refused` and `unanswered` requests."""
+
+
+@runtime_checkable
+class AsksFor(Protocol):
+    """A workload that describes its operations in business terms, such as "orders"."""
+
+    asks_for: Mapping[str, str]
+    """Maps each operation name to a plural noun, such as "orders". If the workload has flows, names are `flow/f`."""
+
+
+def refusals(workload: Any, history: History) -> Refusals:
+    """Counts the requests that were sent during the load phase and were not served.
+
+    A rejection that reports the store's state, such as "sold out", counts as served. A request without a response is
+    indeterminate and is counted as `unanswered`. So is a request that found every client still waiting for a response.
+    """
+    events = zip(history.column("index"), history.column("process"), strict=True)
+    unsent = {index for index, process in events if process >= SPARE_PROCESS}
+    found: dict[str, dict[str, int]] = {}
+    for name, noun in (workload.asks_for if isinstance(workload, AsksFor) else {}).items():
+        flow, _, f = name.rpartition("/")
+        answers = client_answers(flows.select(history, flow or None)).of(f)
+        load = answers.between(0, load_end_ns(history))
+        lacking = [row for row in load if not answers.served[row]]
+        refused = sum(answers.outcome[row] == Type.FAIL and answers.index[row] not in unsent for row in lacking)
+        found[noun] = {"asked": len(load), "refused": refused, "unanswered": len(lacking) - refused}
+    return found
+
+
+def sentence(target: str, column: Mapping[str, Any]) -> str:
+    """Summarizes in one sentence how many requests a target refused and what damage it did, such as lost writes.
+
+    The worst damage is listed first. The summary is empty if there were no refusals and no damage.
+    """
+    refused = [f"{turned_away(counts)} {noun}" for noun, counts in column["refusals"].items()]
+    figures: Mapping[str, int | None] = column["figures"]
+    harm = [_counted(words, number) for words, number in figures.items() if number]
+    if (lost := column["lost_writes"]) and not any("lost" in words for words in figures):
+        harm.insert(0, _counted("acknowledged writes lost", lost))
+    if late_ms := column["staleness_ms"]:
+        harm.append(f"reads up to {late_ms:,.0f} ms late")
+    spared = [words for words, number in figures.items() if number == 0]
+    damage = [_listed(harm, "and")] if harm else []
+    damage += [f"no {_listed(spared, 'or')}"] if spared else []
+    if not refused:
+        return f"{target}: {'; '.join(damage)}" if damage else ""
+    return f"{target} refused or left unanswered {_listed(refused, 'and')}" + (
+        f": {'; '.join(damage)}" if damage else ""
+    )
+
+
+def turned_away(counts: Mapping[str, int]) -> str:
+    """Formats the number of refused or unanswered requests, such as `12 of 1,020`."""
+    number = counts["refused"] + counts["unanswered"]
+    return f"{f'{number:,}' if number else 'none'} of {counts['asked']:,}"
+
+
+def _counted(words: str, number: int) -> str:
+    """Formats a number and a label, as in `12 units oversold`.
+
+    For the number 1, the label's plural noun becomes singular.
+    """
+    return f"{number:,} {words if number > 1 else _FIRST_PLURAL.sub('', words, count=1)}"
+
+
+def _listed(parts: list[str], last_word: str) -> str:
+    """Joins words as in `a, b and c`."""
+    *most, last = parts
+    return f"{', '.join(most)} {last_word} {last}" if most else last

@@ -1,0 +1,167 @@
+"""The result of a gate as one JSON document. `gate --json` prints this document, and all reports are built from it.
+
+    verdict, exit_code, file, seconds, runs
+    cases[]     name, claim, file, line, target, workload, cluster, nemeses, expect, verdict, why, wanted, runs, clean,
+                    inconclusive, errors, confidence, bound (upper bound on the fraction of violating runs; null if
+                    not applicable), operations, seconds, shown, known[]
+      tolerated present if the case is inconclusive, and `--inconclusive warn` applies
+      shown     the violation that decided the case: seed, anomaly, message, witness (lines), command, run (a path),
+                fingerprint, and subject and causes if the evidence names them; null if there is none
+      known[]   violations that the baseline accepts: as `shown`, plus reason, issue, expires, baseline (file:line)
+    baseline[]  claim, anomaly, state (shown, unexplained, absent, expired, unknown, untried), why, file, line, and
+                subject and cause if the entry has them
+    objections[] name, verdict, why, file, line: the reasons against a pass that belong to no case
+    never_hit[] target, kind, message, location: assertions and test commands that no run hit; absent if there are none
+
+A fingerprint uses only values that are equal across runs, so that alerting tools can deduplicate a violation.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from datetime import date
+from typing import Any
+
+from splitbrain.harness.batch._gate.baseline import Accepted
+from splitbrain.harness.batch._gate.case_status import CaseStatus, Counterexample
+from splitbrain.harness.batch._gate.confidence import bound, percent
+from splitbrain.harness.contracts.observations import Properties
+from splitbrain.harness.contracts.verdict import Verdict
+
+
+def document(
+    file: str,
+    standings: Sequence[CaseStatus],
+    accepted: Sequence[Accepted],
+    today: date,
+    seconds: float,
+    not_run: Collection[str] = (),
+) -> dict[str, Any]:
+    """Returns the gate's result as the JSON document that the module docstring describes.
+
+    `not_run` names the cases of the file that were not selected.
+    """
+    verdict = Verdict.worst(standing.verdict for standing in standings)
+    return {
+        "verdict": verdict.value,
+        "exit_code": verdict.exit_code,
+        "file": file,
+        "seconds": round(seconds, 3),
+        "runs": sum(standing.tried for standing in standings),
+        "cases": [_case(standing) for standing in standings],
+        "baseline": [_entry(entry, standings, today, not_run) for entry in accepted],
+        "objections": [],
+    } | _never_hit(standings)
+
+
+def _never_hit(standings: Sequence[CaseStatus]) -> dict[str, Any]:
+    targets: dict[str, Properties] = {}
+    for standing in standings:
+        targets.setdefault(standing.case.plan.target.name, Properties()).add(*standing.properties)
+    missed = [{"target": name, **one.to_json()} for name, known in targets.items() for one in known.missed]
+    return {"never_hit": missed} if missed else {}
+
+
+def fingerprint(target: str, claim: str, anomaly: str, workload: str, families: Iterable[str]) -> str:
+    """Returns a hash that identifies an anomaly across runs. The hash does not depend on the seed or the time."""
+    words = [target, claim, anomaly, workload, sorted(families)]
+    return hashlib.sha256(json.dumps(words).encode()).hexdigest()[:32]
+
+
+def broken_seeds(answer: Mapping[str, Any]) -> dict[str, int]:
+    """Returns the seeds that failed in an earlier gate result, as a map from case name to seed."""
+    return {
+        str(case["name"]): int(case["shown"]["seed"])
+        for case in answer.get("cases", ())
+        if case.get("verdict") == Verdict.FAIL.value and case.get("shown")
+    }
+
+
+def _case(standing: CaseStatus) -> dict[str, Any]:
+    case, plan = standing.case, standing.case.plan
+    counted = not case.expect.negated and not standing.shown and standing.clean > 0
+    return {
+        "name": case.name,
+        "claim": case.claim,
+        "file": case.file,
+        "line": case.line,
+        "target": plan.target.name,
+        "workload": plan.workload.name,
+        "cluster": plan.cluster.name,
+        "nemeses": plan.families,
+        "expect": case.expect.to_json(),
+        "verdict": standing.verdict.value,
+        "why": standing.why,
+        "wanted": case.wanted,
+        "runs": standing.tried,
+        "clean": standing.clean,
+        "inconclusive": len(standing.unsure),
+        "errors": len(standing.errors),
+        "confidence": case.confidence,
+        "bound": round(bound(standing.clean, case.confidence), 6) if counted else None,
+        "operations": standing.ops,
+        "seconds": round(standing.wall_s, 3),
+        "shown": _shown(standing, standing.shown) if standing.shown else None,
+        "known": [
+            _shown(standing, example)
+            | {
+                "reason": entry.reason,
+                "issue": entry.issue,
+                "expires": str(entry.expires or ""),
+                "baseline": f"{entry.file}:{entry.line}",
+            }
+            for entry, example in standing.known.items()
+        ],
+    }
+
+
+def _shown(standing: CaseStatus, example: Counterexample) -> dict[str, Any]:
+    case, anomaly = standing.case, example.sighting.anomaly
+    return {
+        "seed": example.seed,
+        "anomaly": anomaly,
+        "message": example.sighting.message,
+        "witness": list(example.sighting.witness),
+        "command": example.command,
+        "run": example.folder,
+        "fingerprint": fingerprint(
+            case.plan.target.name, case.name, anomaly, case.plan.workload.name, case.plan.families
+        ),
+    } | _named(subject=example.sighting.subject, causes=list(example.sighting.causes))
+
+
+def _named(**evidence: Any) -> dict[str, Any]:
+    return {name: value for name, value in evidence.items() if value}
+
+
+def _entry(entry: Accepted, standings: Sequence[CaseStatus], today: date, not_run: Collection[str]) -> dict[str, Any]:
+    if entry.claim in not_run:
+        state, why = "untried", "the case was not selected"
+    else:
+        state, why = _state(entry, standings, today)
+    return {
+        "claim": entry.claim,
+        "anomaly": entry.anomaly,
+        "state": state,
+        "why": why,
+        "file": entry.file,
+        "line": entry.line,
+    } | _named(subject=entry.subject, cause=entry.cause)
+
+
+def _state(entry: Accepted, standings: Sequence[CaseStatus], today: date) -> tuple[str, str]:
+    standing = next((one for one in standings if one.case.name == entry.claim), None)
+    if standing is None:
+        return "unknown", f"no case is named {entry.claim!r}: remove the entry, or correct its claim"
+    if entry.expired(today):
+        return "expired", f"the entry expired on {entry.expires}: fix the violation, or renew the entry with a reason"
+    if entry in standing.known and entry.lacks_reason:
+        return "unexplained", "the violation is accepted without a reason: replace the placeholder"
+    if entry in standing.known:
+        return "shown", f"known: {entry.reason}"
+    if standing.verdict is not Verdict.PASS or not standing.clean:
+        return "untried", "the case did not pass, so it is unknown whether the violation still occurs"
+    share = percent(bound(standing.clean, standing.case.confidence))
+    return "absent", f"the violation did not occur in {standing.clean} runs (rate under {share}): remove the entry"

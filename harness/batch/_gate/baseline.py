@@ -1,0 +1,134 @@
+"""The baseline: a list of known violations that a gate accepts temporarily. New violations still fail the gate.
+
+    accepted:
+      - {claim: lww-keeps-writes, anomaly: lost-write, reason: last write wins, issue: "#12", expires: 2027-03-31}
+
+An entry accepts one anomaly of one case until the expiry date. The field `claim` is the full name of the case.
+`subject` and `cause` narrow the entry to one failure (`harness.batch._known_failures.identity`). Every entry needs a
+reason. If the anomaly no longer occurs, the gate reports that the entry can be removed.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, replace
+from datetime import date, timedelta
+from pathlib import Path
+from typing import Any
+
+import yaml
+from pydantic import BaseModel, ConfigDict, Field, ValidationError
+
+from splitbrain.harness.batch._gate import baseline_edit
+from splitbrain.harness.running.planning._reading import documents
+
+TERM = timedelta(days=90)
+"""The time after which a newly generated baseline entry expires."""
+
+_PLACEHOLDER = re.compile(r"accepted on [0-9-]+; add a reason")
+
+
+class _Entry(BaseModel):
+    model_config = ConfigDict(frozen=True, extra="forbid")
+
+    claim: str
+    anomaly: str
+    subject: str = ""
+    cause: str = ""
+    reason: str = Field(min_length=1)
+    issue: str = ""
+    expires: date | None = None
+
+
+class _File(BaseModel):
+    model_config = ConfigDict(frozen=True, extra="forbid")
+
+    accepted: list[_Entry] = []
+
+
+@dataclass(frozen=True, slots=True)
+class Accepted:
+    """A known violation. `line` is its 1-based line in the baseline file, or 0 if it was not read from a file."""
+
+    claim: str
+    anomaly: str
+    reason: str
+    issue: str = ""
+    expires: date | None = None
+    file: str = ""
+    line: int = 0
+    subject: str = ""
+    cause: str = ""
+
+    def expired(self, today: date) -> bool:
+        """Returns whether the entry has expired. An entry is still valid on its expiry date."""
+        return self.expires is not None and today > self.expires
+
+    @property
+    def lacks_reason(self) -> bool:
+        """Whether the entry still has the placeholder that `--update-baseline` wrote."""
+        return _PLACEHOLDER.fullmatch(self.reason) is not None
+
+    def covers(self, claim: str, anomaly: str, today: date, subject: str = "", cause: str = "") -> bool:
+        """Returns whether this baseline entry tolerates the given anomaly for the given claim."""
+        return self._names(claim, anomaly, subject, cause) and not self.expired(today)
+
+    def _names(self, claim: str, anomaly: str, subject: str = "", cause: str = "") -> bool:
+        is_about_it = self.subject in ("", subject) and self.cause in ("", cause)
+        return (self.claim, self.anomaly) == (claim, anomaly) and is_about_it
+
+
+def load(path: Path) -> list[Accepted]:
+    """Returns the entries of a baseline file in order. Raises `PlanError` with the file and line of an error."""
+    document = documents.read(path, _File)
+    try:
+        parsed = _File.model_validate({} if document.value is None else document.value)
+    except ValidationError as problem:
+        raise documents.explain(problem, document, _File) from None
+    return [
+        Accepted(**entry.model_dump(), file=document.file, line=document.line(("accepted", place)))
+        for place, entry in enumerate(parsed.accepted)
+    ]
+
+
+def renewed(
+    standing: Sequence[Accepted],
+    found: Iterable[tuple[str, ...]],
+    gone: Iterable[Accepted],
+    today: date,
+    text: str = "",
+) -> str:
+    """Returns the text of an updated baseline. `text` is that of the file with `standing`; its comments are kept.
+
+    Removes the entries in `gone`. Each item of `found` has a case and an anomaly, and may add a subject and a cause.
+    It is accepted for another `TERM`, unless a valid entry accepts it already. An expired entry keeps its reason, and
+    a new entry gets a placeholder.
+    """
+    dropped = set(gone)
+    violations = dict.fromkeys(found)
+    updated: list[dict[str, Any] | None] = []
+    for entry in standing:
+        if entry in dropped:
+            updated.append(None)
+        elif entry.expired(today) and any(entry._names(*violation) for violation in violations):
+            updated.append(_plain(replace(entry, expires=today + TERM)))
+        else:
+            updated.append(_plain(entry))
+    kept = [entry for entry in standing if entry not in dropped]
+    new = [violation for violation in violations if not any(entry._names(*violation) for entry in kept)]
+    added = [_plain(_placeholder(today, *violation)) for violation in new]
+    if in_place := baseline_edit.edited(text, updated, added):
+        return in_place
+    entries = [entry for entry in [*updated, *added] if entry is not None]
+    return yaml.safe_dump({"accepted": entries}, sort_keys=False, allow_unicode=True)
+
+
+def _placeholder(today: date, claim: str, anomaly: str, subject: str = "", cause: str = "") -> Accepted:
+    reason = f"accepted on {today}; add a reason"
+    return Accepted(claim, anomaly, reason, expires=today + TERM, subject=subject, cause=cause)
+
+
+def _plain(entry: Accepted) -> dict[str, Any]:
+    fields = {name: getattr(entry, name) for name in _Entry.model_fields}
+    return {name: value for name, value in fields.items() if value}

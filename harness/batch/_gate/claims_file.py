@@ -1,0 +1,340 @@
+"""The claims file, which lists the guarantees that a CI job checks.
+
+    defaults: {time: 20s, seeds: 20}
+    claims:
+      - {id: raft-linearizable, target: raft, nemeses: [partition, kill], expect: linearizable, confidence: 0.99}
+      - {id: sets-keep, target: [crdt, outbox], workload: set, nemeses: [[partition], [kill]], expect: set-full}
+      - {id: lww-loses-updates, target: multi-leader, nemeses: [partition], expect: {not: linearizable}}
+
+A claim has an `id`, an `expect` (see `harness.contracts.claims`) and the fields of a plan. Omitted fields come from
+`defaults`, then from the plan's defaults. Several targets or several lists of nemeses produce one case per combination.
+`seeds` is the number of clean runs needed to pass. Alternatively, that number is computed from `confidence` and `rate`
+(`harness.batch._gate.confidence`). A claim with a `plan` is a regression test, which runs the variations of that file.
+Its `subject` names the test command or the assertion that failed.
+
+All errors are reported with their line numbers before any run starts.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated, Any
+
+from pydantic import BeforeValidator, Field, ValidationError, create_model, field_validator, model_validator
+
+from splitbrain.harness.batch._gate import older_regressions
+from splitbrain.harness.batch._gate.confidence import CONFIDENCE, RATE, runs_for
+from splitbrain.harness.contracts._validation import Strict
+from splitbrain.harness.contracts.claims import Expectation
+from splitbrain.harness.contracts.errors import PlanError, UsageError
+from splitbrain.harness.contracts.scalars import json_text
+from splitbrain.harness.running.execution._starting.admission import check_nodes
+from splitbrain.harness.running.planning._reading import documents
+from splitbrain.harness.running.planning._reading.documents import Document, Location
+from splitbrain.harness.running.planning._reading.plugin_types import EXPECTATION, NEMESIS, TARGET
+from splitbrain.harness.running.planning._regions import regions
+from splitbrain.harness.running.planning._resolving.claims import claim_id
+from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.planning._resolving.factories import needed_nodes
+from splitbrain.harness.running.planning._script import entries as script
+from splitbrain.harness.running.planning._targets import target_files
+from splitbrain.harness.running.planning.plan import NamedPart, Plan, PluginSpec
+from splitbrain.harness.running.planning.variations import variation
+
+CASES_MAX = 10_000
+SEEDS = 5
+
+_ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
+_OWN = ("id", "expect", "target", "nemeses", "seeds", "confidence", "rate", "seed")
+"""The claim fields that need special handling. Every other field is copied unchanged into the claim's plans."""
+
+_OF_A_REGRESSION = {"id", "expect", "target", "plan", "subject", "seeds", "confidence", "rate"}
+
+
+def _listed(raw: object) -> object:
+    return raw if isinstance(raw, list) else [raw]
+
+
+def _regimes(raw: object) -> object:
+    if isinstance(raw, list) and any(isinstance(item, list) for item in raw):
+        return raw
+    return [raw]
+
+
+if TYPE_CHECKING:
+    _PlanFields = Strict
+else:
+    _PlanFields = create_model(
+        "_PlanFields",
+        __base__=Strict,
+        **{name: (field.annotation, field) for name, field in Plan.model_fields.items() if name != "expect"},
+    )
+
+
+class Settings(_PlanFields):
+    """The fields of a claim that can be inherited from `defaults`: those of a plan, and the number of runs."""
+
+    target: Annotated[list[Annotated[NamedPart, TARGET]], BeforeValidator(_listed)] = Field([], min_length=1)
+    nemeses: Annotated[list[list[Annotated[NamedPart, NEMESIS]]], BeforeValidator(_regimes)] = Field([[]], min_length=1)
+    seed: int = Field(0, ge=0, lt=1 << 62)
+    seeds: int = Field(SEEDS, ge=1, le=100_000)
+    confidence: float = Field(CONFIDENCE, ge=0.5, le=0.9999)
+    rate: float = Field(RATE, ge=0.001, le=0.9)
+
+
+class Entry(Settings):
+    """One entry of the `claims` list in a claims file. As in a target file, it may consist of only its expectation."""
+
+    id: str = ""
+    expect: EXPECTATION
+    plan: str | None = None
+    subject: str = ""
+
+    @model_validator(mode="before")
+    @classmethod
+    def _expands(cls, raw: Any) -> Any:
+        is_checker_with_options = isinstance(raw, Mapping) and len(raw) == 1 and not raw.keys() & cls.model_fields
+        if isinstance(raw, str) or is_checker_with_options:
+            raw = {"expect": raw}
+        if not isinstance(raw, Mapping) or "id" in raw:
+            return raw
+        try:
+            return {**raw, "id": claim_id(Expectation.parse(raw.get("expect")).to_json())}
+        except UsageError:
+            return raw  # the field `expect` reports the error
+
+    @field_validator("id")
+    @classmethod
+    def _names(cls, raw: str) -> str:
+        if not _ID.fullmatch(raw):
+            raise ValueError("expected letters, digits, dots, dashes and underscores, such as raft-linearizable")
+        return raw
+
+    @field_validator("expect")
+    @classmethod
+    def _expects(cls, raw: Any) -> Any:
+        try:
+            Expectation.parse(raw)
+        except UsageError as problem:
+            raise ValueError(str(problem)) from None
+        return raw
+
+
+class _File(Strict):
+    defaults: Settings | None = None
+    claims: list[Entry] = Field(min_length=1)
+
+
+@dataclass(frozen=True, slots=True)
+class Case:
+    """A gate case: one claim, tested on one target under one list of nemeses.
+
+    `name` is unique in the file, and `line` is the claim's 1-based line. `plan` has the first seed. It has expectations
+    only in a regression test, whose runs must not violate them either. `wanted` is the number of clean runs needed to
+    pass. `confidence` is the confidence level of the reported bound on the violation rate. `obstacle` is the reason why
+    clean runs would prove nothing, if there is one.
+    """
+
+    name: str
+    claim: str
+    file: str
+    line: int
+    plan: Plan
+    expect: Expectation
+    wanted: int
+    confidence: float
+    is_regression: bool = False
+    subject: str = ""
+    obstacle: str = ""
+
+    def plan_of(self, seed: int) -> Plan:
+        """Returns the plan of one run. The seed of a regression test selects a variation, and keeps the faults."""
+        return variation(self.plan, seed) if self.is_regression else self.plan.model_copy(update={"seed": seed})
+
+    @property
+    def where(self) -> str:
+        """The claim's location, such as `claims.yaml:12`."""
+        return f"{self.file}:{self.line}"
+
+
+def load(path: Path) -> list[Case]:
+    """Returns the cases of a claims file in order. Raises `PlanError` with one line per error."""
+    document = documents.read(path, _File)
+    if not isinstance(document.value, dict):
+        raise document.error("expected a mapping with a list of claims, such as {id: ..., target: raft, ...}")
+    try:
+        parsed = _File.model_validate(_with_target_files(document, path.parent))
+    except ValidationError as problem:
+        raise documents.explain(problem, document, _File) from None
+    mistakes: list[PlanError] = []
+    cases: list[Case] = []
+    for place, entry in enumerate(parsed.claims):
+        try:
+            cases += _cases(_Claim(document, place, parsed.defaults, entry))
+        except PlanError as mistake:
+            mistakes.append(mistake)
+    mistakes += _doubled(document, parsed.claims)
+    if mistakes:
+        raise _all(mistakes)
+    if len(cases) > CASES_MAX:
+        raise document.error(f"the claims expand to {len(cases)} cases; the limit is {CASES_MAX}", ("claims",))
+    return cases
+
+
+def _with_target_files(document: Document, folder: Path) -> Any:
+    """Returns the parsed claims file, with the contents of its target files inlined. Raises `PlanError`."""
+
+    def expanded(settings: Any, location: Location) -> Any:
+        if not isinstance(settings, dict) or "target" not in settings:
+            return settings
+        named, location = settings["target"], (*location, "target")
+        if isinstance(named, list):
+            found = [
+                target_files.expanded(one, folder, document, (*location, place)) for place, one in enumerate(named)
+            ]
+            return {**settings, "target": found}
+        return {**settings, "target": target_files.expanded(named, folder, document, location)}
+
+    value = {**document.value, "defaults": expanded(document.value.get("defaults"), ("defaults",))}
+    if isinstance(claims := value.get("claims"), list):
+        value["claims"] = [expanded(claim, ("claims", place)) for place, claim in enumerate(claims)]
+    return value
+
+
+@dataclass(frozen=True, slots=True)
+class _Claim:
+    """A claim with its inherited defaults and its location in the file."""
+
+    document: Document
+    place: int
+    defaults: Settings | None
+    entry: Entry
+
+    def error(self, message: str, *fields: str) -> PlanError:
+        """Returns a `PlanError` about the given fields of this claim, with their location in the claims file.
+
+        The error points to the first of these fields that the claim sets. If the claim inherits the fields, the error
+        points to `defaults`.
+        """
+        own = [field for field in fields if self.location(field)[0] == "claims"]
+        written = [field for field in own if field in self.entry.model_fields_set]
+        location = self.location((written or [field for field in fields if field not in own] or own)[0])
+        owner = self.entry.id if location[0] == "claims" else "defaults"
+        return self.document.error(f"{owner}: {message}", location)
+
+    def location(self, field: str) -> Location:
+        if field not in self.entry.model_fields_set and self.defaults and field in self.defaults.model_fields_set:
+            return ("defaults", field)
+        return ("claims", self.place, field)
+
+    def value(self, field: str) -> Any:
+        source = self.entry if self.location(field)[0] == "claims" else self.defaults
+        return getattr(source, field)
+
+    def is_set(self, field: str) -> bool:
+        return field in self.entry.model_fields_set or bool(self.defaults and field in self.defaults.model_fields_set)
+
+
+def _cases(claim: _Claim) -> Iterator[Case]:
+    targets: list[PluginSpec] = claim.value("target")
+    regimes: list[list[PluginSpec]] = claim.value("nemeses")
+    if not targets:
+        raise claim.error("missing target; expected a name such as `target: raft`, or a list of targets", "id")
+    if claim.entry.plan is not None:
+        for target, label in zip(targets, _labels(targets), strict=True):
+            yield _regression(claim, "/".join([claim.entry.id, *([label] if len(targets) > 1 else [])]), target)
+        return
+    if claim.entry.subject:
+        raise claim.error("subject applies only to a regression test, which has a `plan`", "subject")
+    script.remember_lines(claim.value("script"), claim.document, claim.location("script"))
+    regions.remember_lines(claim.value("regions"), claim.document, claim.location("regions"))
+    passed_on = {name: claim.value(name) for name in Settings.model_fields if name not in _OWN and claim.is_set(name)}
+    for target, target_label in zip(targets, _labels(targets), strict=True):
+        for regime, regime_label in zip(regimes, _regime_labels(regimes), strict=True):
+            fields = passed_on | {"target": target, "nemeses": regime, "seed": claim.value("seed")}
+            words = [claim.entry.id]
+            words += [target_label] if len(targets) > 1 else []
+            words += [regime_label] if len(regimes) > 1 else []
+            yield _case(claim, "/".join(words), fields)
+
+
+def _regression(claim: _Claim, name: str, target: PluginSpec) -> Case:
+    """Returns the case of a claim whose runs are the variations of a plan file. Only the target is inherited."""
+    if others := sorted(claim.entry.model_fields_set - _OF_A_REGRESSION):
+        raise claim.error(f"{others[0]} cannot be combined with plan; set it in {claim.entry.plan}", others[0])
+    file = Path(claim.document.file).parent / str(claim.entry.plan)
+    if not file.is_file():
+        raise claim.error(f"plan: there is no file {file}", "plan")
+    plan = Plan.build({"target": target}, file)
+    case = _case(claim, name, dict(plan) | {"nodes": needed_nodes(plan.target) or plan.nodes})
+    checked = case.plan.model_copy(update={"expect": plan.expect})
+    obstacle = older_regressions.obstacle(checked, plan.nodes, file)
+    return replace(case, plan=checked, is_regression=True, subject=claim.entry.subject, obstacle=obstacle)
+
+
+def _case(claim: _Claim, name: str, fields: Mapping[str, Any]) -> Case:
+    try:
+        plan = Plan.model_validate(dict(fields))
+    except ValidationError as problem:
+        error = problem.errors(include_url=False)[0]
+        field = str(error["loc"][0]) if error["loc"] else "id"
+        raise claim.error(f"{field}: {error['msg'].removeprefix('Value error, ')}", field) from None
+    expect = Expectation.parse(claim.entry.expect)
+    try:
+        experiment = resolve(plan.model_copy(update={"expect": [claim.entry.expect, *plan.expect]}))
+        if plan.script:
+            check_nodes(experiment)
+    except UsageError as problem:
+        if isinstance(problem, PlanError) and problem.file == claim.document.file:
+            raise
+        raise claim.error(str(problem), *(problem.fields or ("expect",))) from None
+    exact = not claim.is_set("confidence") or "seeds" in claim.entry.model_fields_set
+    wanted = claim.value("seeds") if exact else runs_for(claim.value("confidence"), claim.value("rate"))
+    return Case(
+        name,
+        claim.entry.id,
+        claim.document.file,
+        claim.document.line(("claims", claim.place)),
+        experiment.plan.model_copy(update={"expect": []}),
+        expect,
+        wanted,
+        claim.value("confidence"),
+    )
+
+
+def _regime_labels(regimes: Sequence[Sequence[PluginSpec]]) -> list[str]:
+    short = ["+".join(part.name for part in regime) or "no-faults" for regime in regimes]
+    long = ["+".join(map(_with_options, regime)) or "no-faults" for regime in regimes]
+    return [one if short.count(one) == 1 else other for one, other in zip(short, long, strict=True)]
+
+
+def _labels(parts: Sequence[PluginSpec]) -> list[str]:
+    """Labels each plugin with its name, plus its options if another plugin has the same name."""
+    names = [part.name for part in parts]
+    return [part.name if names.count(part.name) == 1 else _with_options(part) for part in parts]
+
+
+def _with_options(part: PluginSpec) -> str:
+    options = ",".join(f"{name}={json_text(value)}" for name, value in part.options.items()).replace('"', "")
+    return f"{part.name}({options})" if options else part.name
+
+
+def _doubled(document: Document, entries: list[Entry]) -> Iterator[PlanError]:
+    seen: dict[str, int] = {}
+    for place, entry in enumerate(entries):
+        if entry.id in seen:
+            first = document.line(("claims", seen[entry.id]))
+            message = f"duplicate id {entry.id!r}, first used on line {first}: give each claim its own `id`"
+            yield document.error(message, ("claims", place, "id"))
+        seen.setdefault(entry.id, place)
+
+
+def _all(mistakes: list[PlanError]) -> PlanError:
+    mistakes = sorted(mistakes, key=lambda mistake: mistake.line or 0)
+    # An error in `defaults` recurs for every claim that inherits it, so duplicates are removed.
+    joined = PlanError("\n".join(dict.fromkeys(str(mistake) for mistake in mistakes)))
+    joined.file, joined.line = mistakes[0].file, mistakes[0].line
+    return joined

@@ -1,0 +1,285 @@
+"""Executes one run of a gate or campaign in a worker process, and checks the run against several claims."""
+
+from __future__ import annotations
+
+import math
+import shutil
+import time
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from enum import StrEnum
+from pathlib import Path
+from typing import Any, Protocol
+
+from splitbrain.harness.batch import _objections as objections
+from splitbrain.harness.batch._known_failures.known_failure import subject_of
+from splitbrain.harness.batch._workers.spending import process_cpu_s
+from splitbrain.harness.contracts._load.learning import OUTDATED
+from splitbrain.harness.contracts.checker import EXCUSED, Anomaly
+from splitbrain.harness.contracts.explaining import explaining
+from splitbrain.harness.contracts.faults import Status
+from splitbrain.harness.contracts.observations import Property, properties
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging import messages
+from splitbrain.harness.judging._failures.causes import causes_of
+from splitbrain.harness.judging.judge import ClaimVerdict
+from splitbrain.harness.judging.witness import witness
+from splitbrain.harness.running._launch.learning import informed
+from splitbrain.harness.running._launch.run import Outcome, attempt, explain, keep, needs_replay
+from splitbrain.harness.running.execution._starting.admission import admit
+from splitbrain.harness.running.execution.streaming import Watched, ending
+from splitbrain.harness.running.planning import plan_file
+from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
+from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.run_directory import RunFolder
+
+ANOMALIES_MAX = 10
+"""The number of violations that are retained per claim and run, not counting later ones that show something new."""
+
+
+class Keep(StrEnum):
+    """The policy for saving run directories.
+
+    `TELLING` saves runs that did not pass, and runs with any violation, even if the violation was expected. `FAILURES`
+    saves runs with a violated claim or a harness failure.
+    """
+
+    ALL = "all"
+    TELLING = "telling"
+    FAILURES = "failures"
+    NONE = "none"
+
+    def wants(self, outcome: Outcome, judged: Sequence[Judged]) -> bool:
+        """Returns whether a run's directory should be kept under this policy."""
+        match self:
+            case Keep.ALL | Keep.NONE:
+                return self is Keep.ALL
+            case Keep.TELLING:
+                kept = any(one.sightings or one.verdict is not Verdict.PASS for one in judged)
+            case Keep.FAILURES:
+                kept = any(one.verdict in (Verdict.FAIL, Verdict.ERROR) for one in judged)
+        return kept or bool(outcome.problem)
+
+
+@dataclass(frozen=True, slots=True)
+class Violation:
+    """A violation found by a run: the anomaly type, a message, and the counterexample as lines of text.
+
+    `subject` identifies the violation across runs. It is the text of a violated assertion or the name of a failed
+    command. `causes` separates the violations of one subject further (`harness.judging._failures.causes`).
+    """
+
+    anomaly: str
+    message: str
+    witness: tuple[str, ...]
+    subject: str = ""
+    causes: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Judged:
+    """The result of one run for one claim.
+
+    `claim` is the claim's id. `negated` is true if the claim expects a violation (`{not: X}`). `outdated` says
+    what to do if the system no longer matches what its target has learned.
+    """
+
+    claim: str
+    negated: bool
+    verdict: Verdict
+    why: str
+    sightings: tuple[Violation, ...] = ()
+    is_excused: bool = False
+    """True if data is missing, but the claim passed because indeterminate operations may explain the loss."""
+    is_outage: bool = False
+    outdated: str = ""
+    """True if the claim is inconclusive because the system never worked again. Other runs cannot make up for that."""
+
+
+@dataclass(frozen=True, slots=True)
+class JudgedRun:
+    """The result of a run.
+
+    `judged` has one entry per expectation. If the harness failed, `judged` is empty and `problem` gives the reason.
+    `folder` is the run directory, or empty if the run was not saved. `applied` lists the families with at least one
+    applied fault. `seen` is the observer's result. `properties` holds the run's assertions and test commands.
+    """
+
+    seed: int
+    judged: tuple[Judged, ...]
+    problem: str
+    folder: str
+    ops: int
+    virtual_s: float
+    wall_s: float
+    applied: tuple[str, ...] = ()
+    seen: Any = None
+    properties: tuple[Property, ...] = ()
+    has_exceeded_quota: bool = False
+    """True if the `problem` is a node's doing, so that other runs may well succeed."""
+    cpu_s: float = 0.0
+    """The CPU time of the worker and its child processes, which include the nodes only in a simulation."""
+    logged: Mapping[str, str] = field(default_factory=dict)
+    is_abandoned: bool = False
+    """True if the run reached the caller's limit of CPU time, and says nothing about the target."""
+
+
+class Observer(Protocol):
+    """An object that collects data from one run. Its constructor receives the run's `Experiment`.
+
+    The attribute `experiment` is the experiment to execute. The observer may set this attribute to an instrumented copy
+    of the original.
+    """
+
+    experiment: Experiment
+
+    def seen(self, outcome: Outcome) -> Any:
+        """Returns the observations. Called before the run directory is removed."""
+        ...
+
+
+Observe = Callable[[Experiment], Observer]
+
+
+Study = Callable[[Outcome], Mapping[str, str]]
+"""A function that returns what to retain of the nodes' logs, as `JudgedRun.logged`, before the run is removed."""
+
+
+def run_and_judge(
+    plan: Plan,
+    expects: Sequence[Any],
+    runs_root: Path,
+    keeping: Keep,
+    observe: Observe | None = None,
+    study: Study | None = None,
+    subjects: Sequence[str] | None = None,
+    cpu_limit_s: float = math.inf,
+) -> JudgedRun:
+    """Runs a plan and checks it against `expects`. Each expectation is written as in a claims file.
+
+    If `expects` is empty, checks the target's own claims. Raises `UsageError` if the plan cannot run on this machine.
+    The target's behaviour never causes an exception. With a `study`, the caller decides which failed runs to replay.
+
+    `subjects` makes the run one of regression tests, and has the subject of each (`harness.batch._objections`).
+    A simulation that reaches `cpu_limit_s` without a violation is abandoned.
+    """
+    began, began_cpu_s = time.monotonic(), process_cpu_s()
+    experiment = resolve(plan.model_copy(update={"expect": list(expects)}))
+    admit(experiment)
+    experiment = informed(experiment, runs_root)
+    negated = {claim.id: claim.expect.negated for claim in experiment.claims}
+    folder = RunFolder.create(runs_root, plan.target.name, plan.seed)
+    kept = False
+    try:
+        plan_file.write(folder, experiment.plan)
+        observer = observe(experiment) if observe else None
+        watched = ending(experiment) if plan.stop_on_violation else None
+        outcome, is_abandoned = _limited(observer.experiment if observer else experiment, folder, watched, cpu_limit_s)
+        seen, nodes_cpu_s = observer.seen(outcome) if observer else None, folder.simulated_cpu_s()
+        outcome, violated = (outcome, None) if subjects is None else _as_regression(outcome, subjects, plan.expect)
+        judged = tuple(_judged(claim, negated.get(claim.id, False), outcome) for claim in outcome.claims)
+        if violated:
+            judged = tuple(_violating(violated, test, outcome) for test in judged)
+        kept = not is_abandoned and keeping.wants(outcome, judged)
+        logged = study(outcome) if study else {}
+        if kept:
+            outcome = _saved(outcome, replays=study is None)
+        else:
+            shutil.rmtree(folder.path, ignore_errors=True)
+    except BaseException:  # an interrupt can also arrive during checking or removal
+        if not kept:
+            shutil.rmtree(folder.path, ignore_errors=True)
+        raise
+    return JudgedRun(
+        seed=plan.seed,
+        judged=judged,
+        problem=outcome.problem or "",
+        folder=str(folder.path) if kept else "",
+        ops=outcome.stats.get("ops", 0),
+        virtual_s=plan.time,
+        wall_s=time.monotonic() - began,
+        applied=tuple(sorted({span["family"] for span in outcome.faults if span["status"] == Status.APPLIED.value})),
+        seen=seen,
+        properties=tuple(properties(outcome.history)) if outcome.history else (),
+        has_exceeded_quota="quota" in outcome.stats,
+        cpu_s=process_cpu_s() - began_cpu_s + nodes_cpu_s,
+        logged=logged,
+        is_abandoned=is_abandoned,
+    )
+
+
+def _limited(
+    experiment: Experiment, folder: RunFolder, watched: Mapping[str, Watched] | None, cpu_limit_s: float
+) -> tuple[Outcome, bool]:
+    """Executes a run with a CPU quota that its stored plan does not have. Also returns whether it was abandoned."""
+    if cpu_limit_s >= (experiment.plan.quotas_of_run.cpu or math.inf):
+        return attempt(experiment, folder, watched=watched), False
+    limited = replace(experiment, plan=experiment.plan.with_quotas({"cpu": max(round(cpu_limit_s, 3), 0.001)}))
+    outcome = replace(attempt(limited, folder, watched=watched), experiment=experiment)
+    return outcome, outcome.stats.get("quota", {}).get("name") == "cpu" and outcome.verdict is not Verdict.FAIL
+
+
+def _as_regression(
+    outcome: Outcome, subjects: Sequence[str], others: Sequence[Any]
+) -> tuple[Outcome, ClaimVerdict | None]:
+    """Adds the objections to the verdicts of a run. Also returns another claim that the run violated, if any."""
+    objecting = objections.of_other_claims(outcome, others)
+    tests = zip(outcome.claims, outcome.experiment.claims, subjects, strict=False)
+    amended = [objections.amended(*test, outcome.history, objecting) for test in tests]
+    violated = next((claim for claim in objecting if claim.verdict is Verdict.FAIL), None)
+    return replace(outcome, claims=[*amended, *outcome.claims[len(amended) :], *objecting]), violated
+
+
+def _violating(violated: ClaimVerdict, test: Judged, outcome: Outcome) -> Judged:
+    """Returns the result of a regression test for a run that violated another claim."""
+    if test.negated or test.verdict is Verdict.FAIL:
+        return test
+    result = _judged(violated, False, outcome)
+    sightings = (replace(one, message=f"{violated.id} was violated: {one.message}") for one in result.sightings)
+    return replace(result, claim=test.claim, why=f"{violated.id}: {result.why}", sightings=tuple(sightings))
+
+
+def _saved(outcome: Outcome, *, replays: bool) -> Outcome:
+    if not replays and needs_replay(outcome):
+        why = "the campaign did not replay this run; `splitbrain replay` does, and its report has the messages"
+        outcome.folder.write(outcome.folder.messages, "".join(messages.lines([], why)))
+    outcome = keep(outcome)
+    if replays:
+        explain(outcome)
+    return outcome
+
+
+def _judged(claim: ClaimVerdict, negated: bool, outcome: Outcome) -> Judged:
+    sightings = tuple(
+        Violation(
+            anomaly.type,
+            anomaly.message,
+            _witness(outcome, anomaly),
+            subject_of(anomaly.details),
+            causes_of(anomaly.details),
+        )
+        for anomaly in _retained(claim.anomalies)
+    )
+    is_excused = claim.verdict is Verdict.PASS and bool(claim.stats.get(EXCUSED))
+    is_outage = claim.verdict is Verdict.INCONCLUSIVE and bool(claim.coverage.get("outage"))
+    outdated = claim.stats.get(OUTDATED, "")
+    return Judged(claim.id, negated, claim.verdict, claim.why, sightings, is_excused, is_outage, outdated)
+
+
+def _retained(anomalies: Sequence[Anomaly]) -> list[Anomaly]:
+    """Returns the first anomalies, and each later one that differs, so that a frequent failure cannot hide another."""
+    seen = set()
+    retained = []
+    for place, anomaly in enumerate(anomalies):
+        shown = (anomaly.type, subject_of(anomaly.details), causes_of(anomaly.details))
+        if place < ANOMALIES_MAX or shown not in seen:
+            retained.append(anomaly)
+        seen.add(shown)
+    return retained
+
+
+def _witness(outcome: Outcome, anomaly: Anomaly) -> tuple[str, ...]:
+    lines: list[str] = []
+    with explaining("the operations cannot be listed", lines.append):
+        lines += witness(outcome.history, anomaly) if outcome.history else ()
+    return tuple(lines)

@@ -1,0 +1,4 @@
+"""Recognizes a failure in other runs, for campaigns, gates, `shrink`, `explain` and `verify`.
+
+`identity` defines the same failure, `known_failure` reads one from a run, and `attempts` runs plans to find it again.
+"""

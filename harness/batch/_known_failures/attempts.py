@@ -1,0 +1,195 @@
+"""Runs plans in parallel to learn which of them show a known failure, for `shrink`, `explain` and `verify`."""
+
+from __future__ import annotations
+
+import logging
+import tempfile
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
+from itertools import count
+from pathlib import Path
+from typing import Any
+
+from splitbrain.harness.batch import _objections as objections
+from splitbrain.harness.batch._known_failures import log_patterns
+from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+from splitbrain.harness.batch._workers.parallel import processors
+from splitbrain.harness.batch._workers.spending import process_cpu_s
+from splitbrain.harness.batch._workers.worker_processes import Done, WorkerPool
+from splitbrain.harness.contracts._load import own_faults
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.faults import Status
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running._launch.run import Outcome, attempt
+from splitbrain.harness.running.execution._starting.admission import check_nodes
+from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.run_directory import RunFolder
+
+_log = logging.getLogger("splitbrain")
+
+_AHEAD = 4
+"""How many results per worker may wait for that of an earlier plan."""
+
+
+@dataclass(frozen=True, slots=True)
+class Attempt:
+    """The result of one plan.
+
+    A run that has neither `failed` in the known way nor `passed` is undecided, and `why` gives the reason. `faults`
+    holds the entries of faults.jsonl. `patterns` holds the patterns of its log lines and errors, if they were wanted.
+    """
+
+    plan: Plan
+    verdict: Verdict
+    failed: bool = False
+    why: str = ""
+    faults: Sequence[Mapping[str, Any]] = ()
+    patterns: frozenset[str] = field(default_factory=frozenset)
+    is_valid: bool = True
+    """False if the plan was refused before it ran."""
+    is_covered: bool = True
+    """False if the run tested too little to have passed, had it not failed."""
+    violated: Any = None
+    """The expectation of a claim that the run violated, if the run did not fail in the known way."""
+    is_outage: bool = False
+    """True if the run is inconclusive because the system did not work again, or the test command hung."""
+    cpu_s: float = 0.0
+    """The CPU time of the worker and its child processes, which include the nodes only in a simulation."""
+
+    @property
+    def passed(self) -> bool:
+        return self.verdict is Verdict.PASS
+
+    @property
+    def injected(self) -> list[str]:
+        return [span["id"] for span in self.faults if span["status"] != Status.SKIPPED]
+
+
+def try_plan(
+    plan: Plan, failure: KnownFailure | None = None, with_patterns: bool = False, others: Sequence[Any] | None = None
+) -> Attempt:
+    """Runs a plan in a temporary directory. Without `failure`, any violation counts as the failure.
+
+    If `others` is given, the run passes only if it is evidence of a fix (`_objections`). `others` are the expectations
+    that must hold besides the claims of the target.
+    """
+    began_cpu_s = process_cpu_s()
+    with tempfile.TemporaryDirectory(prefix="splitbrain-shrink-") as place:
+        try:
+            experiment = resolve(plan)
+            check_nodes(experiment)
+            outcome = attempt(experiment, RunFolder.create(Path(place), plan.target.name, plan.seed))
+        except UsageError as problem:  # the plan became too small: more replicas than nodes, or no node to isolate
+            return Attempt(plan, Verdict.ERROR, why=str(problem), is_valid=False)
+        patterns = frozenset(log_patterns.of_run(outcome.folder, outcome.history) if with_patterns else ())
+        is_covered = all(claim.coverage.get("complete", True) for claim in outcome.claims)
+        failed = _failed(outcome, failure)
+        if failure and others is not None and not failed:
+            outcome = _with_objections(outcome, failure, others)
+        cpu_s = outcome.folder.simulated_cpu_s() + process_cpu_s() - began_cpu_s
+    violated = None if failed else next((one.expect for one in outcome.claims if one.verdict is Verdict.FAIL), None)
+    is_outage = any(one.verdict is Verdict.INCONCLUSIVE and one.coverage.get("outage") for one in outcome.claims)
+    result = Attempt(plan, outcome.verdict, failed, _why(outcome), own_faults.of_plan(outcome.faults), patterns)
+    return replace(result, is_covered=is_covered, violated=violated, is_outage=is_outage, cpu_s=cpu_s)
+
+
+def _failed(outcome: Outcome, failure: KnownFailure | None) -> bool:
+    return failure.occurs_in(outcome.claims) if failure else outcome.verdict is Verdict.FAIL and not outcome.problem
+
+
+def _with_objections(outcome: Outcome, failure: KnownFailure, others: Sequence[Any]) -> Outcome:
+    if outcome.history is None or not outcome.claims:
+        return outcome
+    own, *errors = outcome.claims
+    objecting = objections.of_other_claims(outcome, others)
+    own = objections.amended(own, outcome.experiment.claims[0], failure.subject, outcome.history, objecting)
+    if failure.must_be_reached:
+        own = objections.requiring_assertion(own, failure.subject, outcome.history)
+    return replace(outcome, claims=[own, *errors, *objecting])
+
+
+def _why(outcome: Outcome) -> str:
+    unmet = (f"{claim.id}: {claim.why}" for claim in outcome.claims if claim.verdict is outcome.verdict)
+    return "" if outcome.verdict is Verdict.PASS else outcome.problem or next(unmet, "no claim was checked")
+
+
+def jobs_for(plan: Plan, jobs: int | None = None) -> int:
+    """Returns how many runs of a plan may execute at once. Parallel runs on a real cluster would disturb each other.
+
+    `jobs` is the number that the user has asked for, if any.
+    """
+    if plan.cluster.name == "sim":
+        return jobs or processors()
+    if jobs and jobs > 1:
+        _log.warning("note: --jobs applies only to simulated runs; runs on %s execute one at a time", plan.cluster.name)
+    return 1
+
+
+class Attempts:
+    """A pool of workers that try plans. `begun` receives each plan before it runs.
+
+    `cpu_s` is the CPU time of the runs that have ended, and `last_failure` is the latest failing result of `of`.
+    """
+
+    def __init__(
+        self,
+        workers: WorkerPool,
+        failure: KnownFailure | None,
+        begun: Callable[[Plan], object],
+        with_patterns: bool,
+        others: Sequence[Any] | None = None,
+    ) -> None:
+        self.cpu_s = 0.0
+        self.last_failure: Attempt | None = None
+        self._workers = workers
+        self._arguments = (failure, with_patterns, others)
+        self._begun = begun
+        self._tags = count()
+
+    def of(self, plans: Iterable[Plan]) -> Generator[Attempt, None, None]:
+        """Yields the result of each plan, in the order of the plans. The caller may stop at any result.
+
+        The order keeps conclusions independent of the number of cores, and of which runs end sooner. An attempt's
+        exception, such as `WorkerDied`, is re-raised.
+        """
+        workers, waiting = self._workers, iter(plans)
+        started: dict[int, Done | None] = {}
+        has_more = True
+        while has_more or started:
+            while has_more and workers.free and len(started) < _AHEAD * (workers.free + workers.busy):
+                plan = next(waiting, None)
+                has_more = plan is not None
+                if plan is not None:
+                    self._begun(plan)
+                    started[tag := next(self._tags)] = None
+                    workers.begin(tag, try_plan, plan, *self._arguments)
+            if started and (done := started[first := next(iter(started))]):
+                del started[first]
+                if done.failure is not None:
+                    raise done.failure
+                if done.result.failed:
+                    self.last_failure = done.result
+                yield done.result
+            elif started or has_more:  # the workers may still be busy with plans that an earlier caller abandoned
+                ended = list(workers.done())
+                self.cpu_s += sum(done.result.cpu_s for done in ended if done.result)
+                started |= {done.tag: done for done in ended if done.tag in started}
+
+    def first_failure(self, plans: Iterable[Plan]) -> Attempt | None:
+        return next((one for one in self.of(plans) if one.failed), None)
+
+
+@contextmanager
+def attempts(
+    jobs: int,
+    failure: KnownFailure | None,
+    begun: Callable[[Plan], object],
+    *,
+    with_patterns: bool = False,
+    others: Sequence[Any] | None = None,
+) -> Iterator[Attempts]:
+    """Yields a pool of `jobs` workers. A worker always cleans up after a run. For `others`, see `try_plan`."""
+    with WorkerPool(jobs) as workers:
+        yield Attempts(workers, failure, begun, with_patterns, others)

@@ -1,0 +1,106 @@
+"""The failure of a stored run, and how to recognize it in other runs."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+from splitbrain.harness.batch._known_failures.identity import OUTAGES, Identity, is_general_outage, subject_in
+from splitbrain.harness.contracts.checker import Anomaly
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._failures.causes import causes_of
+from splitbrain.harness.judging.judge import ClaimVerdict
+from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.run_directory import RunFolder
+
+
+@dataclass(frozen=True, slots=True)
+class KnownFailure:
+    """One failure of a claim, as `identity` defines it by `anomaly`, `subject` and `cause`.
+
+    Without any of the three, every violation of the claim counts. `events` are those of the stored run that prove the
+    violation. `must_be_reached` is true if the subject is an `always` assertion.
+    """
+
+    claim: str
+    expect: Any
+    subject: str = ""
+    events: tuple[int, ...] = ()
+    cause: str = ""
+    must_be_reached: bool = False
+    anomaly: str = ""
+
+    @classmethod
+    def of(cls, folder: RunFolder, claim: str | None, verb: str, subject: str = "") -> KnownFailure:
+        """Returns the failure of a stored run. `claim` and `subject` default to the first that were violated.
+
+        Raises `UsageError` if the run did not violate the claim. `verb` is what the caller wants to do with it.
+        """
+        try:
+            claims = json.loads(folder.verdict.read_text(encoding="utf-8"))["claims"]
+            violated = {one["id"]: cls._of_claim(one, subject) for one in claims if one["verdict"] == Verdict.FAIL}
+        except FileNotFoundError:
+            raise UsageError(f"{folder.path} has no verdict yet: run splitbrain check {folder.path}") from None
+        except (OSError, ValueError, KeyError, TypeError, AttributeError) as problem:
+            raise UsageError(f"{folder.verdict} cannot be read: {type(problem).__name__}: {problem}") from problem
+        if not violated:
+            raise UsageError(f"{folder.path} violated no claim: there is nothing to {verb}")
+        if claim is not None and claim not in violated:
+            raise UsageError(f"{folder.path} did not violate {claim!r}: it violated {', '.join(violated)}")
+        return violated[claim or next(iter(violated))]
+
+    @classmethod
+    def _of_claim(cls, claim: Mapping[str, Any], subject: str) -> KnownFailure:
+        anomalies = claim.get("anomalies") or [{}]
+        about_it = (anomaly for anomaly in anomalies if subject_in(anomaly.get("details") or {}) == subject)
+        anomaly = next(about_it, anomalies[0])
+        details = anomaly.get("details") or {}
+        subject = subject_in(details)
+        assertions = (claim.get("stats") or {}).get("assertions") or ()
+        return cls(
+            claim["id"],
+            claim["expect"],
+            subject,
+            events=tuple(map(int, anomaly.get("ops") or ())),
+            cause=_cause(anomaly, anomalies),
+            must_be_reached=any((known["kind"], known["message"]) == ("always", subject) for known in assertions),
+            anomaly=str(anomaly.get("type", "")),
+        )
+
+    def in_run(self, folder: RunFolder) -> KnownFailure:
+        """Returns this failure as a shrunk run shows it. Such a run names its only claim after the checker."""
+        try:
+            found = self.of(folder, self.claim, "explain", self.subject)
+        except UsageError:
+            found = self.of(folder, None, "explain", self.subject)
+        return replace(found, cause=self.cause, anomaly=self.anomaly)
+
+    def occurs_in(self, claims: Iterable[ClaimVerdict]) -> bool:
+        return any(
+            not (self.anomaly or self.subject or self.cause) or any(map(self.matches, claim.anomalies))
+            for claim in claims
+            if claim.verdict is Verdict.FAIL and (claim.id == self.claim or claim.expect == self.expect)
+        )
+
+    def matches(self, anomaly: Anomaly) -> bool:
+        return Identity.of(self.anomaly, self.subject, self.cause).matches(anomaly)
+
+    def checked_by(self, plan: Plan) -> Plan:
+        """Returns a copy of a plan that checks this claim, whichever faults it injects."""
+        return plan.model_copy(update={"expect": [self.expect], "stop_on_violation": False})
+
+
+def _cause(anomaly: Mapping[str, Any], of_claim: Sequence[Mapping[str, Any]]) -> str:
+    """Returns the first cause of a stored anomaly. `of_claim` has all stored anomalies of its claim."""
+    found = [(other.get("type", ""), causes_of(other.get("details") or {})) for other in of_claim]
+    if anomaly.get("type") in OUTAGES and is_general_outage(found):
+        return ""
+    return next(iter(causes_of(anomaly.get("details") or {})), "")
+
+
+def subject_of(details: Mapping[str, Any]) -> str:
+    """Returns the part of a claim that an anomaly is about, such as an assertion or a test command, if any."""
+    return subject_in(details)

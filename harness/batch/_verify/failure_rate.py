@@ -1,0 +1,110 @@
+"""How often the variations of a failing plan fail. The rate is stored with the run, so it outlives the old build."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from itertools import count
+from typing import Any, Literal
+
+from pydantic import BaseModel, Field, ValidationError
+
+from splitbrain.harness.batch._gate.confidence import runs_for
+from splitbrain.harness.batch._known_failures.attempts import Attempt, Attempts
+from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.running.planning import plan_file
+from splitbrain.harness.running.planning._resolving.factories import needed_nodes
+from splitbrain.harness.running.planning.inputs import REVISION
+from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.planning.variations import variation
+from splitbrain.harness.running.run_directory import RunFolder
+
+FILE = "failure-rate.json"
+
+FAILURES_ENOUGH = 12
+"""Further failures would narrow the bound on the rate by less than they cost."""
+
+_FIRST = 1000
+"""The first variation. Shrinking selects among smaller load seeds, which are therefore no fair sample."""
+
+_TRIED_MAX = 1000
+
+_BUILD = {"target", "packages"}
+
+_UNRECORDED_REVISION = 3
+"""The revision of the simulators in the only release that stored rates without one."""
+
+
+class FailureRate(BaseModel):
+    """The results of the first `tried` variations of `plan`. Undecided runs count neither as failed nor as passed.
+
+    `plan` lacks the fields that select the build. `revision` is that of the simulators that measured the rate.
+    """
+
+    format: Literal[1] = 1
+    claim: str
+    subject: str = ""
+    plan: dict[str, Any]
+    revision: int = _UNRECORDED_REVISION
+    tried: int = Field(default=0, ge=0, le=_TRIED_MAX)
+    failed: int = Field(default=0, ge=0, le=_TRIED_MAX)
+    passed: int = Field(default=0, ge=0, le=_TRIED_MAX)
+
+    @classmethod
+    def of(cls, failure: KnownFailure, plan: Plan) -> FailureRate:
+        return cls(claim=failure.claim, subject=failure.subject, plan={}, revision=REVISION).for_plan(plan)
+
+    def for_plan(self, plan: Plan) -> FailureRate:
+        """Returns the same counts for a plan that injects the same faults."""
+        return self.model_copy(update={"plan": plan.model_dump(mode="json", exclude=_BUILD)})
+
+    @classmethod
+    def read(cls, folder: RunFolder, failure: KnownFailure) -> FailureRate | None:
+        """Returns the stored rate of a failure, if it was ever seen to recur. Raises `UsageError`."""
+        file = folder.path / FILE
+        try:
+            rate = cls.model_validate_json(file.read_bytes())
+            rate.plan_of(plan_file.to_repeat(folder))
+        except FileNotFoundError:
+            return None
+        except (OSError, ValidationError) as problem:
+            why = problem.strerror if isinstance(problem, OSError) else problem.errors()[0]["msg"]
+            raise UsageError(f"{file} cannot be read: {why}; remove it to measure the old build again") from None
+        return rate if rate.failed and (rate.claim, rate.subject) == (failure.claim, failure.subject) else None
+
+    @property
+    def runs(self) -> int:
+        return self.failed + self.passed
+
+    def runs_to_recur(self, confidence: float) -> int:
+        """Returns how many variations show the failure, with about the given probability, if its cause returns."""
+        return runs_for(confidence, (self.failed + 1) / (self.runs + 2))
+
+    def plan_of(self, build: Plan) -> Plan:
+        """Returns the plan with the target of `build`, and with its number of nodes if the target sets that."""
+        nodes = needed_nodes(build.target)
+        return Plan.model_validate(self.plan | build.model_dump(include=_BUILD) | ({"nodes": nodes} if nodes else {}))
+
+    def variations(self, build: Plan) -> Iterator[Plan]:
+        """Yields the variations that were not tried yet, with the target of `build`."""
+        plan = self.plan_of(build)
+        return (variation(plan, number) for number in count(_FIRST + self.tried))
+
+    def measure(self, folder: RunFolder, pool: Attempts, goes_on: Callable[[], bool]) -> Iterator[Attempt]:
+        """Tries more variations while `goes_on` returns true, and yields their results. Stores the rate after each."""
+        plans = self.variations(plan_file.to_repeat(folder))
+        untried = zip(range(_TRIED_MAX - self.tried), iter(goes_on, False), plans, strict=False)
+        for one in pool.of(plan for _, _, plan in untried) if self.failed < FAILURES_ENOUGH else ():
+            self.tried += 1
+            self.failed += one.failed
+            self.passed += one.passed
+            if self.failed:
+                folder.write(folder.path / FILE, self.model_dump_json(indent=1) + "\n")
+            yield one
+            if self.failed >= FAILURES_ENOUGH or is_futile(self.runs, self.tried):
+                return
+
+
+def is_futile(decided: int, tried: int) -> bool:
+    """Returns whether so few runs were decided that more attempts are pointless, as when the build does not start."""
+    return tried >= 8 * (decided + 1)

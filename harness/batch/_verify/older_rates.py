@@ -1,0 +1,52 @@
+"""Supplies what the failure rates of earlier releases lack."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from splitbrain.harness.batch._known_failures.attempts import Attempts
+from splitbrain.harness.batch._verify.failure_rate import FailureRate
+from splitbrain.harness.batch._verify.new_build import changed_files, compose_files
+from splitbrain.harness.contracts.faults import Status, spans
+from splitbrain.harness.contracts.history import History
+from splitbrain.harness.running.planning import plan_file
+from splitbrain.harness.running.planning.inputs import Inputs
+from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.planning.variations import timed
+from splitbrain.harness.running.run_directory import RunFolder
+
+
+def with_named_nodes(rate: FailureRate, folder: RunFolder, build: Plan, pool: Attempts) -> tuple[FailureRate, str]:
+    """Returns the rate with a plan that names its nodes, and the reason why it cannot test `build`, if there is one.
+
+    The plan of an older rate leaves the nodes to its seed. The recorded run, or else a run of the plan, shows them.
+    """
+    recorded = plan_file.to_repeat(folder)
+    plan = rate.plan_of(recorded)
+    if not plan.fault_times:
+        return rate, ""
+    ids = plan.faults or list(plan.fault_times)
+    faults = [span.to_json() for span in spans(History.read(folder.history))] if plan.nodes == recorded.nodes else []
+    if len(_injected(faults, ids)) < len(ids):
+        [attempt] = pool.of([plan])
+        faults = list(map(dict, attempt.faults))
+    if len(found := _injected(faults, ids)) == len(ids):
+        return rate.for_plan(timed(plan, found)), ""
+    if build.names == recorded.names:
+        return rate, ""
+    return rate, (
+        "the stored plan does not name the nodes of its faults, and the nodes have changed: "
+        f"to measure them again, restore the old build, remove {folder.path / 'failure-rate.json'} and verify that"
+    )
+
+
+def _injected(faults: Sequence[Mapping[str, Any]], ids: Sequence[str]) -> list[Mapping[str, Any]]:
+    return [span for span in faults if span["id"] in ids and span["status"] != Status.SKIPPED]
+
+
+def is_old_build_intact(folder: RunFolder) -> bool:
+    """Returns whether the plan of a run still runs the recorded build, as far as the run has recorded its files."""
+    inputs = Inputs.read(folder)
+    unread = compose_files(plan_file.to_repeat(folder))  # the plan holds their contents
+    return inputs is not None and not changed_files(inputs, [path for path in inputs.files if path not in unread])

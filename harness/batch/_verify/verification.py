@@ -1,0 +1,265 @@
+"""Runs the variations of a failing plan on the old and on the new build, and concludes."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Generator, Iterator
+from dataclasses import dataclass, field
+from functools import partial
+from itertools import islice, takewhile
+from typing import Any
+
+from splitbrain.harness.batch import _shrink as shrink
+from splitbrain.harness.batch._known_failures.attempts import Attempt, Attempts
+from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+from splitbrain.harness.batch._shrink.tries import first_failing, keep_shrunk, kept_shrunk
+from splitbrain.harness.batch._verify import older_rates
+from splitbrain.harness.batch._verify.evidence import RARER, runs_needed
+from splitbrain.harness.batch._verify.failure_rate import FAILURES_ENOUGH, FailureRate, is_futile
+from splitbrain.harness.batch._verify.new_build import identity
+from splitbrain.harness.batch._workers.spending import Spending
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.faults import spans
+from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.execution._starting.admission import check_nodes
+from splitbrain.harness.running.planning import plan_file
+from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.planning.inputs import REVISION
+from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.planning.variations import timed, variation
+from splitbrain.harness.running.run_directory import RunFolder
+
+_SHRINKING_SHARE, _OLD_BUILD_SHARE = 0.25, 0.5
+"""The shares of the budget after which shrinking, and then the measurement of the old build, end."""
+
+_TRIES, _PILOT = 100, 6
+
+_FULL_LENGTH_TRIES = 3
+"""A correct build may lack the coverage for a pass in one run, but rarely in all of these."""
+
+_RECURRENCE = 0.99
+"""The probability with which an old build should show its failure when its rate is measured again."""
+
+_CONCLUSIONS = {Verdict.PASS: "fixed", Verdict.FAIL: "still failing", Verdict.INCONCLUSIVE: "not enough evidence"}
+
+
+@dataclass(slots=True)
+class Verification:
+    """The state of a verification. `build` has the new target.
+
+    `failing` is a plan with which the new build fails. If it violates another claim, `violation` describes how.
+    `obstacle` is the reason why no number of passes would show a fix, and `notes` qualify the conclusion.
+    """
+
+    folder: RunFolder
+    failure: KnownFailure
+    build: Plan
+    confidence: float
+    stage: str = "starting"
+    old: FailureRate | None = None
+    tried: int = 0
+    passed: int = 0
+    failing: Plan | None = None
+    why_undecided: str = ""
+    undecided: int = 0
+    violation: str = ""
+    obstacle: str = ""
+    notes: list[str] = field(default_factory=list)
+
+    def run(self, pool: Attempts, budget_s: float, cpu_budget_s: float = math.inf) -> None:
+        """Measures until there is a conclusion or a budget is spent. The state stays valid after an interrupt."""
+        spending = Spending(budget_s, cpu_budget_s, lambda: pool.cpu_s)
+        is_unchanged = identity(self.build) == identity(plan_file.to_repeat(self.folder))
+        for attempt in self._old_runs(pool, spending):
+            if not attempt.failed and not attempt.passed:
+                self.why_undecided = attempt.why
+            if attempt.failed and is_unchanged:
+                self.failing = self.failing or attempt.plan
+        if self.failing or self.obstacle or self.old is None or not self.old.failed:
+            return
+        try:
+            check_nodes(resolve(self.old.plan_of(self.build)))
+        except UsageError as problem:
+            self.obstacle = f"the faults of the failure do not fit the new build: {problem}"
+            return
+        self.stage = "new build"
+        for attempt in pool.of(takewhile(lambda _: spending.within(), self.old.variations(self.build))):
+            self._note_new(attempt)
+            is_hopeless = is_futile(self.passed, self.tried) or self._doubtful >= FAILURES_ENOUGH
+            if self.verdict is not Verdict.INCONCLUSIVE or self.obstacle or is_hopeless:
+                break
+        if self.verdict is Verdict.PASS:
+            self._try_full_length(pool, self.old.plan_of(self.build))
+
+    def _try_full_length(self, pool: Attempts, plan: Plan) -> None:
+        """Requires a pass that lasts as long as the recorded run, since a shrunk plan may end before a new crash."""
+        recorded_s = plan_file.to_repeat(self.folder).time
+        if recorded_s <= plan.time:
+            return
+        self.obstacle = "no variation that lasts as long as the recorded run has passed"
+        lengthened = plan.model_copy(update={"time": recorded_s})
+        for number in range(_FULL_LENGTH_TRIES):
+            [attempt] = pool.of([variation(lengthened, number)])
+            if attempt.passed:
+                self.obstacle = ""
+                return
+            if attempt.failed or attempt.violated is not None or attempt.is_outage:
+                break
+        self._note_new(attempt)
+
+    def _note_new(self, attempt: Attempt) -> None:
+        self.tried += 1
+        if attempt.failed:
+            self.failing = attempt.plan
+        elif attempt.violated is not None:
+            self.failing = attempt.plan.model_copy(update={"expect": [attempt.violated]})
+            self.violation = attempt.why
+        elif attempt.passed:
+            self.passed += 1
+        else:
+            self.undecided += 1
+            self.why_undecided = attempt.why
+            if attempt.is_outage:
+                self.obstacle = "the failure may only have changed its form, so further passes would prove nothing"
+
+    def _old_runs(self, pool: Attempts, spending: Spending) -> Iterator[Attempt]:
+        """Measures the old build, unless the stored rate suffices or the run's plan no longer names that build."""
+        recorded = plan_file.to_repeat(self.folder)
+        goes_on = partial(spending.within, _OLD_BUILD_SHARE)
+        self.stage = "old build"
+        stored = FailureRate.read(self.folder, self.failure)
+        if stored is None:
+            self.old = FailureRate.of(self.failure, self._plan_to_vary(pool, spending))
+            self.stage = "old build"
+        else:
+            self.old, self.obstacle = older_rates.with_named_nodes(stored, self.folder, self.build, pool)
+            if self.old.revision != REVISION and recorded.cluster.name == "sim":
+                if not (yield from self._measured_again(self.old, pool, goes_on)):
+                    return
+            elif self.old.failed >= FAILURES_ENOUGH or not pool.first_failure([recorded]):
+                return
+        yield from self.old.measure(self.folder, pool, goes_on)
+
+    def _measured_again(
+        self, stored: FailureRate, pool: Attempts, goes_on: Callable[[], bool]
+    ) -> Generator[Attempt, None, bool]:
+        """Replaces a rate that an earlier simulator measured, and returns whether the old build still fails."""
+        rate = FailureRate.of(self.failure, stored.plan_of(plan_file.to_repeat(self.folder)))
+        for attempt in islice(rate.measure(self.folder, pool, goes_on), stored.runs_to_recur(_RECURRENCE)):
+            if attempt.failed:
+                self.old = rate
+                yield attempt
+                return True
+        earlier = "the stored rate was measured with an earlier version of the simulator"
+        if older_rates.is_old_build_intact(self.folder):
+            self.obstacle = (
+                f"{earlier}, and must be measured again, but none of {rate.runs} variations of the old build failed: "
+                "give it a larger --budget, or find the failure again"
+            )
+        else:
+            self.notes.append(f"{earlier}; to measure it again, restore the old build and verify that")
+        return False
+
+    def _plan_to_vary(self, pool: Attempts, spending: Spending) -> Plan:
+        """Returns the shrunk plan if its variations can tell two builds apart, and otherwise the recorded plan.
+
+        Shrinking may leave a plan that fails only by luck, or that is too short to pass.
+        """
+        self.stage = "shrinking"
+        [smallest] = pool.of([self._shrunk(pool, spending)])
+        if smallest.failed:
+            plan = timed(smallest.plan, smallest.faults)
+            pilot = list(pool.of(variation(plan, number) for number in range(_PILOT)))
+            failed, passed = sum(one.failed and one.is_covered for one in pilot), sum(one.passed for one in pilot)
+            if failed >= 2 and failed + passed >= _PILOT - 1:
+                return plan
+        recorded = [span.to_json() for span in spans(History.read(self.folder.history))]
+        return timed(self.failure.checked_by(plan_file.to_repeat(self.folder)), recorded)
+
+    def _shrunk(self, pool: Attempts, spending: Spending) -> Plan:
+        if plan := kept_shrunk(self.folder, self.failure):
+            return plan.model_copy(update={"target": plan_file.to_repeat(self.folder).target})
+        limits = shrink.Limits(
+            _TRIES,
+            spending.budget_s * _SHRINKING_SHARE,
+            cpu_seconds=spending.cpu_budget_s * _SHRINKING_SHARE,
+            used_cpu_s=spending.used_cpu_s,
+        )
+        plan = shrink.aim(self.folder, self.failure.claim)
+        return shrink.shrink(plan, partial(first_failing, pool), limits, keep=partial(keep_shrunk, self.folder))
+
+    @property
+    def _doubtful(self) -> int:
+        """The undecided runs of the new build beyond the old build's share. Each may hide the failure."""
+        usual = self.tried * (1 - self.old.runs / self.old.tried) if self.old and self.old.tried else 0
+        return max(self.undecided - round(usual), 0)
+
+    @property
+    def needed(self) -> int | None:
+        """The number of runs that the new build must pass, or None if the old build was not seen to fail."""
+        return runs_needed(self.old.failed, self.old.runs, self.confidence, self._doubtful) if self.old else None
+
+    @property
+    def verdict(self) -> Verdict:
+        if self.failing:
+            return Verdict.FAIL
+        has_enough = self.passed >= (self.needed or math.inf)
+        return Verdict.PASS if has_enough and not self.obstacle else Verdict.INCONCLUSIVE
+
+    @property
+    def conclusion(self) -> str:
+        return "failing in another way" if self.violation else _CONCLUSIONS[self.verdict]
+
+    def lines(self) -> Iterator[str]:
+        """Yields the measurements, and what follows from them."""
+        yield from self._measurements()
+        yield from self._consequences()
+        yield from self.notes
+
+    def _measurements(self) -> Iterator[str]:
+        failed, runs = (self.old.failed, self.old.runs) if self.old else (0, 0)
+        undecided = self.undecided
+        if failed:
+            yield f"{'old' if self.tried or not self.failing else 'this'} build: {failed} of {runs} variations failed"
+        else:
+            yield f"none of {runs} variations of the recorded plan failed, so the rate of the old build is unknown"
+            undecided += self.old.tried - runs if self.old else 0
+        if self.violation:
+            yield f"new build: variation {self.tried} violated {self.violation}"
+        elif decided := self.tried - self.undecided:
+            yield f"new build: {decided - self.passed} of {decided} variations failed"
+        if undecided:
+            which = f"new build: {undecided} of {self.tried} variations" if self.tried else f"{undecided} more"
+            yield f"{which} neither passed nor failed; the last: {self.why_undecided}"
+
+    def _consequences(self) -> Iterator[str]:
+        confidence = f"{self.confidence * 100:g} % confidence"
+        if self.verdict is Verdict.PASS:
+            yield f"at {confidence}, the failure is gone, or at least {RARER} times rarer"
+        elif self.failing:
+            if not self.tried:
+                yield "the rate is stored; change the system, and run this command again"
+        elif self.obstacle:
+            yield self.obstacle
+        elif self.old is None or not self.old.failed:
+            yield "run `splitbrain verify` before you change the system, or give it a larger --budget"
+        elif self._doubtful:
+            yield "more runs are undecided than with the old build, and they may hide the failure"
+            yield f"{self.needed} variations must therefore pass for {confidence}"
+        else:
+            yield f"{self.needed} variations must pass for {confidence}"
+            if self.old.failed < FAILURES_ENOUGH:
+                yield "fewer will do once the old build has failed more often: verify it with a larger --budget"
+
+    def to_json(self) -> dict[str, Any]:
+        """Returns the object that `verify --json` prints."""
+        return {
+            "conclusion": self.conclusion,
+            "exit_code": self.verdict.exit_code,
+            "claim": self.failure.claim,
+            "confidence": self.confidence,
+            "old": {"failed": self.old.failed if self.old else 0, "runs": self.old.runs if self.old else 0},
+            "new": {"tried": self.tried, "passed": self.passed, "needed": self.needed},
+            "lines": list(self.lines()),
+        }

@@ -1,0 +1,128 @@
+"""The short runs with which a campaign begins. They yield its profile, and together cost at most `MEASURING_MAX`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import Any
+
+from splitbrain.harness.batch._gate.judged_run import Observe
+from splitbrain.harness.batch.campaign._costs.sizing import MEASURING_MAX, cost_s
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
+from splitbrain.harness.batch.campaign._profiling.readings import Instruments, Readings, profile_of
+from splitbrain.harness.batch.campaign._schedules import groups_of, probe
+from splitbrain.harness.batch.campaign._search.drafting import Draft, drafts
+from splitbrain.harness.batch.campaign._search.plans import CLIENTS, LARGE_VALUES, plan_of
+from splitbrain.harness.batch.campaign._search.schedule import RATES, Conditions, Load, RandomSchedule
+from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
+from splitbrain.harness.contracts._load.command_suite import WORKLOAD as COMMANDS
+from splitbrain.harness.contracts.randomness import Streams
+from splitbrain.harness.contracts.workload import LOST_WRITES
+from splitbrain.harness.running.planning.plan import Plan, PluginSpec
+
+Execute = Callable[[Sequence[Plan], Observe], Sequence[Any]]
+"""A function that runs plans with an observer. It returns what the observer saw, or None for a run that did not end."""
+
+_LOAD_S, _COMMANDS_S = 2.0, 5.0
+"""The duration of the load without faults. Test commands get longer, so that periodic jobs make their calls."""
+
+_SYNCS = {"sync_ms_min": 0.5, "sync_ms_max": 2}
+"""The simulator tracks the disks of real programs only if syncs take this long, or a fault needs them."""
+
+_QUIET = RandomSchedule(
+    "no-faults",
+    load=Load(rates=RATES[:1], crowds=0, patience=0),
+    conditions=Conditions(variants=0, is_harsh=False),
+)
+
+
+def measure(menu: SearchSpace, first_seed: int, execute: Execute, try_out: Execute | None = None) -> Profile:
+    """Runs workloads without faults, and then one probe with faults. Returns what these runs showed.
+
+    The first run shows what a run costs, and thereby which of the others the campaign can afford. `try_out` runs plans
+    whose failure is no finding, because the target may not accept their requests.
+    """
+    space = menu
+    quiet = [_without_faults(space, workload, first_seed) for workload in _workloads(space)]
+    readings: list[Readings] = list(filter(None, execute(quiet[:1], Instruments)))
+    profile = profile_of(readings, first_seed)
+    budget = _Budget(profile, spent=sum(run.spent.total for run in readings if run.spent))
+    if not (readings and _are_workloads_alike(space, profile)):
+        # Half of the budget is left for the probe, which shows more than another workload does.
+        others = budget.affordable(quiet[1:], share=0.5)
+        readings += filter(None, execute(others, Instruments))
+        profile = profile_of(readings, first_seed)
+    if not readings:
+        return profile
+    probes = budget.affordable(_probes(space, profile, budget.left))
+    profile = profile_of([*readings, *filter(None, execute(probes, Instruments))], first_seed)
+    if try_out and space.runs_programs and not groups_of(space, profile):
+        large = budget.affordable([_with_large_values(plan) for plan in quiet if _has_large_values(space, plan)])
+        seen = zip(large, try_out(large, Instruments), strict=True)
+        working = tuple(plan.workload.name for plan, run in seen if run and run.is_flawless)
+        profile = profile.model_copy(update={"large_values": working})
+    return profile
+
+
+class _Budget:
+    """What the remaining measuring runs may cost. There is no limit if the work of runs is not counted."""
+
+    def __init__(self, profile: Profile, spent: float) -> None:
+        self._profile = profile
+        self.left = MEASURING_MAX - spent
+
+    def affordable(self, plans: Sequence[Plan], share: float = 1) -> list[Plan]:
+        """Returns the plans that fit into a share of what is left, and deducts their cost."""
+        if self._profile.costs is None:
+            return list(plans)
+        reserved, kept = (1 - share) * self.left, []
+        for plan in plans:
+            cost = cost_s(plan, self._profile)
+            if cost <= self.left - reserved:
+                self.left -= cost
+                kept.append(plan)
+        return kept
+
+
+def _workloads(space: SearchSpace) -> list[str]:
+    """Returns the workloads. Those that detect lost writes come first, because the probe crashes nodes."""
+    return sorted(space.regimes, key=lambda workload: LOST_WRITES not in space.detects.get(workload, ()))
+
+
+def _are_workloads_alike(space: SearchSpace, profile: Profile) -> bool:
+    """Returns whether other workloads would show nothing new. A group's connections do not depend on its load."""
+    return space.runs_programs and len(profile.services) == 1 and bool(profile.groups)
+
+
+def _has_large_values(space: SearchSpace, plan: Plan) -> bool:
+    return plan.workload.name in space.large_values
+
+
+def _with_large_values(plan: Plan) -> Plan:
+    size = Plan.build({"target": "none", "value_size": LARGE_VALUES[-1]}).value_size
+    return plan.model_copy(update={"value_size": size, "time": 1.0, "extend": 2.0})
+
+
+def _without_faults(space: SearchSpace, workload: str, seed: int) -> Plan:
+    time_s = min(_COMMANDS_S if workload == COMMANDS else _LOAD_S, space.bounds.time_s or _COMMANDS_S)
+    fewest = min(space.loads[workload], key=lambda options: options.get("keys", float("inf")))  # few final reads
+    plain = replace(space, bounds=replace(space.bounds, time_s=time_s), revealing={}, loads={workload: [fewest]})
+    claims = [claim for claim in space.claims if claim.workload == workload]
+    plan = plan_of(plain, Profile(), Draft(_QUIET, workload, space.bounds.nodes or 3, checked=claims), seed, 0)
+    fields = {"extend": 10 * time_s, "concurrency": CLIENTS[0]}
+    return _under_usual_conditions(space, plan).model_copy(update=fields)
+
+
+def _probes(space: SearchSpace, profile: Profile, budget: float) -> list[Plan]:
+    """Returns the plan of the probe, unless no claim covers its faults or the user has chosen their timing."""
+    candidates = drafts(space, probe(space, profile, budget), Streams(profile.first_seed).stream("probe"))
+    workloads = _workloads(space)
+    candidates.sort(key=lambda draft: (-len(draft.faults), workloads.index(draft.workload), -len(draft.checked)))
+    plans = [plan_of(space, profile, draft, profile.first_seed, 0) for draft in candidates[:1]]
+    return [_under_usual_conditions(space, plan) for plan in plans if plan.script]
+
+
+def _under_usual_conditions(space: SearchSpace, plan: Plan) -> Plan:
+    """Returns the plan under mild conditions. It reuses disks if most runs will, so that it costs what they do."""
+    cluster = PluginSpec(name=plan.cluster.name, options=dict(_SYNCS) if space.runs_programs else {})
+    return plan.model_copy(update={"cluster": cluster, "reuse_disks": space.reuses_disks})

@@ -1,0 +1,137 @@
+"""What a campaign has measured about a target. Every plan of the search is derived from this profile and a seed."""
+
+from __future__ import annotations
+
+from typing import Annotated, Any
+
+from pydantic import BaseModel, ConfigDict, Field, ValidationError
+
+from splitbrain.harness.batch.campaign._costs.model import Costs
+from splitbrain.harness.batch.campaign._profiling.services import Service
+from splitbrain.harness.contracts.units import format_duration
+
+_ITEMS_MAX = 200
+_GUESSED_RESTART_S_MAX = 10
+
+_Seconds = Annotated[float, Field(gt=0, le=86_400)]
+_Name = Annotated[str, Field(max_length=200)]
+_Names = Annotated[tuple[_Name, ...], Field(max_length=_ITEMS_MAX)]
+
+
+class _Stored(BaseModel):
+    model_config = ConfigDict(frozen=True)
+
+
+class RoleDependency(_Stored):
+    """The calls from the nodes of one role to those of another.
+
+    `timeout_s` is None if no timeout was observed. `is_unbounded` is true if a caller was seen to wait without one.
+    `is_guess` is true if `timeout_s` is merely a timer of the caller's event loop, or so short that it may be a poll.
+    It is not reported as a timeout. `calls` counts the calls of the measuring runs, and is 0 if they were not counted.
+    """
+
+    caller: _Name
+    callee: _Name
+    timeout_s: _Seconds | None = None
+    is_unbounded: bool = False
+    is_guess: bool = False
+    calls: int = Field(default=0, ge=0)
+
+
+class Profile(_Stored):
+    """The measurements of one target. The defaults stand for a target that has not been measured.
+
+    Attributes:
+        first_seed: The seed with which the search of this target begins.
+        services: The roles of the system.
+        commands: The names of the operator commands.
+        costs: What the parts of a run cost, or None if the work was not counted, as on real clusters.
+        dependencies: The calls between roles that do not belong to one replicated group.
+        groups: The roles of each replicated group, or None if the connections were not observed.
+        syncing: The roles that sync files, or None if the disks were not observed.
+        renaming: The roles that rename files.
+        timers_s: The fixed timeouts and timers that the members of a group use.
+        latency_s: The time within which 95 % of the operations complete.
+        run_cost_s: The wall time of a short run. No plan depends on it.
+        failover_s: The time from the leader's crash to the next successful write.
+        restart_s: The time from a restart to the next successful write, or served request of the test commands.
+        start_s: The time that the first start of the whole system took.
+        load_s: The time after which the test commands end the load, if they ignore the plan's `time`.
+        large_values: The workloads for which large values were seen to work.
+    """
+
+    first_seed: int = Field(default=1, ge=0, lt=1 << 63)
+    dependencies: tuple[RoleDependency, ...] = Field(default=(), max_length=_ITEMS_MAX)
+    groups: Annotated[tuple[_Names, ...], Field(max_length=_ITEMS_MAX)] | None = None
+    syncing: _Names | None = None
+    renaming: _Names = ()
+    timers_s: tuple[_Seconds, ...] = Field(default=(), max_length=_ITEMS_MAX)
+    latency_s: _Seconds | None = None
+    run_cost_s: _Seconds | None = None
+    failover_s: _Seconds | None = None
+    restart_s: _Seconds | None = None
+    load_s: _Seconds | None = None
+    large_values: _Names = ()
+    services: tuple[Service, ...] = Field(default=(), max_length=_ITEMS_MAX)
+    commands: _Names = ()
+    costs: Costs | None = None
+    start_s: _Seconds | None = None
+
+    @property
+    def expected_restart_s(self) -> float:
+        """The time of a restart. If none was measured, one role's share of the first start."""
+        share_s = (self.start_s or 0) / max(len(self.services), 1)
+        return self.restart_s or min(share_s, _GUESSED_RESTART_S_MAX)
+
+    def to_json(self) -> dict[str, Any]:
+        """Returns the profile as it is stored, with the sentences that describe it in `lines` and `notes`."""
+        return self.model_dump(mode="json") | {"lines": self.lines(), "notes": self.notes()}
+
+    @classmethod
+    def from_json(cls, raw: Any) -> Profile | None:
+        """Parses the output of `to_json`. Returns None for invalid input."""
+        try:
+            return cls.model_validate(raw)
+        except ValidationError:
+            return None
+
+    def lines(self) -> list[str]:
+        """Returns one sentence for each measurement."""
+        lines = [f"replicated group: {_roles(group)}" for group in self.groups or ()]
+        if self.groups == ():
+            lines.append("no replicated group")
+        for caller in dict.fromkeys(one.caller for one in self.dependencies):
+            callees = [f"{one.callee} ({_timeout(one)})" for one in self.dependencies if one.caller == caller]
+            lines.append(f"{caller} calls {', '.join(callees)}")
+        if self.timers_s:
+            lines.append(f"timeouts and timers between peers: {', '.join(map(format_duration, self.timers_s))}")
+        if self.syncing is not None:
+            lines.append(f"files are synced by {_roles(self.syncing)}, and renamed by {_roles(self.renaming)}")
+        durations = {
+            "95 % of the operations take at most": self.latency_s,
+            "a failover takes": self.failover_s,
+            "a restart takes": self.restart_s,
+            "the test commands end after": self.load_s,
+            "in real time, a short run took": None if self.costs else self.run_cost_s,
+        }
+        lines += [f"{what} {format_duration(seconds)}" for what, seconds in durations.items() if seconds]
+        lines += [self.costs.line()] if self.costs else []
+        return lines + [f"large values work for {name}" for name in self.large_values]
+
+    def notes(self) -> list[str]:
+        """Returns the observations that deserve attention even if no claim is violated."""
+        return [
+            f"{one.caller} waits for replies from {one.callee} without a timeout, and may hang if {one.callee} vanishes"
+            for one in self.dependencies
+            if one.is_unbounded
+        ]
+
+
+def _roles(roles: tuple[str, ...]) -> str:
+    return ", ".join(role or "all nodes" for role in roles) or "no node"
+
+
+def _timeout(dependency: RoleDependency) -> str:
+    timeout_s = None if dependency.is_guess else dependency.timeout_s
+    known = [f"timeout {format_duration(timeout_s)}"] if timeout_s else []
+    return " or ".join([*known, *(["no timeout"] if dependency.is_unbounded else [])]) or "timeout unknown"

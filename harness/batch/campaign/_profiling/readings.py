@@ -1,0 +1,276 @@
+"""The raw readings of a measuring run, and the profile that follows from the readings of several runs."""
+
+from __future__ import annotations
+
+import json
+from collections import Counter, defaultdict
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from itertools import compress
+from typing import Any
+
+from splitbrain.harness.batch.campaign._costs import counting
+from splitbrain.harness.batch.campaign._profiling.profile import Profile, RoleDependency
+from splitbrain.harness.batch.campaign._profiling.services import services_of
+from splitbrain.harness.clusters.sim.cluster import SimCluster
+from splitbrain.harness.contracts._load.command_suite import WORKLOAD as COMMANDS
+from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.dependencies import DisruptsDependencies
+from splitbrain.harness.contracts.faults import Effect, FaultSpan, phases, spans
+from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.observations import command_requests
+from splitbrain.harness.contracts.operation import Type
+from splitbrain.harness.contracts.optional_attributes import OfTarget
+from splitbrain.harness.contracts.system import System
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging.answers import Answers, client_answers
+from splitbrain.harness.running.execution._faults.schedule import PRIMARIES
+from splitbrain.harness.running.planning._resolving.experiment import Experiment
+from splitbrain.harness.running.results.outcome import Outcome
+
+_TIMEOUT_S_MIN, _TIMEOUT_S_MAX = 0.05, 3600
+"""The range of plausible timeouts. Shorter waits are polls."""
+
+_POLL_S_MAX = 0.25
+"""A shorter wait is probably one turn of a loop, unless a caller was seen to give up after it."""
+
+_OUTLASTED = 1.5
+"""A wait was only a poll if a call lasted this many times as long."""
+
+_RECURRENCES = 3
+"""The number of times that a timer must occur to count as fixed. Random timers never recur."""
+
+_TIMERS_MAX = 4
+_ITEMS_MAX = 200
+
+_PERIODS_MAX = 3000
+"""The number of periods in which the work of a Python store is counted. They outlast any measuring run."""
+
+
+@dataclass(frozen=True, slots=True)
+class Readings:
+    """What one run showed. `links` and `disks` have the form of the supervisor's report, and are None if unknown."""
+
+    system: System
+    is_flawless: bool
+    wall_s: float
+    links: Sequence[Mapping[str, Any]] | None = None
+    disks: Mapping[str, Mapping[str, int]] | None = None
+    timers_s: Mapping[float, int] = field(default_factory=dict)
+    durations_s: Mapping[str, float] = field(default_factory=dict)
+    """Values for the fields of `Profile` that have the same names."""
+    spent: counting.Spent | None = None
+    commands: Sequence[str] = ()
+    has_clients: bool = True
+
+
+class Instruments:
+    """An observer (`harness.batch._gate.judged_run.Observer`) that takes the readings of one run."""
+
+    def __init__(self, experiment: Experiment) -> None:
+        self.experiment = replace(experiment, inspect=self._inspect, cluster=self._counted_cluster)
+        self._make_cluster = experiment.cluster
+        self._events: Sequence[int] = ()
+        self._links: list[dict[str, Any]] | None = None
+        self._timers_s: Mapping[float, int] = {}
+
+    def _counted_cluster(self, run_id: str) -> Cluster:
+        cluster = self._make_cluster(run_id)
+        if isinstance(cluster, SimCluster):
+            self._events = cluster.count_activity(counting.PERIOD_NS, _PERIODS_MAX)
+        return cluster
+
+    async def _inspect(self, cluster: Cluster) -> None:
+        network: object = cluster.network
+        if isinstance(network, DisruptsDependencies):
+            self._links = [{"caller": caller, "callee": callee} for caller, callee in await network.dependencies()]
+        self._timers_s = getattr(cluster, "timers_s", {})
+
+    def seen(self, outcome: Outcome) -> Readings | None:
+        """Returns the readings, or None if the run recorded nothing."""
+        if outcome.history is None or not len(outcome.history):
+            return None
+        file = outcome.folder.simulation
+        report = json.loads(file.read_text(encoding="utf-8")) if file.exists() else {}
+        return Readings(
+            self.experiment.system,
+            outcome.verdict is Verdict.PASS and _is_all_served(outcome.history),
+            outcome.stats.get("wall_s", 0.0),
+            report.get("dependencies", self._links),
+            report.get("disks") or None,
+            dict(self._timers_s),
+            _durations_s(self.experiment, outcome.history) | _start_s(outcome),
+            self._spent(outcome, outcome.history, report.get("activity")),
+            list(OfTarget(self.experiment.target).operator_commands),
+            self.experiment.plan.workload.name != COMMANDS,
+        )
+
+    def _spent(self, outcome: Outcome, history: History, calls: Sequence[int] | None) -> counting.Spent | None:
+        """Returns the costs of the run's phases, or None if no simulator counted its work."""
+        epoch = outcome.folder.epoch()
+        if epoch is None or not (calls or self._events):
+            return None
+        counts, prices = (calls, counting.PROGRAMS) if calls else (self._events, counting.PYTHON)
+        activity = counting.Activity(counts, prices, epoch.cluster_ns)
+        return counting.spent_by(self.experiment.plan, len(self.experiment.system.nodes), history, activity)
+
+
+def _is_all_served(history: History) -> bool:
+    """Returns whether no operation is indeterminate, and each kind of operation was served."""
+    answers = client_answers(history)
+    return Type.INFO not in answers.outcome and len(set(compress(answers.f, answers.served))) == len(answers.fs)
+
+
+def _start_s(outcome: Outcome) -> dict[str, float]:
+    """Returns the duration of the first start in a simulation, whose clock begins at 0."""
+    epoch = outcome.folder.epoch()
+    return {"start_s": epoch.cluster_ns / 1e9} if epoch and outcome.experiment.plan.cluster.name == "sim" else {}
+
+
+def _durations_s(experiment: Experiment, history: History) -> dict[str, float]:
+    crashes = [span for span in spans(history) if span.applied and span.has(Effect.RESTARTS)]
+    if experiment.plan.workload.name == COMMANDS:
+        found = _durations_of_commands(experiment, history, crashes)
+    else:
+        found = _durations_of_clients(experiment, client_answers(history), crashes)
+    return {name: max(times_ns) / 1e9 for name, times_ns in found.items() if times_ns}
+
+
+def _durations_of_commands(
+    experiment: Experiment, history: History, crashes: Sequence[FaultSpan]
+) -> dict[str, list[int]]:
+    """Returns the times for which restarted nodes did not serve, and the length of a load that ended by itself."""
+    served_ns = sorted(time_ns for time_ns, _, served in command_requests(history) if served)
+    restarts_ns = []
+    for crash in crashes:
+        if crash.healed_at_ns:
+            serves_ns = next((time_ns for time_ns in served_ns if time_ns >= crash.healed_at_ns), crash.healed_at_ns)
+            restarts_ns.append(serves_ns - crash.end_ns)
+    marks = phases(history)
+    if "heal" not in marks:
+        return {"restart_s": restarts_ns}
+    load_ns = marks["heal"].time - marks["load"].time
+    has_ended_early = load_ns < (experiment.plan.time - 1) * 1e9
+    return {"restart_s": restarts_ns, "load_s": [load_ns] if has_ended_early else []}
+
+
+def _durations_of_clients(
+    experiment: Experiment, answers: Answers, crashes: Sequence[FaultSpan]
+) -> dict[str, list[int]]:
+    """Returns the times of failovers and restarts, or the latency in a run without faults."""
+    if not experiment.nemeses:
+        served = compress(range(len(answers)), answers.served)
+        latencies_ns = sorted(answers.completed_ns[row] - answers.invoked_ns[row] for row in served)
+        return {"latency_s": [latencies_ns[len(latencies_ns) * 95 // 100]]} if latencies_ns else {}
+    found: dict[str, list[int]] = defaultdict(list)
+    for crash in crashes:
+        if crash.draw.get("targets") == PRIMARIES:
+            name, since_ns, until_ns = "failover_s", crash.start_ns, crash.end_ns
+        else:
+            name, since_ns, until_ns = "restart_s", crash.end_ns, None
+        written_ns = _first_write_ns(answers, since_ns, until_ns)
+        if written_ns is not None:
+            found[name].append(written_ns - since_ns)
+    return found
+
+
+def _first_write_ns(answers: Answers, since_ns: int, until_ns: int | None) -> int | None:
+    """Returns when the first write completed that began and succeeded within an interval, which may have no end."""
+    writes = (row for row in answers.between(since_ns, until_ns) if answers.fs[answers.f[row]] != "read")
+    times_ns = (answers.completed_ns[row] for row in writes if answers.served[row])
+    return min((time_ns for time_ns in times_ns if until_ns is None or time_ns <= until_ns), default=None)
+
+
+def profile_of(readings: Sequence[Readings], first_seed: int) -> Profile:
+    """Combines the readings of a target's measuring runs. The first run must be one without faults."""
+    if not readings:
+        return Profile(first_seed=first_seed)
+    system = readings[0].system
+    role = {node.name: node.role for node in system.nodes if not node.one_shot}
+    links: dict[tuple[str, str], list[Mapping[str, Any]]] = defaultdict(list)
+    for link in (link for one in readings for link in one.links or ()):
+        if link["caller"] in role and link["callee"] in role:
+            links[role[link["caller"]], role[link["callee"]]].append(link)
+    groups = _groups(system, links) if readings[0].links is not None else None
+    group_of = {member: group for group in groups or () for member in group}
+    dependencies = [_dependency(*pair, links[pair]) for pair in sorted(links)]
+    between_peers = [one for one in dependencies if one.callee in group_of.get(one.caller, ())]
+    spared = {node.role for node in system.nodes if node.is_spared("partition")}
+    timers: Counter[float] = sum((Counter(one.timers_s) for one in readings), Counter())
+    fixed_s = {_rounded(s) for s, count in timers.items() if count >= _RECURRENCES and _is_plausible(s)}
+    fixed_s |= {one.timeout_s for one in between_peers if one.timeout_s}
+    names = {name for one in readings for name in one.durations_s}
+    durations_s = {name: _rounded(max(one.durations_s.get(name, 0) for one in readings)) for name in names}
+
+    def roles_that(event: str) -> list[str]:
+        disks = [(node, counts) for one in readings for node, counts in (one.disks or {}).items()]
+        return sorted({role[node] for node, counts in disks if node in role and counts[event]})
+
+    outer = [one for one in dependencies if one not in between_peers and one.caller not in spared]
+    return Profile.model_validate(
+        {
+            **durations_s,
+            "first_seed": first_seed,
+            "services": services_of(system, has_clients=any(run.has_clients for run in readings))[:_ITEMS_MAX],
+            "commands": readings[0].commands[:_ITEMS_MAX],
+            "dependencies": outer[:_ITEMS_MAX],
+            "groups": groups,
+            "syncing": roles_that("syncs") if readings[0].disks else None,
+            "renaming": roles_that("renames"),
+            "timers_s": sorted(fixed_s)[-_TIMERS_MAX:],
+            "run_cost_s": _rounded(readings[0].wall_s),
+            "costs": counting.costs_of([run.spent for run in readings if run.spent]),
+        }
+    )
+
+
+def _groups(system: System, links: Collection[tuple[str, str]]) -> list[tuple[str, ...]]:
+    """Returns the replicated groups: roles whose nodes call their peers, and roles of one image that call each other.
+
+    The only role of a system counts even without calls, because its nodes may use datagrams or standard input.
+    """
+    if len(system.roles) == 1:
+        return [(role,) for role, nodes in system.roles.items() if len(nodes) > 1]
+    image = {node.role: node.container.image if node.container else node.role for node in system.nodes}
+    groups: dict[str, set[str]] = defaultdict(set)
+    for caller, callee in links:
+        if image[caller] == image[callee] and (callee, caller) in links:
+            groups[image[caller]] |= {caller, callee}
+    return sorted(tuple(sorted(group)) for group in groups.values())
+
+
+def _dependency(caller: str, callee: str, links: Sequence[Mapping[str, Any]]) -> RoleDependency:
+    """Estimates a timeout from the best evidence: when callers gave up, how long they meant to wait, or their loops.
+
+    An event loop waits only for its nearest timer, so its longest wait is only a guess: the timer may concern
+    anything else.
+    """
+
+    def counted(name: str) -> Counter[float]:
+        counts: Counter[float] = Counter()
+        for ms, count in (pair for link in links for pair in link.get(name, ())):
+            counts[ms / 1000] += count
+        return Counter({seconds: count for seconds, count in counts.items() if _is_plausible(seconds)})
+
+    longest_s = max(link.get("longest_ms", 0) for link in links) / 1000
+    usual = [seconds for seconds, _ in counted("timeouts_ms").most_common(1)]
+    waits_s = [seconds for seconds in usual or counted("loop_timeouts_ms") if longest_s < _OUTLASTED * seconds]
+    gave_up_s = [seconds for seconds, _ in counted("gave_up_ms").most_common(1)]
+    is_deliberate = bool(usual) and usual[0] > _POLL_S_MAX
+    return RoleDependency(
+        caller=caller,
+        callee=callee,
+        timeout_s=max(gave_up_s or waits_s, default=None),
+        is_unbounded=any(link.get("unbounded") for link in links),
+        is_guess=bool(waits_s) and not (gave_up_s or is_deliberate),
+        calls=sum(link.get("calls", 0) for link in links),
+    )
+
+
+def _is_plausible(timeout_s: float) -> bool:
+    return _TIMEOUT_S_MIN <= timeout_s <= _TIMEOUT_S_MAX
+
+
+def _rounded(seconds: float) -> float:
+    """Rounds to two significant digits, and to at least 1 ms."""
+    return max(float(f"{seconds:.2g}"), 0.001)

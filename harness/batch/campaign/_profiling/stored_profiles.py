@@ -1,0 +1,58 @@
+"""Gets the profile of each target from the campaign's record, or else measures the target and records its profile."""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from collections.abc import Sequence
+
+from splitbrain.harness.batch.campaign._profiling.measuring import measure
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
+from splitbrain.harness.batch.campaign._recording.record import Record, Recorder
+from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
+from splitbrain.harness.batch.campaign.runner import Runner
+
+_IMAGE_ID = re.compile(r"sha256:[0-9a-f]{64}")
+
+
+def stored(menus: Sequence[SearchSpace], record: Record) -> dict[str, Profile]:
+    """Returns the latest profile of each target that was measured as it is now, by the target's name."""
+    return {
+        menu.target.name: profile
+        for menu in menus
+        for line in record.profiles
+        if (line.get("target"), line.get("bounds")) == (menu.target.name, menu.bounds.to_json())
+        and (profile := Profile.from_json(line.get("measured")))
+        and _is_current(profile, line.get("settings"), menu)
+    }
+
+
+def _is_current(profile: Profile, settings: object, menu: SearchSpace) -> bool:
+    """Returns whether a profile describes a target. Without a hash of the settings, its roles must still exist."""
+    if settings is not None:
+        return settings == _settings(menu)
+    ends = (role for dependency in profile.dependencies for role in (dependency.caller, dependency.callee))
+    members = (role for group in profile.groups or () for role in group)
+    roles = {*ends, *members, *(profile.syncing or ()), *profile.renaming}
+    return menu.system is None or roles <= {node.role for node in menu.system.nodes}
+
+
+def _settings(menu: SearchSpace) -> str:
+    """Returns a hash of the target's options, such as the services of a compose file.
+
+    The IDs of images are omitted, so that a campaign continues its search after each new build.
+    """
+    text = _IMAGE_ID.sub("", repr(menu.target.options))
+    return hashlib.sha256(text.encode(errors="replace")).hexdigest()[:12]
+
+
+def completed(menus: Sequence[SearchSpace], recorder: Recorder, runner: Runner, first_seed: int) -> dict[str, Profile]:
+    """Returns the stored profiles, after measuring the other targets. An incomplete profile is not stored."""
+    profiles = stored(menus, recorder.read())
+    for menu in (one for one in menus if one.target.name not in profiles):
+        unfinished = runner.unfinished
+        profiles[menu.target.name] = profile = measure(menu, first_seed, runner.measure, runner.try_out)
+        if runner.unfinished == unfinished:
+            line = {"target": menu.target.name, "bounds": menu.bounds.to_json(), "measured": profile.to_json()}
+            recorder.append({"profile": line | {"settings": _settings(menu)}})
+    return profiles

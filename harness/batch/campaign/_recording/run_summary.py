@@ -1,0 +1,113 @@
+"""Reduces the result of a run to its line in the campaign's record."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from itertools import islice
+from pathlib import Path
+
+from splitbrain.harness.batch._gate.answer import fingerprint
+from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun, Violation
+from splitbrain.harness.batch._known_failures.identity import OUTAGES, is_general_outage
+from splitbrain.harness.batch._workers.worker_processes import Done
+from splitbrain.harness.batch.campaign._recording.record import CHARS_MAX, ITEMS_MAX, Failure, Run
+from splitbrain.harness.batch.campaign._results.log_notes import logged_errors
+from splitbrain.harness.contracts.errors import SplitbrainError
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running._launch.learning import tell_once
+from splitbrain.harness.running._launch.run import Outcome
+from splitbrain.harness.running.planning import command_line
+from splitbrain.harness.running.planning.plan import Plan
+
+MESSAGE_CHARS_MAX = 1_000
+"""The length limit for a violation's message. Messages can quote very large values. The run's report has more detail.
+"""
+
+
+def study(outcome: Outcome) -> Mapping[str, str]:
+    """Returns the errors that the nodes of a run logged."""
+    return logged_errors(outcome.folder.logs, has_faults=bool(outcome.experiment.nemeses))
+
+
+def summary(seed: int, plan: Plan, done: Done, runs_root: Path) -> Run:
+    """Returns the record of a finished run."""
+    found: JudgedRun = done.result or _failed(seed, done)
+    for judged in found.judged:
+        tell_once(judged.outdated)
+    promised = [judged for judged in found.judged if not judged.negated]
+    verdicts = [judged.verdict for judged in promised] + ([Verdict.ERROR] if found.problem else [])
+    failures = tuple(islice(_failures(plan, found.judged), ITEMS_MAX))
+    return Run(
+        seed=seed,
+        target=plan.target.name,
+        workload=plan.workload.name,
+        nemeses=tuple(plan.families),
+        applied=found.applied,
+        nodes=plan.nodes,
+        verdict=Verdict.worst([*verdicts, *([Verdict.FAIL] if failures else [])]),
+        claims={one.claim: Verdict.worst(j.verdict for j in promised if j.claim == one.claim) for one in promised},
+        limits={judged.claim: judged.verdict is Verdict.PASS for judged in found.judged if judged.negated},
+        failures=failures,
+        problem=(found.problem or _unjudged(promised))[:MESSAGE_CHARS_MAX],
+        folder=Path(found.folder).relative_to(runs_root).as_posix() if found.folder else "",
+        command=_command(plan, found.folder) if found.folder else "",
+        ops=found.ops,
+        wall_s=round(found.wall_s, 3),
+        at_s=round(time.time(), 3),
+        excused=tuple(judged.claim for judged in promised if judged.is_excused),
+        cpu_s=round(found.cpu_s, 3),
+        properties=found.properties,
+        logged=found.logged,
+        doubt=next((judged.why for judged in promised if judged.verdict is Verdict.INCONCLUSIVE), "")[
+            :MESSAGE_CHARS_MAX
+        ],
+        is_outage=any(judged.is_outage for judged in promised),
+    )
+
+
+def _unjudged(promised: Sequence[Judged]) -> str:
+    return next((judged.why for judged in promised if judged.verdict is Verdict.ERROR), "")
+
+
+def _failures(plan: Plan, claims: Sequence[Judged]) -> Iterator[Failure]:
+    """Yields the first violation of each violated claim for each anomaly type, subject and cause.
+
+    If the checker reported no anomaly, the reason for the verdict is used.
+    """
+    for judged in (claim for claim in claims if claim.verdict is Verdict.FAIL):
+        messages: dict[tuple[str, str, str], str] = {}
+        for violation in _as_one_outage(judged.sightings) or [Violation(judged.claim, judged.why, ())]:
+            for cause in violation.causes or ("",):
+                messages.setdefault((violation.anomaly, violation.subject, cause), violation.message)
+        for (anomaly, subject, cause), message in messages.items():
+            kind = " ".join(filter(None, (anomaly, subject, cause)))
+            known = fingerprint(plan.target.name, judged.claim, kind, plan.workload.name, ())
+            yield Failure(judged.claim, anomaly, message[:MESSAGE_CHARS_MAX], known, subject[:CHARS_MAX], cause)
+
+
+def _as_one_outage(sightings: Sequence[Violation]) -> Sequence[Violation]:
+    """Merges the violations of a run in which several kinds of operation stopped working."""
+    if not is_general_outage((sighting.anomaly, sighting.causes) for sighting in sightings):
+        return sightings
+    outage = next(sighting for sighting in sightings if sighting.anomaly in OUTAGES)
+    return [replace(outage, causes=()), *(other for other in sightings if other.anomaly not in OUTAGES)]
+
+
+def _command(plan: Plan, folder: str) -> str:
+    """Returns the command that replays a run.
+
+    The command names the saved plan file if flags cannot express the plan.
+    """
+    command = command_line.command(plan)
+    return f"splitbrain run --plan {folder}/plan.yaml" if "--plan" in command else command
+
+
+def _failed(seed: int, done: Done) -> JudgedRun:
+    """Returns the result of a run that raised an exception.
+
+    The result contains the message of a `SplitbrainError`, or the traceback of any other exception.
+    """
+    problem = str(done.failure) if isinstance(done.failure, SplitbrainError) else done.traceback
+    return JudgedRun(seed, (), problem[-MESSAGE_CHARS_MAX:], "", 0, 0.0, 0.0)

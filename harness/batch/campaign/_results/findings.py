@@ -1,0 +1,353 @@
+"""The results of a campaign, computed from its record: distinct failures, confidence in each claim, and coverage.
+
+`harness.batch._known_failures.identity` defines the same failure. Runs also show different failures if they have no
+kind of fault in common, or if their workloads differ and the evidence names neither a subject nor a cause. An outage
+that only ever came with one crash is a symptom of that crash. A *call* is one invocation of the command. The JSON
+document contains:
+
+    format, name, verdict, exit_code, call (from 0), seconds, cpu_s, torn
+    runs, verdicts           counts for this call;   measuring: its measuring runs;   total: counts for the whole record
+    skipped       the number of seeds that this call skipped, because they would have repeated a failure
+    failures[]    fingerprint, target, claim, workload, anomaly, subject, cause, message, times, here (times in this
+                  call), new (it has a symptom that was first seen in this call), first_seed, last_at_s, needs (the
+                  kinds of fault common to its runs), nemeses, command, run, first_run, runs (paths, the latest
+                  first), and from the command evidence (lines that the smallest run quotes)
+      also[]      its other symptoms: fingerprint, claim, workload, anomaly, message, times, here, new, seed, run
+    claims[]      target, claim, runs, clean, excused (clean runs that add no confidence), violated, unanswered
+                  (inconclusive runs and errors), errors, here (runs of this call), verdict (of this call), bound (null
+                  once violated), sure (the confidence as a sentence)
+    unchecked[]   claims that no run has checked, and that prevent a pass: target, workload, claim
+    unproven[]    inconclusive runs that prevent a pass: target, seed, why
+    limits[]      target, claim, runs, shown
+    problems[]    harness errors in this call: seed, target, why, run
+    coverage      workloads {name: runs}, faults {family: {runs, applied}}, nodes {number: runs}, mixes (distinct)
+    experiments   by target: what was tried, and what was not (`harness.batch.campaign._overview.document`)
+    untried[]     fault families: target, family, why, and is_possible if a longer campaign may try it
+    never_hit[]   assertions and test commands that no run satisfied: target, kind, message, location
+    profiles      added by the command: what was measured of each target (`harness.batch.campaign._profiling.profile`)
+    page          added by the command: the path of the campaign page
+    log_notes[]   errors that were logged only under faults: target, line, runs, failed, first_seed, nemeses
+
+Verdicts and the exit code cover only the current call, so a bug that has since been fixed does not fail a CI job.
+The confidence in a claim is computed from the whole record.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Hashable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cache
+from typing import Any
+
+from splitbrain.harness.batch._gate.answer import fingerprint
+from splitbrain.harness.batch._gate.confidence import bound, sentence
+from splitbrain.harness.batch._known_failures.identity import OUTAGES, Identity
+from splitbrain.harness.batch.campaign._overview.document import experiments, untried_faults
+from splitbrain.harness.batch.campaign._recording.record import FORMAT, ClaimKey, Failure, Record, Run
+from splitbrain.harness.batch.campaign._results.log_notes import log_notes
+from splitbrain.harness.batch.campaign._results.reached import never_hit
+from splitbrain.harness.batch.campaign._results.unchecked import unchecked
+from splitbrain.harness.batch.campaign._results.unproven import unproven
+from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts.faults.description import Effect, installed_description
+from splitbrain.harness.contracts.observations import CRASH, FAILED_RESTART, NO_CRASH, NO_RECOVERY
+from splitbrain.harness.contracts.verdict import Verdict
+
+PROBLEMS_MAX = 20
+_RUNS_LISTED = 12
+
+_KINDS = {
+    "damaged files": (Effect.DAMAGES,),
+    "a restart": (Effect.RESTARTS,),
+    "a delay or an outage": (Effect.CUTS, Effect.DEGRADES, Effect.PAUSES),
+    "a clock fault": (Effect.SKEWS,),
+}
+
+_DOWNTIME = (*OUTAGES, NO_RECOVERY, "unhealthy", "unavailable")
+"""The anomaly types that a crashed node explains."""
+
+_OF_A_SYMPTOM = ("fingerprint", "claim", "workload", "anomaly", "message", "times", "here", "new", "seed", "run")
+
+
+@dataclass(slots=True)
+class Finding:
+    """A distinct failure, with the runs in which the failure occurred, oldest first.
+
+    `needs` are the kinds of fault that took effect in all of these runs. `variant` has the kinds of the first run, if
+    an earlier finding has the same `failure` under other kinds. `also` holds the other ways in which the failure
+    showed, by their fingerprints.
+    """
+
+    failure: Failure
+    runs: list[Run] = field(default_factory=list)
+    needs: frozenset[str] = frozenset()
+    variant: frozenset[str] = frozenset()
+    also: dict[str, Finding] = field(default_factory=dict)
+
+    @property
+    def fingerprint(self) -> str:
+        """A hash that identifies the finding within its campaign."""
+        return (
+            fingerprint(self.failure.fingerprint, "", "", "", self.variant)
+            if self.variant
+            else self.failure.fingerprint
+        )
+
+    @property
+    def smallest(self) -> Run:
+        """The saved run with the fewest operations that has the first symptom. Such a run is the easiest to read."""
+        alike = [run for run in self.runs if self._message_in(run) is not None] or self.runs
+        kept = [run for run in alike if run.folder]
+        return min(kept or alike, key=lambda run: (run.ops, run.at_s))
+
+    def _message_in(self, run: Run) -> str | None:
+        return next((shown.message for shown in run.failures if shown.fingerprint == self.failure.fingerprint), None)
+
+    def _add(self, run: Run, failure: Failure) -> None:
+        if not self.runs or self.runs[-1] is not run:
+            self.runs.append(run)
+        if failure.fingerprint != self.failure.fingerprint:
+            self.also.setdefault(failure.fingerprint, Finding(failure)).runs.append(run)
+
+    def times(self, call: int) -> int:
+        """Returns how many runs showed this failure during invocation number `call` of `splitbrain campaign`."""
+        return sum(run.call == call for run in self.runs)
+
+    def to_json(self, call: int) -> dict[str, Any]:
+        """Returns this failure as an item of the `failures` list in the campaign's JSON document."""
+        first, smallest = self.runs[0], self.smallest
+        others = [symptom.to_json(call) for symptom in self.also.values()]
+        return {
+            "fingerprint": self.fingerprint,
+            "target": first.target,
+            "claim": self.failure.claim,
+            "workload": first.workload,
+            "anomaly": self.failure.anomaly,
+            "subject": self.failure.subject,
+            "cause": self.failure.cause,
+            "needs": sorted(self.needs),
+            "message": self._message_in(smallest),
+            "times": len(self.runs),
+            "here": self.times(call),
+            "new": first.call == call or any(symptom["new"] for symptom in others),
+            "first_seed": first.seed,
+            "last_at_s": self.runs[-1].at_s,
+            "nemeses": list(smallest.nemeses),
+            "seed": smallest.seed,
+            "command": smallest.command,
+            "run": smallest.folder,
+            "first_run": first.folder,
+            "runs": [run.folder for run in reversed(self.runs) if run.folder][:_RUNS_LISTED],
+            "also": [{name: symptom[name] for name in _OF_A_SYMPTOM} for symptom in others],
+        }
+
+
+def findings(runs: Iterable[Run]) -> list[Finding]:
+    """Returns the distinct failures. One that also occurs without faults is not divided by the kinds of fault."""
+    shown = [(run, failure, _identity(run, failure)) for run in runs for failure in _symptoms(run)]
+    faultless = {identity for run, _, identity in shown if not run.applied}
+    found: dict[Hashable, list[Finding]] = {}
+    for run, failure, identity in shown:
+        kinds = frozenset(() if identity in faultless else map(_kind, run.applied))
+        alike = found.setdefault(identity, [])
+        finding = next((earlier for earlier in alike if earlier.needs & kinds or not kinds), None)
+        if finding is None:
+            alike.append(finding := Finding(failure, [], kinds, kinds if alike else frozenset()))
+        finding.needs &= kinds
+        finding._add(run, failure)
+    return _without_consequences([finding for alike in found.values() for finding in alike])
+
+
+def _symptoms(run: Run) -> Iterable[Failure]:
+    return {failure.fingerprint: failure for failure in run.failures}.values()
+
+
+def _identity(run: Run, failure: Failure) -> Hashable:
+    identity = Identity.of(failure.anomaly, failure.subject, failure.cause)
+    return run.target, failure.claim, identity, "" if identity.is_named else run.workload
+
+
+def _without_consequences(found: Sequence[Finding]) -> list[Finding]:
+    """Makes each outage a symptom of the crash that occurred in all of its runs, if there is such a crash."""
+    crashes = [
+        (finding, set(map(id, finding.runs))) for finding in found if finding.failure.anomaly in (CRASH, FAILED_RESTART)
+    ]
+    distinct = []
+    for finding in found:
+        suspects = crashes if finding.failure.anomaly in _DOWNTIME else ()
+        crash = next((crash for crash, runs in suspects if runs.issuperset(map(id, finding.runs))), None)
+        if crash is None:
+            distinct.append(finding)
+        else:
+            crash.also |= {finding.fingerprint: finding, **finding.also}
+    return distinct
+
+
+@cache
+def _kind(family: str) -> str:
+    """Returns the kind of a fault family. One defect often shows under all families of a kind."""
+    if family not in plugins.names("nemeses"):  # the record may come from another installation
+        return family
+    description = installed_description(family)
+    return next((kind for kind, effects in _KINDS.items() if description.has(*effects)), family)
+
+
+@dataclass(slots=True)
+class ClaimSummary:
+    """The number of runs with each verdict, for one claim of one target.
+
+    `count` covers the whole campaign, and `here` covers one invocation of the command.
+    """
+
+    target: str
+    claim: str
+    count: Counter[Verdict] = field(default_factory=Counter)
+    here: Counter[Verdict] = field(default_factory=Counter)
+    excused: int = 0
+    """The number of passing runs that may hide a data loss (see `Run.excused`). These runs add no confidence."""
+
+    @property
+    def verdict(self) -> Verdict:
+        """The claim's verdict in this invocation of the command. Inconclusive runs are ignored if any run passed."""
+        if self.here[Verdict.FAIL] or self.here[Verdict.ERROR]:
+            return Verdict.FAIL if self.here[Verdict.FAIL] else Verdict.ERROR
+        return Verdict.PASS if self.here[Verdict.PASS] else Verdict.INCONCLUSIVE
+
+    def to_json(self) -> dict[str, Any]:
+        """Returns this summary as an item of the `claims` list in the campaign's JSON document."""
+        runs, clean, violated = self.count.total(), self.count[Verdict.PASS], self.count[Verdict.FAIL]
+        share = f"violated in {violated} of {runs} runs"
+        uncounted = f" ({self.excused} more passed, but could hide a loss)" if self.excused else ""
+        return {
+            "target": self.target,
+            "claim": self.claim,
+            "runs": runs,
+            "clean": clean,
+            "excused": self.excused,
+            "violated": violated,
+            "unanswered": runs - clean - violated,
+            "errors": self.count[Verdict.ERROR],
+            "here": self.here.total(),
+            "verdict": self.verdict.value if self.here else None,
+            "bound": None if violated else round(bound(clean - self.excused), 6),
+            "sure": share if violated else sentence(clean - self.excused) + uncounted,
+        }
+
+
+def promises(runs: Iterable[Run], call: int) -> list[ClaimSummary]:
+    """Returns a summary of every claim that was checked, sorted by target and claim."""
+    found: dict[tuple[str, str], ClaimSummary] = {}
+    runs = list(runs)
+    exited = {run.target for run in runs if NO_CRASH in run.claims}
+    for run in runs:
+        # A run has a verdict on `no-crash` only if a node exited. In any other run that was judged, the claim held.
+        held = Verdict.ERROR if run.is_broken else Verdict.PASS if run.verdict is Verdict.FAIL else run.verdict
+        implied = {NO_CRASH: held} if run.target in exited else {}
+        for claim, verdict in {**implied, **run.verdicts}.items():
+            if run.is_measuring and verdict is not Verdict.FAIL:
+                continue
+            promise = found.setdefault((run.target, claim), ClaimSummary(run.target, claim))
+            promise.count[verdict] += 1
+            promise.excused += verdict is Verdict.PASS and claim in run.excused
+            promise.here[verdict] += run.call == call
+    return [found[name] for name in sorted(found)]
+
+
+def coverage(runs: Sequence[Run]) -> dict[str, Any]:
+    """Returns the number of runs for each workload, fault family and cluster size."""
+    asked = Counter(family for run in runs for family in run.nemeses)
+    applied = Counter(family for run in runs for family in run.applied)
+    return {
+        "workloads": dict(sorted(Counter(run.workload for run in runs).items())),
+        "faults": {family: {"runs": asked[family], "applied": applied[family]} for family in sorted(asked)},
+        "nodes": {str(nodes): number for nodes, number in sorted(Counter(run.nodes for run in runs).items())},
+        "mixes": len({(run.target, run.workload, run.nemeses) for run in runs}),
+    }
+
+
+def document(
+    name: str, record: Record, call: int, seconds: float, missing: Mapping[str, Mapping[str, str]] | None = None
+) -> dict[str, Any]:
+    """Returns the campaign's results as the JSON document that the module docstring describes.
+
+    `missing` has an entry for each target. The entry maps each fault family that could not be tested to the reason.
+    """
+    here = [run for run in record.runs if run.call == call]
+    searched = [run for run in record.runs if not run.is_measuring]
+    left = unchecked_in(record, call)
+    worst = verdict(here, call, left)
+    doubtful = unproven(here) or [run for run in here if run.doubt and worst is Verdict.INCONCLUSIVE]
+    distinct = findings(record.runs)
+    found = [finding.to_json(call) for finding in distinct]
+    found.sort(key=lambda one: (not one["here"], not one["new"], -one["times"]))
+    symptoms = [(finding, symptom) for finding in distinct for symptom in (finding, *finding.also.values())]
+    tried = experiments(record, ((whole.fingerprint, part.failure.claim, part.runs) for whole, part in symptoms))
+    impossible = [
+        {"target": target, "family": family, "why": why}
+        for target, families in (missing or {}).items()
+        for family, why in families.items()
+    ]
+    return {
+        "format": FORMAT,
+        "name": name,
+        "verdict": worst.value,
+        "exit_code": worst.exit_code,
+        "call": call,
+        "seconds": round(seconds, 3),
+        "cpu_s": round(sum(run.cpu_s for run in here), 3),
+        "torn": record.torn,
+        **_counted([run for run in searched if run.call == call]),
+        "measuring": _counted([run for run in here if run.is_measuring]),
+        "skipped": sum(len(run.skipped) for run in here),
+        "total": _counted(searched) | {"calls": len(record.calls)},
+        "failures": found,
+        "claims": [promise.to_json() for promise in promises(record.runs, call)],
+        "unchecked": [{"target": target, "workload": workload, "claim": claim} for target, workload, claim in left],
+        "unproven": [{"target": run.target, "seed": run.seed, "why": run.doubt} for run in doubtful[:PROBLEMS_MAX]],
+        "limits": _limits(searched),
+        "problems": [
+            {"seed": run.seed, "target": run.target, "why": run.problem, "run": run.folder}
+            for run in here
+            if run.problem
+        ][:PROBLEMS_MAX],
+        "coverage": coverage(searched),
+        "experiments": tried,
+        "untried": [*untried_faults(tried), *impossible],
+        "never_hit": never_hit(record.runs),
+        "log_notes": log_notes(record.runs),
+    }
+
+
+def unchecked_in(record: Record, call: int) -> list[ClaimKey]:
+    """Returns the claims that were still unchecked at the end of one invocation of the command."""
+    return unchecked(record.calls[call].claims, record.runs, call) if call < len(record.calls) else []
+
+
+def verdict(here: Sequence[Run], call: int, left: Sequence[ClaimKey] = ()) -> Verdict:
+    """Returns the overall verdict for the runs of one invocation of the command.
+
+    A claim passes if at least one run passed and all other runs were inconclusive. A harness failure in any run
+    prevents a pass, and so do an unchecked claim in `left` and an `unproven` run.
+    """
+    decisive = [run.verdict for run in here if run.verdict in (Verdict.FAIL, Verdict.ERROR)]
+    missing = [Verdict.INCONCLUSIVE] if left or unproven(here) else []
+    return Verdict.worst([*decisive, *missing, *(promise.verdict for promise in promises(here, call))])
+
+
+def _counted(runs: Sequence[Run]) -> dict[str, Any]:
+    count = Counter(run.verdict for run in runs)
+    return {"runs": len(runs), "verdicts": {verdict.value: count[verdict] for verdict in Verdict}}
+
+
+def _limits(runs: Iterable[Run]) -> list[dict[str, Any]]:
+    tried: Counter[tuple[str, str]] = Counter()
+    shown: Counter[tuple[str, str]] = Counter()
+    for run in runs:
+        for claim, seen in run.limits.items():
+            tried[run.target, claim] += seen or not run.is_broken
+            shown[run.target, claim] += seen
+    return [
+        {"target": target, "claim": claim, "runs": tried[target, claim], "shown": shown[target, claim]}
+        for target, claim in sorted(tried)
+    ]

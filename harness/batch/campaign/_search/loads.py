@@ -1,0 +1,60 @@
+"""Variations of a workload's options, from which a campaign chooses the load of each run."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from itertools import product
+from typing import Any
+
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.target import MeetsWorkload, Target
+from splitbrain.harness.running.planning._resolving.factories import make
+from splitbrain.harness.running.planning.plan import PluginSpec
+
+CLIENTS = 5
+FAVOURED = 3
+"""A workload variant can favour one operation. That operation's weight is multiplied by this factor."""
+
+
+def loads(target: Target, workload: str) -> list[dict[str, Any]]:
+    """Returns sets of workload options that both the workload and the target accept.
+
+    The default options come first. The variants that follow use fewer keys, make one operation more frequent, or change
+    the transaction length. No variant adds an operation to the default mix.
+    """
+    usual = make("workloads", PluginSpec(name=workload), concurrency=CLIENTS)
+    keys, mix = getattr(usual, "keys", None), getattr(usual, "mix", None)
+    shares = {f: share for f, share in mix.items() if share} if isinstance(mix, Mapping) else {}
+    candidates: list[list[dict[str, Any]]] = [
+        [{"keys": fewer} for fewer in (keys // 2, keys // 5) if fewer] if isinstance(keys, int) else [],
+        [{"mix": {**shares, f: FAVOURED * share}} for f, share in shares.items()],
+        [{"length": 2}, {"length": 8}],
+    ]
+    combined = (a | b | c for a, b, c in product(*([{}, *some] for some in candidates)))
+    return [
+        options for options in combined if not options or _accepted(target, PluginSpec(name=workload, options=options))
+    ]
+
+
+def revealing(target: Target, workload: str) -> list[dict[str, Any]]:
+    """Returns the option sets that a workload lists in its attribute `revealing`. Omits sets that the target rejects.
+
+    A workload lists options there if its default load can hide a kind of defect.
+    """
+    listed = getattr(make("workloads", PluginSpec(name=workload), concurrency=CLIENTS), "revealing", ())
+    return [dict(one) for one in listed if _accepted(target, PluginSpec(name=workload, options=one))]
+
+
+def detected(workload: str) -> tuple[str, ...]:
+    """Returns the symptoms that a workload lists in its attribute `detects`."""
+    return tuple(getattr(make("workloads", PluginSpec(name=workload), concurrency=CLIENTS), "detects", ()))
+
+
+def _accepted(target: Target, part: PluginSpec) -> bool:
+    try:
+        made = make("workloads", part, concurrency=CLIENTS)
+        if isinstance(target, MeetsWorkload):
+            target.meet(made)
+    except UsageError:
+        return False
+    return True

@@ -1,0 +1,341 @@
+"""The search space of a campaign: the combinations of workload and faults that a target's claims cover.
+
+A campaign combines only faults that a claim covers and the cluster supports, so every run has a claim to check. If the
+user requests a fault family that the cluster does not support, the campaign reports an error instead of skipping the
+family.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from splitbrain.harness.batch.campaign._search.given_schedules import UsualSchedules
+from splitbrain.harness.batch.campaign._search.loads import detected, loads, revealing
+from splitbrain.harness.contracts.claims import TIMED as TIMED
+from splitbrain.harness.contracts.claims import Claim
+from splitbrain.harness.contracts.cluster import SupervisedCluster
+from splitbrain.harness.contracts.errors import Unsupported, UsageError
+from splitbrain.harness.contracts.faults.description import Effect, covered, installed_description
+from splitbrain.harness.contracts.nemesis import ChecksNodes, MeetsTarget
+from splitbrain.harness.contracts.optional_attributes import OfTarget
+from splitbrain.harness.contracts.service import system_of
+from splitbrain.harness.contracts.suggestions import did_you_mean, listed
+from splitbrain.harness.contracts.system import System
+from splitbrain.harness.contracts.target import Target, Trial
+from splitbrain.harness.running.planning._loads import large_values
+from splitbrain.harness.running.planning._nemeses.aiming import aimed
+from splitbrain.harness.running.planning._nemeses.nemesis_packages import ALL, PACKAGES
+from splitbrain.harness.running.planning._regions import regions as _regions
+from splitbrain.harness.running.planning._regions.region_names import with_nodes
+from splitbrain.harness.running.planning._resolving.clusters import cluster_class
+from splitbrain.harness.running.planning._resolving.factories import make
+from splitbrain.harness.running.planning.plan import Plan, PluginSpec
+
+
+@dataclass(frozen=True, slots=True)
+class Bounds:
+    """The settings shared by all runs of a campaign.
+
+    A setting that is None is chosen at random. The workload is chosen at random if `workloads` is empty. `families`
+    lists fault families or nemesis packages; an empty tuple disables faults. `time_s` is the load duration.
+    `interval_s` is the mean time between nemesis events. `regions` is the field of that name of every plan.
+    """
+
+    cluster: str = "sim"
+    workloads: tuple[str, ...] = ()
+    families: tuple[str, ...] | None = None
+    nodes: int | None = None
+    time_s: float | None = None
+    interval_s: float | None = None
+    regions: _regions.Regions = field(default_factory=dict, hash=False)
+
+    def to_json(self) -> dict[str, Any]:
+        """Returns the bounds as JSON for the campaign record. Omits settings that the campaign chooses at random."""
+        fields: dict[str, Any] = {"cluster": self.cluster, "nodes": self.nodes, "time_s": self.time_s}
+        fields |= {"interval_s": self.interval_s}
+        fields |= {"workloads": list(self.workloads) or None}
+        fields |= {"nemeses": None if self.families is None else list(self.families)}
+        fields |= {"regions": {name: region.model_dump() for name, region in self.regions.items()} or None}
+        return {name: value for name, value in fields.items() if value is not None}
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class SearchSpace:
+    """The search space of one target.
+
+    `promised` maps each workload to the sets of fault families that its claims cover. `regimes` has the same sets as
+    sorted tuples, without the families that cannot be used. `trials` are the target's default tests. `missing` gives
+    the reason why each unusable family was left out. `loads` maps each workload to candidate options, and
+    `revealing` to the options that it recommends. `recovery_s` is the target's declared recovery time, if any.
+    `variants` are other options of the target, under which the same claims hold. `cluster` is the class of the
+    cluster, and `schedules` are those for replicated groups. `system` has the nodes and their roles, if the number of
+    nodes is fixed. `detects` maps each workload to the symptoms that it detects well. `claims` are the claims that
+    must hold, and `timed` has the fault families of those that depend on timing. `can_inject` tells whether a fault
+    is possible with a number of nodes, and `refusal` gives the reason if it is not.
+    """
+
+    target: PluginSpec
+    bounds: Bounds
+    regimes: Mapping[str, Sequence[tuple[str, ...]]]
+    promised: Mapping[str, Sequence[frozenset[str]]]
+    trials: Sequence[Trial]
+    missing: Mapping[str, str]
+    loads: Mapping[str, Sequence[Mapping[str, Any]]] = field(default_factory=dict)
+    recovery_s: float | None = None
+    revealing: Mapping[str, Sequence[Mapping[str, Any]]] = field(default_factory=dict)
+    timed: Mapping[str, Sequence[frozenset[str]]] = field(default_factory=dict)
+    variants: Sequence[Mapping[str, Any]] = ()
+    cluster: type | None = None
+    schedules: Sequence[Any] = field(default_factory=UsualSchedules)
+    system: System | None = None
+    detects: Mapping[str, Collection[str]] = field(default_factory=dict)
+    claims: Sequence[Claim] = ()
+    is_standalone: bool = False
+    reuses_disks: bool = False
+    large_values: Sequence[str] = ()
+    can_inject: Callable[[PluginSpec, int], bool] = field(default=lambda fault, nodes: True)
+    refusal: Callable[[PluginSpec, int], str] = field(default=lambda fault, nodes: "")
+
+    @property
+    def runs_programs(self) -> bool:
+        """Whether the runs simulate real programs, which takes far more CPU time than simulating Python objects."""
+        return self.cluster is not None and issubclass(self.cluster, SupervisedCluster)
+
+    def system_with(self, nodes: int) -> System:
+        """Returns the system's nodes and roles. `nodes` applies if their number is not fixed."""
+        return self.system or System.of_equals(numbered(nodes))
+
+    def exposed(self, family: str, role: str | None = None) -> int | None:
+        """Returns how many nodes a fault family may affect, or None if the number varies. `role` filters the nodes."""
+        return _exposed(self.system, family, role) if self.system else None
+
+
+def _exposed(system: System, family: str, role: str | None = None) -> int:
+    kinds = (family, *installed_description(family).like)
+    return sum(not any(map(node.is_spared, kinds)) and role in (None, node.role) for node in system.nodes)
+
+
+def nodes_min(family: str) -> int:
+    """Returns the size of the smallest cluster that a campaign chooses for the fault family.
+
+    A pause tests more if a second node responds meanwhile.
+    """
+    description = installed_description(family)
+    return max(description.nodes_min, 2 if description.has(Effect.PAUSES) else 1)
+
+
+def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
+    """Returns a target's search space.
+
+    Raises `UnknownName`, `Unsupported` or `UsageError` if nothing can be tested within the bounds.
+    """
+    target: Target = make("targets", asked)
+    if needed := OfTarget(target).nodes_needed:
+        bounds = replace(bounds, nodes=bounds.nodes or needed)
+    elif bounds.regions:
+        usual = Plan.model_fields["nodes"].default
+        bounds = replace(bounds, nodes=bounds.nodes or _regions.node_count(bounds.regions) or usual)
+    named = None if bounds.families is None else _expanded(bounds.families)
+    if strange := [name for name in bounds.workloads if name not in target.workloads]:
+        raise Unsupported(
+            f"target {asked.name!r} has no client for workload {strange[0]!r}: "
+            f"{did_you_mean(strange[0], target.workloads)}it has {listed(target.workloads)}"
+        )
+    missing = _missing(target, bounds.cluster, named)
+    if named and (impossible := [name for name in named if name in missing]):
+        raise Unsupported(f"cluster {bounds.cluster} cannot inject {impossible[0]}: {missing[impossible[0]]}")
+    names = OfTarget(target).node_names or numbered(bounds.nodes or 0)
+    system = system_of(target, names) if names else None
+    if system:
+        _regions.layout_of(bounds.regions, system)  # reports a wrong layout
+    if named is None and system:
+        missing |= _too_few_nodes(target, system)
+    claims = {name: _claims(target, name) for name in bounds.workloads or target.workloads}
+    promised = {name: [covered(one.nemeses, named or ()) for one in each] for name, each in claims.items()}
+    regimes = {workload: found for workload, sets in promised.items() if (found := _regimes(sets, missing, named))}
+    if not regimes:
+        raise UsageError(
+            f"{asked.name} has no claim for {', '.join(bounds.workloads) or 'any workload'} under "
+            f"{', '.join(named or ()) or 'no faults'}: a campaign tests only what a target claims"
+        )
+    trials = OfTarget(target).trials
+    if bounds.nodes == 2:
+        trials = tuple(map(_with_default_grudges, trials))
+    cluster = cluster_class(PluginSpec(name=bounds.cluster), target)
+    injectable = _Injectable(target, cluster.probe(), bounds.regions)
+    return SearchSpace(
+        asked,
+        bounds,
+        regimes,
+        promised,
+        trials,
+        missing,
+        loads={workload: loads(target, workload) for workload in regimes},
+        recovery_s=OfTarget(target).recovery_s or None,
+        revealing={workload: revealing(target, workload) for workload in regimes},
+        timed={name: [covered(one.nemeses, named or ()) for one in claims[name] if is_timed(one)] for name in regimes},
+        variants=[one for one in OfTarget(target).variants if _keeps_claims(target, asked, one)],
+        cluster=cluster,
+        system=system,
+        detects={workload: detected(workload) for workload in regimes},
+        claims=[claim for name in regimes for claim in claims[name]],
+        is_standalone=bool(OfTarget(target).standalone) and not bounds.nodes,
+        reuses_disks=OfTarget(target).reuse_disks and issubclass(cluster, SupervisedCluster),
+        large_values=[name for name in large_values.workloads_of(target) if name in regimes],
+        can_inject=injectable,
+        refusal=injectable.refusal,
+    )
+
+
+class _Injectable:
+    """A function that tells whether the cluster supports a fault, and the target has the nodes that the fault needs."""
+
+    def __init__(self, target: Target, capabilities: Mapping[str, str | None], regions: _regions.Regions) -> None:
+        self._regions = regions
+        self._target = target
+        self._capabilities = capabilities
+        self._systems: dict[int, System] = {}
+        self._refusals: dict[str, str] = {}
+
+    def __call__(self, fault: PluginSpec, nodes: int) -> bool:
+        return not self.refusal(fault, nodes)
+
+    def refusal(self, fault: PluginSpec, nodes: int) -> str:
+        """Returns the reason why a fault is impossible, or "" if it is possible."""
+        key = f"{nodes} {fault.plain()}"
+        if key not in self._refusals:
+            self._refusals[key] = self._refusal(fault, nodes)
+        return self._refusals[key]
+
+    def _refusal(self, fault: PluginSpec, nodes: int) -> str:
+        if nodes not in self._systems:
+            self._systems[nodes] = system_of(self._target, OfTarget(self._target).node_names or numbered(nodes))
+        system = self._systems[nodes]
+        try:
+            fault = with_nodes(fault, _regions.layout_of(self._regions, system), system)
+            nemesis = aimed(make("nemeses", fault), system, fault.options)
+            if isinstance(nemesis, MeetsTarget):
+                nemesis.meet(self._target)
+            if isinstance(nemesis, ChecksNodes):
+                nemesis.check_nodes(system.names)
+        except UsageError as problem:
+            return str(problem)
+        reasons = (self._capabilities.get(need, "the cluster does not support it") for need in sorted(nemesis.needs))
+        return next(filter(None, reasons), "")
+
+
+def numbered(nodes: int) -> list[str]:
+    """Returns the names of the nodes of a target that does not name them."""
+    return [f"n{number + 1}" for number in range(nodes)]
+
+
+def measures_time(claim: Claim) -> bool:
+    """Returns whether the claim's verdict depends on how fast the system responds or recovers."""
+    return claim.expect.measures_time
+
+
+def is_timed(claim: Claim) -> bool:
+    """Returns whether the claim depends on timing, so that a slow network, slow disk or many clients can violate it."""
+    return measures_time(claim) or claim.nemeses.isdisjoint(("pause", "packet"))
+
+
+def _keeps_claims(target: Target, asked: PluginSpec, variant: Mapping[str, Any]) -> bool:
+    """Returns whether the options in `variant` can be added to the user's options without weakening the claims.
+
+    A variant may promise more, unless that depends on timing: a plan's conditions follow from the usual claims.
+    Returns False if the target rejects the combination.
+    """
+    try:
+        varied = make("targets", PluginSpec(name=asked.name, options={**variant, **asked.options}))
+    except UsageError:
+        return False
+    usual, others = list(target.claims), list(varied.claims)
+    changed = [claim for claim in (*usual, *others) if (claim in usual) != (claim in others)]
+    if any(claim.expect.negated or is_timed(claim) for claim in changed):
+        return False
+    return all(any(_implies(other, claim) for other in others) for claim in usual)
+
+
+def _implies(stronger: Claim, claim: Claim) -> bool:
+    return stronger.nemeses >= claim.nemeses and replace(stronger, nemeses=claim.nemeses) == claim
+
+
+def _with_default_grudges(trial: Trial) -> Trial:
+    """Returns a copy of a predefined test (trial) that uses the default partition shapes.
+
+    The trial's own shapes may need three nodes, whereas the default shapes also work with two nodes.
+    """
+    parts = [
+        PluginSpec(name=part.name, options={name: value for name, value in part.options.items() if name != "grudges"})
+        for part in map(PluginSpec.of, trial.fields.get("nemeses", trial.nemeses))
+    ]
+    return replace(trial, fields={**trial.fields, "nemeses": parts})
+
+
+def _claims(target: Target, workload: str) -> list[Claim]:
+    """Returns the claims about a workload.
+
+    Skips claims that expect a violation (`{not: X}`), because those claims need no runs of their own.
+    """
+    return [claim for claim in target.claims if claim.workload == workload and not claim.expect.negated]
+
+
+def _regimes(
+    promised: Sequence[frozenset[str]], missing: Collection[str], named: Collection[str] | None
+) -> list[tuple[str, ...]]:
+    usable = (
+        sorted(family for family in families if family not in missing and (named is None or family in named))
+        for families in promised
+    )
+    faulty = sorted({tuple(families) for families in usable if families})
+    if faulty:
+        return faulty
+    return [()] if promised and not named else []
+
+
+def _missing(target: Target, cluster: str, named: Collection[str] | None) -> dict[str, str]:
+    """Returns the reason why each unusable fault family cannot be injected.
+
+    Only the families in the target's claims and in `named` are considered.
+    """
+    capabilities = cluster_class(PluginSpec(name=cluster), target).probe()
+    if reason := capabilities.get("available"):
+        raise Unsupported(f"cluster {cluster} cannot be used here: {reason}")
+    found = {}
+    for family in sorted(_claimed(target) | set(named or ())):
+        nemesis = make("nemeses", PluginSpec(name=family))
+        reasons = [
+            why for need in sorted(nemesis.needs) if (why := capabilities.get(need, "it does not support this fault"))
+        ]
+        if isinstance(nemesis, MeetsTarget):
+            try:
+                nemesis.meet(target)
+            except Unsupported as refusal:
+                reasons.append(str(refusal))
+        if reasons:
+            found[family] = reasons[0]
+    return found
+
+
+def _claimed(target: Target) -> set[str]:
+    return {family for listed in {claim.nemeses for claim in target.claims} for family in covered(listed)}
+
+
+def _too_few_nodes(target: Target, system: System) -> dict[str, str]:
+    found = {}
+    for family in sorted(_claimed(target)):
+        least, exposed = installed_description(family).nodes_min, _exposed(system, family)
+        if len(system.nodes) < least:
+            found[family] = f"it needs at least {least} nodes"
+        elif exposed < installed_description(family).nodes_min:  # a spared node can respond during a pause
+            found[family] = f"the target spares {len(system.nodes) - exposed} of its {len(system.nodes)} nodes"
+    return found
+
+
+def _expanded(named: Sequence[str]) -> tuple[str, ...] | None:
+    """Expands nemesis packages to their fault families. Returns None if all families are requested."""
+    if ALL in named:
+        return None
+    return tuple(dict.fromkeys(family for name in named for family in PACKAGES.get(name, (name,))))

@@ -1,0 +1,198 @@
+"""The implementation of `splitbrain campaign`, which runs a campaign, then records and prints the results."""
+
+from __future__ import annotations
+
+import json
+import re
+import signal
+import time
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+from zlib import crc32
+
+from splitbrain.harness.batch._gate.judged_run import Keep
+from splitbrain.harness.batch._workers import machines
+from splitbrain.harness.batch.campaign import runner
+from splitbrain.harness.batch.campaign._profiling import stored_profiles
+from splitbrain.harness.batch.campaign._recording.record import Recorder
+from splitbrain.harness.batch.campaign._results import findings
+from splitbrain.harness.batch.campaign._search.candidates import any_plan
+from splitbrain.harness.batch.campaign._search.chooser import Chooser
+from splitbrain.harness.batch.campaign._search.owed_claims import required_claims
+from splitbrain.harness.batch.campaign._search.search_space import Bounds, SearchSpace, menu
+from splitbrain.harness.cli._campaign import table as campaign_table
+from splitbrain.harness.cli._campaign.page import with_page
+from splitbrain.harness.cli._campaign.progress import CampaignProgress
+from splitbrain.harness.cli._learning import informed_target
+from splitbrain.harness.cli._options.options import CAMPAIGN_RUNS
+from splitbrain.harness.cli._options.plan_from_options import quotas_from
+from splitbrain.harness.cli.output import echo, saving
+from splitbrain.harness.contracts.errors import HarnessError, UsageError
+from splitbrain.harness.contracts.units import duration_s
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.execution._starting.admission import admit
+from splitbrain.harness.running.execution._starting.installing import download
+from splitbrain.harness.running.planning._loads import large_values
+from splitbrain.harness.running.planning._regions import regions
+from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.planning._resolving.factories import make
+from splitbrain.harness.running.planning._targets import target_files
+from splitbrain.harness.running.planning.plan import Plan, PluginSpec
+
+_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._+-]{0,99}")
+
+
+def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given: Any) -> int:
+    """Runs or continues a campaign, and returns the exit code.
+
+    `given` holds the command-line options.
+    """
+    budget_s = float("inf") if given["budget"] is None else duration_s(given["budget"])
+    cpu_budget_s = float("inf") if given.get("cpu_budget") is None else duration_s(given["cpu_budget"])
+    runs_max = given["runs_max"] or (CAMPAIGN_RUNS if min(budget_s, cpu_budget_s) == float("inf") else float("inf"))
+    name = _name(targets, given)
+    menus = _menus(targets, given, runs_root)
+    workers, pool = machines.workers(given["ray"], given["jobs"], list(map(any_plan, menus)))
+    settings = runner.Settings(
+        runs_root=runs_root,
+        workers=workers,
+        runs_max=runs_max,
+        budget_s=budget_s,
+        keeping=Keep(given["keep"]),
+        pool=pool,
+        quotas=quotas_from(given),
+        value_size=_value_size(given),
+        recovery_s=None if given.get("recovery") is None else duration_s(given["recovery"]),
+        cpu_budget_s=cpu_budget_s,
+        stop_on_violation=bool(given.get("stop_on_violation")),
+    )
+    began, ending, running = time.monotonic(), None, None
+    with Recorder(runs_root, name) as recorder:
+        before = recorder.read()
+        first = next(before.seeds(given["from_seed"]))
+        call = {"at_s": round(time.time(), 3), "targets": list(targets), "bounds": menus[0].bounds.to_json()}
+        from_seed = given["from_seed"] if given["from_seed"] is not None else first
+        recorder.append({"call": {**call, "from_seed": from_seed, "claims": required_claims(menus)}})
+        try:
+            with (
+                CampaignProgress(name, runs_max, budget_s) as progress,
+                runner.running(menus, recorder, settings, progress.watch) as running,
+            ):
+                profiles = {} if given["blind"] else stored_profiles.completed(menus, recorder, running, first)
+                chooser = Chooser(menus, profiles, before.runs, call=len(before.calls))
+                for scope in chooser.scopes():
+                    if scope != before.scopes.get(scope.target):
+                        recorder.append_scope(scope)
+                running.search(before.seeds(from_seed), chooser)
+        except (KeyboardInterrupt, HarnessError) as stop:
+            ending = stop
+        record = recorder.read()
+    missing = {menu.target.name: menu.missing for menu in menus}
+    found = findings.document(name, record, len(record.calls) - 1, time.monotonic() - began, missing)
+    if running:  # also counts the runs that are not recorded, and this process
+        found["cpu_s"] = round(running.cpu.used_s, 3)
+    measured = {} if given["blind"] else stored_profiles.stored(menus, record)
+    found["profiles"] = {target: profile.to_json() for target, profile in measured.items()}
+    if ending is not None:
+        found |= _stopped_early(Verdict(found["verdict"]), ending)
+    found = with_page(found, runs_root)
+    if as_json:
+        echo(json.dumps(found))
+    else:
+        with saving():
+            campaign_table.show_answer(found, runs_root)
+    if ending is not None:
+        if found["verdict"] != "fail":
+            raise ending
+        echo(f"splitbrain: stopped early: {str(ending) or 'interrupted'}", err=True)
+    return int(found["exit_code"])
+
+
+def _stopped_early(verdict: Verdict, ending: BaseException) -> dict[str, Any]:
+    """Returns the fields of the answer that change. A campaign that did not reach its end does not pass."""
+    if verdict is Verdict.FAIL:
+        return {"stopped": True}
+    if isinstance(ending, KeyboardInterrupt):
+        worst = Verdict.worst([verdict, Verdict.INCONCLUSIVE])
+        return {"stopped": True, "verdict": worst.value, "exit_code": 128 + signal.SIGINT}
+    return {"stopped": True, "verdict": Verdict.ERROR.value, "exit_code": Verdict.ERROR.exit_code}
+
+
+def _name(targets: Sequence[str], given: dict[str, Any]) -> str:
+    name = given["name"] or _default_name("+".join((*targets, given["bug"] or "")))
+    if not _NAME.fullmatch(name):
+        raise UsageError(
+            f"invalid --name {name!r}; expected up to 100 letters, digits and . _ + -, starting with a letter or digit"
+        )
+    return str(name)
+
+
+def _default_name(subject: str) -> str:
+    """Returns a valid campaign name for any text. A name that is too long is shortened, and ends with a checksum."""
+    name = re.sub(r"[^A-Za-z0-9._+-]+", "_", subject).strip("+._-")
+    return name if _NAME.fullmatch(name) else f"{name[:80] or 'campaign'}-{crc32(subject.encode(errors='replace')):08x}"
+
+
+def _menus(targets: Sequence[str], given: dict[str, Any], runs_root: Path) -> list[SearchSpace]:
+    """Returns, for each target, the workloads and faults that the campaign can choose from.
+
+    Raises `UsageError` for invalid options or unsupported targets.
+    """
+    if given["bug"] is not None and len(targets) > 1:
+        raise UsageError("--bug needs one TARGET, but several were given")
+    if given["cluster"] == "ssh":
+        raise UsageError(
+            "campaigns do not support the ssh cluster: use --cluster sim, process or docker, or `splitbrain gate`"
+        )
+    time_s = None if given["time_text"] is None else duration_s(given["time_text"])
+    if time_s is not None and time_s < 1:
+        raise UsageError(f"--time {given['time_text']}: too short to inject faults; expected at least 1s")
+    families = None if given["nemeses"] is None else tuple(one for one in _words(given["nemeses"]) if one != "none")
+    bounds = Bounds(
+        given["cluster"],
+        _words(given["workloads"] or ""),
+        families,
+        given["nodes"],
+        time_s,
+        interval_s=None if given["interval"] is None else duration_s(given["interval"]),
+        regions={} if given.get("regions") is None else regions.read(given["regions"]),
+    )
+    options = {} if given["bug"] is None else {"bug": given["bug"]}
+    named = [target_files.expanded({"name": target, **options}, Path.cwd()) for target in dict.fromkeys(targets)]
+    specs = [PluginSpec.of(target) for target in named]
+    _refuse_namesakes(specs)
+    if not bounds.workloads or "api" in bounds.workloads:
+        specs = [informed_target(spec, given["cluster"], given["nodes"], runs_root) for spec in specs]
+    menus = [menu(spec, _storing(spec, bounds) if _value_size(given) else bounds) for spec in specs]
+    for one in menus:
+        experiment = resolve(any_plan(one))
+        admit(experiment)
+        download(experiment)
+    return menus
+
+
+def _refuse_namesakes(targets: Sequence[PluginSpec]) -> None:
+    """Raises `UsageError` for two settings of one target, whose measurements and findings a campaign would mix."""
+    names = [target.name for target in targets if not target_files.definition(target.options)]
+    if repeated := [name for name in names if names.count(name) > 1]:
+        raise UsageError(f"{repeated[0]} is named with several settings: run one campaign for each")
+
+
+def _value_size(given: dict[str, Any]) -> int:
+    """Returns the size of `--value-size`, or 0. Raises `UsageError` if a plan would not accept it."""
+    return Plan.build({"target": "none", "value_size": given.get("value_size") or 0}).value_size
+
+
+def _storing(spec: PluginSpec, bounds: Bounds) -> Bounds:
+    """Limits the workloads to those for which the target can store large values. Raises `Unsupported`."""
+    target = make("targets", spec)
+    workloads = bounds.workloads or tuple(large_values.workloads_of(target) or target.workloads)
+    for workload in workloads:
+        large_values.require(target, workload)
+    return replace(bounds, workloads=workloads)
+
+
+def _words(text: str) -> tuple[str, ...]:
+    return tuple(dict.fromkeys(word.strip() for word in text.split(",") if word.strip()))

@@ -1,0 +1,198 @@
+"""The text output of `splitbrain campaign`: distinct failures, confidence in each claim, experiments and totals."""
+
+from __future__ import annotations
+
+import shlex
+from collections import Counter
+from collections.abc import Iterable
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from splitbrain.harness.cli import show
+from splitbrain.harness.cli._campaign.experiment_lines import experiment_lines
+from splitbrain.harness.contracts.verdict import Verdict
+
+if TYPE_CHECKING:
+    from rich.console import Console
+
+EARLIER_MAX = 20
+_UNCHECKED_MAX = 6
+_LOG_NOTES_MAX = 3
+_UNPROVEN_MAX = 3
+_MEASUREMENTS_MAX = 12
+_EVIDENCE_MAX = 8
+_SYMPTOMS_MAX = 5
+
+
+def show_answer(found: dict[str, Any], runs_root: Path) -> None:
+    """Prints a campaign's results and totals, as summarized by `harness.batch.campaign._results.findings`."""
+    out = show.console()
+    if not out.is_terminal:
+        out.width = 200  # wrapped columns would be hard to search in a log
+    for failure in found["failures"]:
+        if failure["here"]:
+            _failure(out, failure, runs_root)
+    if any(failure["run"] for failure in found["failures"] if failure["here"]):
+        command = shlex.join(["splitbrain", "findings", found["name"], "--runs", str(runs_root)])
+        out.print(f"to shrink and report each failure: {show.plain(command)}\n")
+    earlier = [failure for failure in found["failures"] if not failure["here"]]
+    for failure in earlier[:EARLIER_MAX]:
+        out.print(f"not seen this time: {_named(failure)}: {_times(failure['times'])} before")
+    for problem in found["problems"]:
+        out.print(
+            f"the harness failed: {show.plain(problem['target'])}, seed {problem['seed']}: {show.plain(problem['why'])}"
+        )
+    if found["claims"]:
+        _claims(out, found)
+    _unchecked(out, found["unchecked"])
+    for run in found.get("unproven", ())[:_UNPROVEN_MAX]:
+        out.print(f"not proven  {show.plain(run['target'])}, seed {run['seed']}: {show.plain(run['why'])}")
+    show.never_hit(out, found["never_hit"])
+    _labelled(out, experiment_lines(found))
+    _log_notes(out, found["log_notes"])
+    for target, profile in found.get("profiles", {}).items():
+        _profile(out, target, profile, is_new=bool(found["measuring"]["runs"]))
+    out.print()
+    if found.get("page"):
+        out.print(f"page: {show.plain(found['page'])}")
+    _sum(out, found)
+
+
+def _labelled(out: Console, lines: Iterable[tuple[str, str]]) -> None:
+    out.print()
+    for label, text in lines:
+        out.print(f"{label:<13}{show.plain(text)}")
+
+
+def _profile(out: Console, target: str, profile: dict[str, Any], *, is_new: bool) -> None:
+    out.print(f"\n[bold]{show.plain(target)}[/], as measured{'' if is_new else ' earlier'}:")
+    lines = [*(f"note: {note}" for note in profile["notes"]), *profile["lines"]]
+    for line in lines[:_MEASUREMENTS_MAX]:
+        out.print(f"  {show.plain(line)}")
+    if more := lines[_MEASUREMENTS_MAX:]:
+        out.print(f"  {len(more)} more, which the page lists")
+
+
+def _failure(out: Console, failure: dict[str, Any], runs_root: Path) -> None:
+    new = "new, " if failure["new"] else ""
+    before = failure["times"] - failure["here"]
+    times = _times(failure["here"]) + (f", {before} before" if before else "")
+    out.print(f"{show.verdict('fail')}  {_named(failure)}: {new}{times}, first with seed {failure['first_seed']}")
+    out.print(f"  {show.plain(failure['message'])}")
+    if not failure["cause"]:  # which already sums up the evidence
+        for line in failure.get("evidence", ())[-_EVIDENCE_MAX:]:
+            out.print(f"    {show.plain(line)}")
+    if failure["needs"] and failure["times"] > 1:
+        out.print(f"  all its runs had {show.plain(' and '.join(failure['needs']))}")
+    under = ", ".join(failure["nemeses"]) or "no faults"
+    out.print(f"  smallest: seed {failure['seed']} under {show.plain(under)}")
+    if failure["command"]:
+        out.print(f"  replay:   {show.plain(failure['command'])}")
+    if failure["run"]:
+        out.print(f"  report:   {show.plain(runs_root / failure['run'])}/report.html")
+    symptoms = sorted(failure.get("also", ()), key=lambda symptom: not symptom["new"])
+    for symptom in symptoms[:_SYMPTOMS_MAX]:
+        out.print(f"  also:     {show.plain(_symptom(symptom, runs_root))}")
+    if more := symptoms[_SYMPTOMS_MAX:]:
+        out.print(f"  also:     {len(more)} more, which the page lists")
+    out.print()
+
+
+def _symptom(symptom: dict[str, Any], runs_root: Path) -> str:
+    new = "new, " if symptom["new"] else ""
+    report = f": {runs_root / symptom['run']}/report.html" if symptom["run"] else ""
+    return f"{symptom['claim']}: {symptom['anomaly']} in {symptom['workload']}: {new}{_times(symptom['times'])}{report}"
+
+
+def _named(failure: dict[str, Any]) -> str:
+    words = (failure["target"], failure["claim"], failure["anomaly"], failure["workload"])
+    target, claim, anomaly, workload = map(show.plain, words)
+    about = ": ".join(filter(None, (failure.get("subject"), failure["cause"])))
+    return f"[bold]{target}: {claim}[/]: {anomaly} in {workload}" + (f" ({show.plain(about)})" if about else "")
+
+
+def _claims(out: Console, found: dict[str, Any]) -> None:
+    table = show.table(
+        "verdict", "target", "claim", "tried", "runs", "clean", "violated", "inconclusive", "errors", "confidence"
+    )
+    total: Counter[tuple[str, str]] = Counter()
+    tried: Counter[tuple[str, str]] = Counter()
+    for target, account in found.get("experiments", {}).items():
+        for experiment in account["each"]:
+            total[target, experiment["claim"]] += 1
+            tried[target, experiment["claim"]] += experiment["state"] != "untried"
+    for claim in found["claims"]:
+        which = claim["target"], claim["claim"]
+        table.add_row(
+            show.verdict(claim["verdict"]) if claim["verdict"] else "-",
+            show.plain(claim["target"]),
+            show.plain(claim["claim"]),
+            f"{tried[which]}/{total[which]}" if total[which] else "-",
+            *(str(claim[name]) for name in ("runs", "clean", "violated")),
+            *map(str, (claim["unanswered"] - claim["errors"], claim["errors"])),
+            show.plain(claim["sure"]),
+        )
+    out.print(table)
+    for limit in found["limits"]:
+        shown = f"shown in {limit['shown']} of {_runs(limit['runs'])}"
+        out.print(f"known limit  {show.plain(limit['target'])}: {show.plain(limit['claim'])}: {shown}")
+
+
+def _log_notes(out: Console, notes: list[dict[str, Any]]) -> None:
+    if notes:
+        out.print("errors that were logged only under faults:")
+    for one in notes[:_LOG_NOTES_MAX]:
+        under = f", all with {' and '.join(one['nemeses'])}" if one["nemeses"] else ""
+        failed = f", {one['failed']} failed" if one["failed"] else ""
+        where = f"{one['target']}: {_runs(one['runs'])}{failed}{under}, first seed {one['first_seed']}"
+        out.print(f"note  {show.plain(where)}\n  {show.plain(one['line'])}")
+    if len(notes) > _LOG_NOTES_MAX:
+        out.print(f"note  {len(notes) - _LOG_NOTES_MAX} more, which the page and --json list")
+
+
+def _unchecked(out: Console, claims: list[dict[str, str]]) -> None:
+    by_workload: dict[tuple[str, str], list[str]] = {}
+    for claim in claims:
+        by_workload.setdefault((claim["target"], claim["workload"]), []).append(claim["claim"])
+    for (target, workload), ids in list(by_workload.items())[:_UNCHECKED_MAX]:
+        covers = "it covers" if len(ids) == 1 else "they cover"
+        line = f"{target}: {', '.join(ids)}: no run had the workload {workload} and only faults that {covers}"
+        out.print(f"not checked  {show.plain(line)}")
+    if more := sum(map(len, list(by_workload.values())[_UNCHECKED_MAX:])):
+        out.print(f"not checked  {more} more, which the page and --json list")
+
+
+def _sum(out: Console, found: dict[str, Any]) -> None:
+    verdicts = ", ".join(
+        f"{found['verdicts'][one.value]} {one.value}" for one in reversed(Verdict) if found["verdicts"][one.value]
+    )
+    seen = [failure for failure in found["failures"] if failure["here"]]
+    new = sum(failure["new"] for failure in seen)
+    failures = f"; {len(seen)} distinct failure{'s' if len(seen) != 1 else ''}, {new} new" if seen else ""
+    if left := len(found["unchecked"]):
+        failures += f"; {left} claim{'s' if left != 1 else ''} not checked: continue the campaign"
+    accounts = found.get("experiments", {}).values()
+    if untried := sum(account["untried"] for account in accounts):
+        failures += f"; {untried:,} of {sum(account['total'] for account in accounts):,} experiments not tried"
+    if found.get("stopped"):
+        failures += "; stopped early"
+    total = found["total"]
+    before = f"; {_runs(total['runs'])} in {total['calls']} invocations" if total["calls"] > 1 else ""
+    torn = f"; {found['torn']} lines of the record could not be read" if found["torn"] else ""
+    counted = f"{_runs(found['runs'])}{verdicts and ': '}{verdicts} in {found['seconds']:.1f} s"
+    counted += f" ({found['cpu_s']:.1f} s of CPU)"
+    if measuring := found["measuring"]["runs"]:
+        counted += f", after {_runs(measuring)} to measure"
+    if found["skipped"]:
+        failures += f"; {found['skipped']} of the seeds skipped, which would have repeated a failure"
+    out.print(
+        f"{show.verdict(found['verdict'])}  campaign {show.plain(found['name'])}: {counted}{failures}{before}{torn}"
+    )
+
+
+def _times(number: int) -> str:
+    return "once" if number == 1 else f"{number} times"
+
+
+def _runs(number: int) -> str:
+    return "1 run" if number == 1 else f"{number} runs"

@@ -1,0 +1,250 @@
+"""The comparison table of `splitbrain compare`, for terminals and as Markdown."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from splitbrain.harness.batch._comparing import cells
+from splitbrain.harness.batch._comparing.tradeoff import turned_away
+from splitbrain.harness.contracts import files
+from splitbrain.harness.contracts.errors import UsageError
+
+Column = Mapping[str, Any]
+
+TARGETS_ACROSS_MAX = 4
+"""The maximum number of targets that are shown as columns. If there are more, each target gets a row instead."""
+
+BEGIN, END = "<!-- compare: table -->", "<!-- compare: end -->"
+
+
+@dataclass(frozen=True, slots=True)
+class Question:
+    """One metric of the comparison table.
+
+    `words` is the long label, `head` is the short label, and `answer` formats a cell. With one row per target, the
+    output is split into a "consistency" table and an "availability" table. `part` names the table that shows this
+    metric, or is None if neither does.
+    """
+
+    words: str
+    head: str
+    part: str | None
+    answer: Callable[[Column], str]
+
+
+PARTS = ("consistency", "availability")
+
+_STALE_READS = Question(
+    "reads that were stale", "stale reads", "consistency", lambda column: cells.share(column, "stale_reads", "share")
+)
+
+QUESTIONS = (
+    Question("strongest model not refuted", "strongest model", "consistency", lambda column: _model(column)),
+    Question("violation found", "violation", None, lambda column: _violation(column)),
+    Question("stalest read", "stalest read", "consistency", lambda column: _stalest(column)),
+    Question("converged after healing, within", "converged", "consistency", lambda column: _converged(column)),
+    Question("acknowledged writes lost", "lost", "consistency", lambda column: cells.count(column, "lost_writes")),
+    _STALE_READS,
+    Question("answered on the majority side", "majority", "availability", lambda column: _side(column, "majority")),
+    Question("answered on the minority side", "minority", "availability", lambda column: _side(column, "minority")),
+    Question(
+        "latency in ms without faults, p50 / p99", "calm ms", "availability", lambda column: _latency(column, "calm")
+    ),
+    Question(
+        "latency in ms during faults, p50 / p99", "faults ms", "availability", lambda column: _latency(column, "faults")
+    ),
+    Question("recovery after healing, at most", "recovery", "availability", lambda column: _recovery(column)),
+)
+
+
+def across(columns: Mapping[str, Column]) -> list[list[str]]:
+    """Returns the rows of a table with one column per target. Each row starts with the metric's label."""
+    rows = [[one.words, *map(one.answer, columns.values())] for one in _questions(columns)]
+    rows += [
+        [f"{noun} refused or left unanswered", *(_turned_away(column, noun) for column in columns.values())]
+        for noun in _named(columns, "refusals")
+    ]
+    rows += [
+        [words, *(cells.count(column, "figures", words) for column in columns.values())]
+        for words in _named(columns, "figures")
+    ]
+    return [*rows, ["its own claims", *map(_claims, columns.values())]]
+
+
+def unmeasured(columns: Mapping[str, Column]) -> list[tuple[str, str, str]]:
+    """Lists the metrics that could not be measured, grouped by reason.
+
+    Each item is a tuple of (metric names, target names, reason).
+    """
+    grouped: dict[tuple[str, str], list[str]] = {}
+    for target, column in columns.items():
+        by_reason: dict[str, list[str]] = {}
+        for cell, why in column["unmeasured"].items():
+            by_reason.setdefault(why, []).append(cell)
+        for why, empty in by_reason.items():
+            grouped.setdefault((", ".join(empty), why), []).append(target)
+    return [(names, ", ".join(targets), why) for (names, why), targets in grouped.items()]
+
+
+def heads(columns: Mapping[str, Column], *parts: str) -> list[str]:
+    """Returns the column headings for the table that has one row per target."""
+    metrics = [one.head for one in _questions(columns) if one.part in parts]
+    refusals = [f"{noun} not served" for noun in _of_all(columns, "refusals", "availability" in parts)]
+    return ["target", *metrics, *refusals, *_of_all(columns, "figures", "consistency" in parts), "claims"]
+
+
+def down(columns: Mapping[str, Column], *parts: str) -> list[list[str]]:
+    """Returns one table row per target.
+
+    `parts` selects the groups of metrics to include: "consistency", "availability" or both.
+    """
+    refusals = _of_all(columns, "refusals", "availability" in parts)
+    figures = _of_all(columns, "figures", "consistency" in parts)
+    return [
+        [
+            target,
+            *(one.answer(column) for one in _questions(columns) if one.part in parts),
+            *(_turned_away(column, noun) for noun in refusals),
+            *(cells.count(column, "figures", words) for words in figures),
+            _claims(column),
+        ]
+        for target, column in columns.items()
+    ]
+
+
+def _questions(columns: Mapping[str, Column]) -> list[Question]:
+    """Returns the metrics to show. The results of earlier releases have no share of stale reads."""
+    has_share = any("stale_reads" in column for column in columns.values())
+    return [question for question in QUESTIONS if has_share or question is not _STALE_READS]
+
+
+def _by_region(columns: Mapping[str, Column]) -> list[list[str]]:
+    """Returns the headings and the rows of the table of regions, or no rows at all if the plan has no regions."""
+    operations = cells.operations(columns.values())
+    rows = [
+        [
+            region,
+            target,
+            *(cells.median(column, "regions", region, "latency_ms", f) for f in operations),
+            *(cells.served(column, region, period) for period in ("during_faults", "cut_off")),
+        ]
+        for region in cells.region_names(columns.values())
+        for target, column in columns.items()
+    ]
+    head = ["region", "target", *(f"{f} ms" for f in operations), "served during faults", "served while cut off"]
+    return [head, *rows] if rows else []
+
+
+def _named(columns: Mapping[str, Column], field: str) -> list[str]:
+    """Returns the names of all counters in the group `field` ("refusals" or "figures"), without duplicates."""
+    return list(dict.fromkeys(name for column in columns.values() for name in column[field]))
+
+
+def _of_all(columns: Mapping[str, Column], field: str, wanted: bool) -> list[str]:
+    """Returns the names of the counters to show as table columns, from the group `field`.
+
+    The list is empty if `wanted` is false. It is also empty if the targets ran different workloads, because most cells
+    would then have no value.
+    """
+    one_workload = len({column["workload"] for column in columns.values()}) == 1
+    return _named(columns, field) if wanted and one_workload else []
+
+
+def markdown(columns: Mapping[str, Column], caption: str) -> str:
+    """Returns a Markdown table with one row per target, followed by the table of regions and the notes."""
+    tables = [[heads(columns, *PARTS), *down(columns, *PARTS)], _by_region(columns)]
+    blocks = [caption, *map(_markdown_table, filter(None, tables)), " ".join(map(_cell, cells.notes(columns)))]
+    return "\n\n".join(filter(None, blocks)) + "\n"
+
+
+def _markdown_table(table: list[list[str]]) -> str:
+    head, *rows = table
+    return "\n".join("| " + " | ".join(map(_cell, row)) + " |" for row in (head, ["---"] * len(head), *rows))
+
+
+def write_markdown(file: Path, columns: Mapping[str, Column], caption: str) -> None:
+    """Writes the table between the `BEGIN` and `END` markers in `file`. Creates the file if it does not exist.
+
+    Raises `UsageError` if an existing file lacks the markers, so that hand-written text is never overwritten.
+    """
+    text = f"{BEGIN}\n{markdown(columns, caption)}{END}\n"
+    try:
+        if file.exists():
+            before, found, rest = file.read_text(encoding="utf-8").partition(f"{BEGIN}\n")
+            _, closed, after = rest.partition(f"{END}\n")
+            if not (found and closed):
+                raise UsageError(f"cannot find where to put the table in {file}: add the lines {BEGIN} and {END}")
+            text = before + text + after
+    except (OSError, UnicodeError) as problem:
+        raise UsageError(f"--markdown {file}: {problem}") from problem
+    files.write(file, text)
+
+
+_MARKUP = re.compile(r"([\\`*_{}\[\]<>|#&~$])")
+
+
+def _cell(text: str) -> str:
+    return text if text == "---" else _MARKUP.sub(r"\\\1", " ".join(text.split()))
+
+
+def _model(column: Column) -> str:
+    if column["strongest_model"] is None:
+        return _none(column)
+    unsure = "?" if column["undecided"] else ""
+    return f"{column['strongest_model']}{unsure} ({column['workload']})"
+
+
+def _claims(column: Column) -> str:
+    return str(column["verdict"]) if column.get("has_claims", True) or column["problem"] else "no claims"
+
+
+def _violation(column: Column) -> str:
+    return column["violation"]["type"] if column["violation"] else _none(column)
+
+
+def _none(column: Column) -> str:
+    """Distinguishes a search that found nothing from a target whose runs recorded nothing."""
+    return cells.NOT_MEASURED if column.get("models", {}) is None else "none"
+
+
+def _stalest(column: Column) -> str:
+    return _duration(column, "staleness_ms", 1e-3, "never stale")
+
+
+def _recovery(column: Column) -> str:
+    return _duration(column, "recovery_s", 1)
+
+
+def _side(column: Column, side: str) -> str:
+    return cells.share(column, "availability", side)
+
+
+def _latency(column: Column, period: str) -> str:
+    found = column["latency_ms"][period]
+    if found["p50"] is None:
+        return cells.NOT_MEASURED
+    return " / ".join(
+        cells.beside(cells.digits(found[name]), cells.spread(column, ("latency_ms", period, name), cells.digits))
+        for name in ("p50", "p99")
+    )
+
+
+def _converged(column: Column) -> str:
+    return "never" if column["converged"] is False else _duration(column, "convergence_s", 1)
+
+
+def _duration(column: Column, field: str, unit_s: float, nothing: str = "at once") -> str:
+    if column[field] is None:
+        return cells.NOT_MEASURED
+    if not column[field]:
+        return nothing
+    return cells.beside(cells.duration(column[field] * unit_s), cells.time_spread(column, field))
+
+
+def _turned_away(column: Column, noun: str) -> str:
+    counts = column["refusals"].get(noun)
+    return cells.NOT_MEASURED if counts is None else cells.beside(turned_away(counts), cells.refused(column, noun))

@@ -1,0 +1,4 @@
+"""The parts of the draw of a fault that the harness interprets.
+
+`parameters` has those of any fault, and `requests` those of a fault that is aimed at requests.
+"""

@@ -1,0 +1,4 @@
+"""Takes an experiment to its verdict.
+
+`run` executes and judges a run.
+"""

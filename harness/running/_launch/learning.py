@@ -1,0 +1,176 @@
+"""Lets a target learn once how to use its system (`harness.contracts._load.learning`), and adds the result to plans."""
+
+from __future__ import annotations
+
+import fcntl
+import logging
+import os
+import shutil
+import time
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import replace
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+from splitbrain.harness.contracts import _steps
+from splitbrain.harness.contracts._load.learning import LEARN, Notebook
+from splitbrain.harness.contracts.errors import HarnessError, HistoryError, UsageError
+from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.running._launch.playing import play
+from splitbrain.harness.running.execution._starting.admission import admit
+from splitbrain.harness.running.execution.live_checks import Standings
+from splitbrain.harness.running.planning import plan_file
+from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
+from splitbrain.harness.running.planning._targets import target_files
+from splitbrain.harness.running.planning.plan import Plan, PluginSpec
+from splitbrain.harness.running.run_directory import RunFolder
+
+_LIMIT_S = 3600.0
+"""The time after which learning is given up. A large API needs a few thousand requests."""
+
+_KEPT_FIELDS = ("target", "cluster", "nodes", "first_node", "regions", "quotas", "packages")
+"""The fields of a plan that say how to run the system, as opposed to how to test it."""
+
+_LOOK_S = 1.0
+
+_SETTING, _LEARNED = "api", "learned"
+"""The place in the description of a target that holds what was learned."""
+
+
+def notebook_of(experiment: Experiment) -> Notebook | None:
+    """Returns the notebook that the experiment's plan has yet to take in, if any."""
+    if not setting_of(experiment.plan.target):
+        return None
+    notebook: Notebook | None = getattr(experiment.target, "notebook", None)
+    return notebook if notebook and notebook.workload == experiment.plan.workload.name else None
+
+
+def setting_of(target: PluginSpec) -> Mapping[str, Any]:
+    """Returns the setting that makes a target learn. It is empty for other targets."""
+    kind = target_files.definition(target.options)
+    return (kind and target.options[kind].get(_SETTING)) or {}
+
+
+def _kind(plan: Plan) -> str:
+    return str(target_files.definition(plan.target.options))
+
+
+def _with_description(plan: Plan, fields: Mapping[str, Any]) -> Plan:
+    options = {**plan.target.options, _kind(plan): fields}
+    return plan.model_copy(update={"target": PluginSpec(name=plan.target.name, options=options)})
+
+
+def inheriting(plan: Plan, earlier: Plan) -> Plan:
+    """Returns the plan with what an earlier plan's target has learned, so that both send the same requests."""
+    own, inherited = (setting_of(each.target) for each in (plan, earlier))
+    if not own or not inherited.get(_LEARNED):
+        return plan
+    return _with_description(plan, {**described(plan), _SETTING: {**own, _LEARNED: inherited[_LEARNED]}})
+
+
+def described(plan: Plan) -> Mapping[str, Any]:
+    fields: Mapping[str, Any] = plan.target.options[_kind(plan)]
+    return fields
+
+
+def informed(experiment: Experiment, runs_root: Path) -> Experiment:
+    """Returns the experiment with what its target has learned. If that is nothing yet, the target learns now.
+
+    Raises `UsageError`, or `HarnessError` if the system does not start.
+    """
+    if not (notebook := notebook_of(experiment)):
+        return experiment
+    plan = experiment.plan
+    with _exclusively(notebook.file.parent):
+        fields = notebook.recall(described(plan))
+        if fields is None:
+            result = _learn(plan, runs_root)
+            fields = notebook.store(described(plan), result, experiment.confidential.hide)
+    resolved = resolve(_with_description(plan, fields))
+    return replace(resolved, inspect=experiment.inspect, message_log=experiment.message_log)
+
+
+@cache
+def tell_once(text: str) -> None:
+    """Prints a fact about what was learned. Gates and campaigns do not show the reason of a pass, which has it too."""
+    if text:
+        logging.getLogger("splitbrain").warning("%s", text)
+
+
+@contextmanager
+def _exclusively(directory: Path) -> Iterator[None]:
+    """Makes other processes wait, so that they read the file instead of learning too."""
+    with ExitStack() as stack:
+        with suppress(OSError), _steps.step("waiting for another process to learn the API"):  # NFS may lack locks
+            stack.callback(os.close, descriptor := os.open(directory, os.O_RDONLY))
+            fcntl.flock(descriptor, fcntl.LOCK_EX)
+        yield
+
+
+def _learn(plan: Plan, runs_root: Path) -> str:
+    """Executes the run that learns, and returns its result. Its directory is kept only if it fails."""
+    fields = {name: getattr(plan, name) for name in _KEPT_FIELDS}
+    fields |= {"workload": {"name": plan.workload.name, LEARN: True}, "expect": [plan.workload.name]}
+    fields |= {"concurrency": 1, "time": _LIMIT_S, "timeout": _LIMIT_S, "settle": 0, "seed": 0}
+    experiment = resolve(Plan.model_validate(fields))
+    admit(experiment)
+    folder = RunFolder.create(runs_root, f"{plan.target.name}-learning", 0)
+    plan_file.write(folder, experiment.plan)
+    experiment.cluster_class.sweep()
+    try:
+        with ExitStack() as stack:
+            play(experiment, folder, _Progress(folder, stack), {})
+    except HarnessError as problem:
+        why = experiment.confidential.hide(str(problem))
+        raise HarnessError(f"the API could not be learned: {why}\nthe logs are in {folder.logs}") from problem
+    news = _latest_news(folder)
+    if "result" not in news:
+        why = news.get("problem", f"it was not finished within {_LIMIT_S / 60:g} minutes")
+        raise UsageError(f"the API could not be learned: {why}\nthe logs are in {folder.logs}")
+    shutil.rmtree(folder.path, ignore_errors=True)
+    with suppress(OSError):  # it may hold the logs of an earlier failure
+        folder.path.parent.rmdir()
+    return str(experiment.confidential.masks.decode(news["result"]))
+
+
+def _latest_news(folder: RunFolder) -> Mapping[str, str]:
+    with suppress(HistoryError):  # nothing has been recorded yet
+        for op in reversed(list(History.read(folder.history))):
+            if op.f == LEARN and op.type is not Type.INVOKE:
+                return dict(op.value) if op.type is Type.OK else {"problem": str(op.error)}
+    return {}
+
+
+class _Progress:
+    """Shows the latest news as the current step. It is read from the history, which a simulation writes too."""
+
+    def __init__(self, folder: RunFolder, stack: ExitStack) -> None:
+        self._folder = folder
+        self._stack = stack
+        self._looked_s = time.monotonic()
+        self._text = ""
+        self.event: Callable[[Operation], None] | None = lambda _: self._look()
+        self._show("starting the system")
+
+    def phase(self, name: str) -> None:
+        if name == "load":
+            self._show("reading the description")
+
+    def watch(self, watch: Standings) -> None:
+        """Does nothing, because learning checks no claim."""
+
+    def simulating(self, now_ns: int, is_loaded: bool, remark: str) -> None:
+        self._look()
+
+    def _look(self) -> None:
+        if time.monotonic() - self._looked_s >= _LOOK_S:
+            self._looked_s = time.monotonic()
+            self._show(_latest_news(self._folder).get("progress", self._text))
+
+    def _show(self, text: str) -> None:
+        if text != self._text:
+            self._text = text
+            self._stack.enter_context(_steps.step(f"learning the API: {text}"))

@@ -1,0 +1,119 @@
+"""Tracks the active faults of a run: which nodes may be down, and which links may be cut.
+
+A fault is registered before injection begins, and is removed once the heal is confirmed.
+`harness.judging.partition_sides` uses the same rule. With this information, the harness can preserve a quorum, and the
+watchdog can avoid restarting a node that a fault keeps down. Each fault is assumed to have its worst possible impact.
+Faults that only degrade nodes (clocks, packets, CPU time) have no impact.
+
+A quorum survives while more than half of the nodes are on the majority side, as defined by `partition_sides`. Counting
+connected components instead would rule out ring and bridge partitions. In those partitions, different nodes can reach
+different majorities.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping, Sequence
+
+from splitbrain.harness.contracts._abilities.changes import Signal
+from splitbrain.harness.contracts.nemesis import FaultImpact
+from splitbrain.harness.judging.partition_sides import Side, sides
+
+
+class InForce:
+    """Tracks the nodes and links that each active fault may affect. All nemeses of a run share one instance.
+
+    With `keep_quorum`, `enter` rejects a fault that would leave no quorum. If `roles` names the nodes of each role,
+    every role must keep a quorum.
+    """
+
+    def __init__(
+        self, nodes: Sequence[str], *, keep_quorum: bool = False, roles: Mapping[str, Sequence[str]] | None = None
+    ) -> None:
+        self._roles = roles or {"": nodes}
+        self.nodes = tuple(nodes)
+        self.keep_quorum = keep_quorum
+        self.changes = 0
+        """The number of times a fault has started or ended. Callers compare two readings to detect a change."""
+        self.changed = Signal()
+        self._impacts: dict[str, FaultImpact] = {}
+        self._healed: dict[str, tuple[FaultImpact, int]] = {}
+        self._next_heal = asyncio.Event()
+        self._crashed: set[str] = set()
+        self._restarting: dict[str, asyncio.Lock] = {node: asyncio.Lock() for node in self.nodes}
+
+    async def enter(self, fault: str, toll: FaultImpact, since: int | None = None) -> str | None:
+        """Registers a fault that is about to be injected.
+
+        If the watchdog is restarting a node that the fault will keep down, waits for the restart first. Returns None on
+        success, or the reason why the fault must not be injected.
+
+        `since` is the value that `changes` had when the fault was requested. In the history, a fault starts at its
+        request. The quorum check therefore includes every fault that has been active since the request.
+        """
+        since = self.changes if since is None else since
+        for node in self.nodes:
+            if node in toll.held:
+                async with self._restarting[node]:
+                    pass
+        # There is no await below, so concurrent faults are checked one at a time.
+        if self.keep_quorum and (reason := self._refusal(toll, since)):
+            return reason
+        self._impacts[fault] = toll
+        self.changes += 1
+        self.changed.fire()
+        return None
+
+    def leave(self, fault: str) -> None:
+        """Removes a fault once it is confirmed to be healed. Ignores unknown ids."""
+        toll = self._impacts.pop(fault, None)
+        if toll is not None:
+            self.changes += 1
+            self.changed.fire()
+            self._healed[fault] = toll, self.changes
+            self._next_heal.set()
+            self._next_heal = asyncio.Event()
+
+    async def next_heal(self) -> None:
+        """Waits until a fault is confirmed to be healed."""
+        await self._next_heal.wait()
+
+    @property
+    def faults(self) -> tuple[str, ...]:
+        """The ids of the faults that are or may be active, oldest first."""
+        return tuple(self._impacts)
+
+    def held(self, node: str) -> bool:
+        """Returns whether an active fault keeps the node down."""
+        return any(node in toll.held for toll in self._impacts.values())
+
+    def is_cut(self, sender: str, receiver: str) -> bool:
+        """Returns whether an active fault drops the packets from `sender` to `receiver`."""
+        return any(sender in toll.drops.get(receiver, ()) for toll in self._impacts.values())
+
+    def crashed(self, node: str, is_down: bool) -> None:
+        """Records that a node crashed or recovered. A crashed node counts as down in the quorum check."""
+        (self._crashed.add if is_down else self._crashed.discard)(node)
+
+    def restarting(self, node: str) -> asyncio.Lock:
+        """Returns the lock that is held during the restart of a crashed node.
+
+        A fault that stops the node waits for this lock.
+        """
+        return self._restarting[node]
+
+    def _refusal(self, toll: FaultImpact, since: int) -> str | None:
+        late = {fault: struck for fault, (struck, when) in self._healed.items() if when > since}
+        beside = {fault: one for fault, one in {**late, **self._impacts}.items() if one.nodes}
+        impacts = [*beside.values(), toll]
+        down = self._crashed.union(*(one.down for one in impacts))
+        cut = {(node, sender) for one in impacts for node, senders in one.drops.items() for sender in senders}
+        seen = sides(self.nodes, down, cut, list(self._roles.values()))
+        others = ", ".join([*beside, *(f"the crash of {node}" for node in sorted(self._crashed))])
+        with_them = f", beside {others}" if others else ""
+        for role, nodes in self._roles.items():
+            left = sum(seen[node] is Side.MAJORITY for node in nodes)
+            if 2 * left <= len(nodes):
+                counted = f"{left} of {len(nodes)} {role} nodes" if role else f"{left} of {len(nodes)} nodes"
+                return f"no quorum would be left{with_them}: {counted} would still see a majority"
+        return None

@@ -1,0 +1,1 @@
+"""Runs the test commands that a target provides (`harness.contracts._load.command_suite`)."""

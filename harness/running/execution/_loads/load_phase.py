@@ -1,0 +1,98 @@
+"""Assembles the load phase of a run: the clients' operations and the fault schedules, in parallel."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.generators import Generator, any, clients, concat, time_limit
+from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.nemesis import Nemesis
+from splitbrain.harness.contracts.optional_attributes import OfWorkload
+from splitbrain.harness.running.execution._faults.active_faults import InForce
+from splitbrain.harness.running.execution._faults.injector import FaultInjector, healing
+from splitbrain.harness.running.execution._faults.pacing import paced
+from splitbrain.harness.running.execution._faults.schedule import schedule, when_of
+from splitbrain.harness.running.execution._faults.sweeping import SweepInjector, sweeps
+from splitbrain.harness.running.execution._faults.timed_faults import faults_of
+from splitbrain.harness.running.execution._faults.timing import timing_of
+from splitbrain.harness.running.execution._loads.arrivals import fixed_arrivals
+from splitbrain.harness.running.execution._loads.extension import extended, has_coverage
+from splitbrain.harness.running.execution._observing.traffic import InferredLeaders
+from splitbrain.harness.running.execution.live_checks import Recorded
+from splitbrain.harness.running.planning._loads.fixed_load import fixed_rate
+from splitbrain.harness.running.planning._nemeses.aiming import Aimed
+from splitbrain.harness.running.planning._resolving.experiment import Experiment
+
+
+def injectors_of(experiment: Experiment, cluster: Cluster, in_force: InForce) -> list[FaultInjector]:
+    """Returns an injector for each nemesis of the experiment."""
+    target, plan = experiment.target, experiment.plan
+    largest_role = max(experiment.system.roles.values(), key=len, default=cluster.nodes)
+    leaders = InferredLeaders(target, cluster, largest_role) if plan.infer_leader else None
+
+    def injector_of(nemesis: Nemesis) -> FaultInjector:
+        if sweeps(nemesis, experiment):
+            return SweepInjector(nemesis, cluster, experiment, in_force)
+        return FaultInjector(nemesis, cluster, target, in_force, leaders, plan.await_recovery)
+
+    return [injector_of(nemesis) for nemesis in experiment.nemeses]
+
+
+def load_of(
+    experiment: Experiment, injectors: Sequence[FaultInjector], recorded: Recorded, workload: Generator | None = None
+) -> Generator:
+    """Returns the generator of the load phase, which ends after the plan's `time` and any extension.
+
+    `workload` replaces the generator of the experiment's workload.
+    """
+    plan = experiment.plan
+    faults = [_faults(experiment, injector) for injector in injectors]
+    load = any(_requests(experiment, injectors, workload or experiment.workload.generator()), *faults)
+    keys = OfWorkload(experiment.workload).keys_to_write
+
+    def is_covered() -> bool:
+        return has_coverage(History(recorded.history()), plan.families, keys, experiment.planned)
+
+    return extended(load, plan.time, plan.extend, is_covered, takes_turns=plan.await_recovery > 0)
+
+
+def _requests(experiment: Experiment, injectors: Sequence[FaultInjector], workload: Generator) -> Generator:
+    """Returns the clients' operations. The timing of a fault may pause them, unless their arrivals are fixed."""
+    plan = experiment.plan
+    if rate := fixed_rate(plan, experiment.workload):
+        nodes, streams = len(experiment.system.serving), experiment.load_streams
+        return fixed_arrivals(workload, rate=rate, concurrency=plan.concurrency, nodes=nodes, streams=streams)
+    operations = clients(workload)
+    for injector in injectors:
+        operations = timing_of(when_of(injector.nemesis, experiment.streams)).load(operations)
+    return operations
+
+
+def _faults(experiment: Experiment, injector: FaultInjector) -> Generator:
+    """Returns the generator of one nemesis's faults, for the planned load and its extension.
+
+    Failovers and rotations always keep a fault active. Other nemeses would get no turn during the extension, and some
+    systems would never recover, so an ordinary schedule takes over.
+    """
+    if isinstance(injector, SweepInjector):
+        return injector.operations()
+    plan, streams, nemesis = experiment.plan, experiment.streams, injector.nemesis
+    timing = timing_of(when_of(nemesis, streams))
+    groups = _exposed_roles(experiment, nemesis)
+    peers = [node for group in groups for node in group] if timing.visits_all_roles else max(groups, key=len)
+    planned = faults_of(nemesis, streams, plan.faults, plan.timed_faults, plan.await_recovery, peers)
+    if plan.timed_faults or not plan.extend or not timing.never_heals_all:
+        return planned
+
+    def ordinary(_: object) -> Generator:
+        seeded = schedule(nemesis, streams, plan.faults, first=injector.last_number + 1)
+        return paced(seeded, nemesis, plan.await_recovery) if plan.await_recovery else seeded
+
+    return concat(time_limit(plan.time, planned), healing([injector]), ordinary)
+
+
+def _exposed_roles(experiment: Experiment, nemesis: Nemesis) -> list[list[str]]:
+    """Returns, for each role, the nodes that the nemesis may affect."""
+    exposed = nemesis.nodes if isinstance(nemesis, Aimed) else experiment.plan.node_names
+    return [[node for node in role if node in exposed] for role in experiment.system.roles.values()]

@@ -1,0 +1,88 @@
+"""The faults of a test that wait for a request: `system.intercept`, and single hits of the sweeps."""
+
+from __future__ import annotations
+
+import asyncio
+from dataclasses import dataclass, field, replace
+from random import Random
+from typing import cast
+
+from splitbrain.harness.contracts._abilities.changes import changes_of
+from splitbrain.harness.contracts._draws.requests import Aim, AimsAtRequests, Hit, description_of_hit
+from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.nemesis import ChoosesLate
+from splitbrain.harness.running.execution._loads.scenario.faults import Drawn, OwnFaults
+from splitbrain.harness.running.execution.background import Spawn
+from splitbrain.harness.running.planning._resolving.experiment import Experiment
+
+
+@dataclass(slots=True)
+class _Order:
+    """An aim that is in place. `starting` ends once the start of its fault has been recorded."""
+
+    starting: asyncio.Task[None] = field(init=False)
+    is_disarmed: bool = False
+    hit: Hit | None = None
+    refusal: str = ""
+    changed: asyncio.Event = field(default_factory=asyncio.Event)
+
+
+class Interceptions:
+    """The aims of one test. The simulator hits the next matching request, and only then does the fault start."""
+
+    def __init__(self, experiment: Experiment, cluster: Cluster, faults: OwnFaults, spawn: Spawn) -> None:
+        self._experiment = experiment
+        self._cluster = cluster
+        self._faults = faults
+        self._spawn = spawn
+        self._orders: dict[str, _Order] = {}
+        if changes := changes_of(cluster):
+            changes.findings.listen(self._announce)
+
+    @property
+    def _network(self) -> AimsAtRequests:
+        return cast(AimsAtRequests, self._cluster.network)  # the fault has been refused on any other cluster
+
+    async def aim(self, fault: Drawn) -> None:
+        """Aims at the next request that the fault's nemesis selects, and returns at once."""
+        if not self._orders:
+            await self._network.describe_system(self._experiment.system, self._experiment.confidential.masks.texts)
+        aim: Aim = (await cast(ChoosesLate, fault.injector.nemesis).choose(self._cluster, fault.draw))["aim"]
+        behaviour = Random(fault.draw["seed"]).choice(aim.behaviours)
+        await self._network.aim(fault.id, replace(aim, behaviours=[behaviour], durations_s=None, repetition=None))
+        self._orders[fault.id] = order = _Order()
+        order.starting = self._spawn(self._start_at_hit(fault, order))
+
+    async def has_matched(self, id: str) -> bool:
+        order = self._orders.get(id)
+        return order is None or (order.hit or await self._network.hit_of(id)) is not None
+
+    async def disarm(self, id: str) -> str:
+        """Stops waiting for a request. Returns why the fault was not applied, if it was not. Ignores other faults."""
+        if (order := self._orders.get(id)) is None:
+            return ""
+        if not order.is_disarmed:
+            await self._network.disarm([id])
+            order.is_disarmed = True
+            order.changed.set()
+        await asyncio.wait([order.starting])
+        return order.refusal
+
+    async def disarm_all(self) -> None:
+        for id in self._orders:
+            await self.disarm(id)
+
+    async def _start_at_hit(self, fault: Drawn, order: _Order) -> None:
+        """Starts the fault when a request is hit. If the order is disarmed first, the nemesis skips the fault."""
+        while (hit := await self._network.hit_of(fault.id)) is None and not order.is_disarmed:
+            await order.changed.wait()
+            order.changed.clear()
+        if hit is not None:
+            order.hit = hit
+            draw = {**fault.draw, "key": hit.key, "kind": hit.behaviour, "victim": hit.victim}
+            fault = replace(fault, draw=draw, description=description_of_hit(hit.behaviour))
+        order.refusal = await self._faults.start(fault)
+
+    def _announce(self) -> None:
+        for order in self._orders.values():
+            order.changed.set()

@@ -1,0 +1,275 @@
+"""Drives the process of a test through the phases of a run.
+
+The test's fixtures are set up before the load phase, and torn down after the plan's faults have been healed. Those
+faults therefore only meet the test function. The whole test is recorded as one test command.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import sys
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any
+
+from splitbrain.harness.contracts._draws.requests import AT_REQUEST
+from splitbrain.harness.contracts.cluster import Cluster, StartsClients, SupervisedCluster
+from splitbrain.harness.contracts.errors import HarnessError, NodeError, UsageError
+from splitbrain.harness.contracts.generators import Generator, concat, sleep
+from splitbrain.harness.contracts.observations import COMMAND, COMMANDS, REQUESTS
+from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.contracts.units import format_duration
+from splitbrain.harness.running.execution._faults.active_faults import InForce
+from splitbrain.harness.running.execution._faults.injector import FaultInjector
+from splitbrain.harness.running.execution._loads.commands.generators import Until
+from splitbrain.harness.running.execution._loads.scenario import requests
+from splitbrain.harness.running.execution._loads.scenario.channel import Channel
+from splitbrain.harness.running.execution._loads.scenario.faults import OwnFaults
+from splitbrain.harness.running.execution._loads.scenario.interceptions import Interceptions
+from splitbrain.harness.running.execution._loads.scenario.planned_faults import FAULTS_STOPPED, PlannedFaults
+from splitbrain.harness.running.execution._loads.scenario.protocol import (
+    PROGRAM,
+    RESULT_FILE,
+    STACK_FILE,
+    Ending,
+    FaultNotApplied,
+)
+from splitbrain.harness.running.execution._loads.scenario.services import Services
+from splitbrain.harness.running.execution.background import Spawn
+from splitbrain.harness.running.execution.journal import Journal
+from splitbrain.harness.running.planning._resolving.experiment import Experiment
+from splitbrain.harness.running.run_directory import RunFolder
+
+_CLIENT = "scenario"
+
+_GRACE_S = 30.0
+"""The time that an interrupted test gets to tear down its fixtures, before its process is killed."""
+
+_FOREVER_S = 1e9
+
+
+class ScenarioLoad:
+    """The load of a run with a scenario. `injectors` are the plan's, and receive those of the test's own faults."""
+
+    def __init__(
+        self,
+        experiment: Experiment,
+        cluster: Cluster,
+        folder: RunFolder,
+        in_force: InForce,
+        journal: Journal,
+        spawn: Spawn,
+        injectors: list[FaultInjector],
+    ) -> None:
+        assert experiment.scenario is not None, "only created for a scenario"
+        self._scenario = experiment.scenario
+        self._experiment = experiment
+        self._cluster = cluster
+        self._folder = folder
+        self._in_force = in_force
+        self._journal = journal
+        self._spawn = spawn
+        self._is_simulated = issubclass(experiment.cluster_class, SupervisedCluster)
+        self._planned = PlannedFaults(cluster, injectors, experiment.plan.time)
+        self._faults = OwnFaults(experiment, cluster, in_force, journal, injectors)
+        self._interceptions = Interceptions(experiment, cluster, self._faults, spawn)
+        self._services = Services(experiment, cluster)
+        self._is_set_up = asyncio.Event()
+        self._is_loading = asyncio.Event()
+        self._has_awaited_recovery = not injectors
+        self._load_end_ns: int | None = None
+        self._lasts_whole_load = False
+        self._advice: str | None = None
+        """What a failure says about the plan's faults. It is fixed by a failed subtest, `stop_faults` or the end."""
+        self._result: dict[str, Any] | None = None
+        self._is_over = False
+
+    async def begin(self) -> None:
+        """Starts the test, and returns once its fixtures are set up."""
+        await self._services.await_ports()
+        self._spawn(self._execute())
+        await self._is_set_up.wait()
+
+    def generator(self, load: Generator, thread: str) -> Generator:
+        """Returns the generator of the load phase, which ends with the test. `load` has the plan's faults."""
+        rest = Until(lambda: self._is_over, sleep(_FOREVER_S), self._planned.poll_ns)
+        return concat(self._planned.generator(load, thread), rest)
+
+    def follow(self, op: Operation) -> None:
+        """Handles an operation of the harness's own thread, such as the start of a phase."""
+        if op.value == "load":
+            self._load_end_ns = self._journal.now() + round(self._experiment.plan.time * 1e9)
+            self._is_loading.set()
+        elif op.f == FAULTS_STOPPED or op.value == "heal":
+            self._planned.healed.set()
+
+    async def _execute(self) -> None:
+        name = self._scenario.test
+        self._journal.mark(COMMANDS, {"all": [name], "load": [name], "final": []})
+        invocation = self._journal.invoke(0, COMMAND, name, None)
+        result = await self._run_pytest()
+        self._planned.stop()
+        stored = self._experiment.confidential.masks.encode_record(result)
+        self._folder.write(self._folder.path / RESULT_FILE, json.dumps(stored, indent=1) + "\n")
+        await self._interceptions.disarm_all()
+        await self._faults.heal_all()
+        self._journal.complete(invocation, *_completion(result, self._advice))
+        if result["ending"] == Ending.BROKEN:
+            raise HarnessError(f"{name} could not be executed: {result['text']}")
+        await self._record_requests()
+        self._is_over = True
+        self._is_set_up.set()
+        self._planned.wake_generators()
+
+    async def _run_pytest(self) -> dict[str, Any]:
+        """Returns the result that the process of the test reports, or else says what became of that process."""
+        cluster = self._cluster
+        assert isinstance(cluster, StartsClients), "a run is refused before it starts on any other cluster"
+        channel = await Channel.over(await cluster.start_client(_CLIENT, [sys.executable, "-P", "-m", PROGRAM]))
+        channel.send(self._greeting(cluster))
+        serving = self._spawn(channel.serve(self._handlers(), self._spawn))
+        limit = self._spawn(self._interrupt_at_limit(channel))
+        await asyncio.wait([serving, limit], return_when=asyncio.FIRST_COMPLETED)
+        has_hung = limit.done()
+        limit.cancel()
+        await cluster.end_client(_CLIENT)
+        serving.cancel()
+        await channel.abandon_calls()
+        if self._result is not None:
+            return self._result
+        if has_hung:
+            text = f"{self._overdue()}, and could not be interrupted; its stack is in logs/clients/{STACK_FILE}"
+            return {"ending": Ending.FAILED if self._is_set_up.is_set() else Ending.BROKEN, "text": text}
+        return {"ending": Ending.BROKEN, "text": "its process ended early; its output is in logs/clients/clients.log"}
+
+    def _greeting(self, cluster: StartsClients) -> dict[str, Any]:
+        nodes = self._experiment.system.nodes
+        return {
+            "scenario": self._scenario.model_dump(),
+            "seed": self._experiment.load_streams.seed,
+            "hosts": {node.name: cluster.address(node.name) for node in nodes},
+            "names": {name: cluster.address(node.name) for node in reversed(nodes) for name in node.names},
+            "is_simulated": self._is_simulated,
+        }
+
+    async def _interrupt_at_limit(self, channel: Channel) -> None:
+        """Returns when the test has used up its time and its grace period.
+
+        The fixtures have a limit of their own. The time under the plan's faults, or in `rounds`, does not count.
+        """
+        limit_s = self._scenario.limit_s(is_simulated=self._is_simulated)
+        with suppress(TimeoutError):
+            await asyncio.wait_for(self._is_set_up.wait(), limit_s)
+            await self._planned.healed.wait()
+            await asyncio.sleep(limit_s)
+            if self._lasts_whole_load and not self._experiment.nemeses:
+                await asyncio.sleep(self._experiment.plan.time)
+        channel.send({"interrupt": f"{self._overdue()}: raise `time` in its marker if it only needs longer"})
+        await asyncio.sleep(_GRACE_S)
+
+    def _overdue(self) -> str:
+        return f"the test did not end within {format_duration(self._scenario.limit_s(is_simulated=self._is_simulated))}"
+
+    async def _record_requests(self) -> None:
+        """Records the test's requests if the plan has faults. For its own faults, the test's assertions suffice."""
+        if not self._experiment.nemeses:
+            return
+        now_ns = self._journal.now()
+        epoch_ns = self._cluster.now() - now_ns
+        commands = [(at_ns - epoch_ns, succeeded) for at_ns, succeeded in self._services.commands]
+        if counted := await requests.observed(self._cluster.network, commands, now_ns):
+            self._journal.mark(REQUESTS, counted)
+
+    def _handlers(self) -> Mapping[str, Any]:
+        return {
+            "begin": self._begin_load,
+            "end": self._end_test,
+            "note_faults": self._note_faults,
+            "finish": self._finish,
+            "inject": self._inject,
+            "heal": self._heal,
+            "has_matched": self._interceptions.has_matched,
+            "stop_faults": self._stop_faults,
+            "load_left_s": self._load_left_s,
+            "run": self._services.run,
+            "logs": self._services.logs,
+        }
+
+    async def _begin_load(self) -> None:
+        self._is_set_up.set()
+        await self._is_loading.wait()
+
+    async def _load_left_s(self) -> float:
+        if self._load_end_ns is None:
+            raise UsageError("rounds() belongs in the test function: the load begins after the fixtures are set up")
+        self._lasts_whole_load = True
+        return (self._load_end_ns - self._journal.now()) / 1e9
+
+    async def _note_faults(self) -> None:
+        if self._advice is None:
+            self._advice = self._planned.advice()
+
+    async def _end_test(self) -> None:
+        await self._note_faults()
+        await self._end_load()
+
+    async def _end_load(self) -> None:
+        self._planned.stop()
+        await self._planned.healed.wait()
+
+    async def _stop_faults(self) -> None:
+        """Heals the plan's faults, and lets the nodes recover. The claim `healthy` judges those that do not."""
+        self._is_set_up.set()  # a fixture may call this before the load has begun
+        self._advice = self._advice or ""
+        await self._end_load()
+        if not self._has_awaited_recovery:
+            await self._services.are_ready(node for node in await self._returning() if not self._in_force.held(node))
+            self._has_awaited_recovery = True
+
+    async def _inject(self, family: str, options: Mapping[str, Any]) -> str:
+        """Injects a fault of the test, or aims it at a request. Returns its ID."""
+        fault = await self._faults.draw(family, options)
+        if fault.draw.get("when") == AT_REQUEST:
+            await self._interceptions.aim(fault)
+        elif refusal := await self._faults.start(fault):
+            raise FaultNotApplied(refusal)
+        return fault.id
+
+    async def _heal(self, id: str, *, is_interrupted: bool) -> None:
+        """Heals a fault of the test. Unless the test is interrupted, waits for the nodes that it stopped."""
+        if (refusal := await self._interceptions.disarm(id)) and not is_interrupted:
+            raise FaultNotApplied(refusal)
+        held = [node for node in self._cluster.nodes if self._in_force.held(node)]
+        healed = await self._faults.heal(id)
+        started = [node for node in healed if node in held and not self._in_force.held(node)]
+        while not is_interrupted:
+            may_be_disturbed = not self._planned.healed.is_set() and self._is_loading.is_set()
+            if await self._services.are_ready(started):
+                return
+            if not may_be_disturbed:
+                within = format_duration(self._experiment.system.ready_timeout_s)
+                raise NodeError(f"{', '.join(started)} did not become ready again within {within} (ready_timeout)")
+            await asyncio.sleep(1)
+
+    async def _returning(self) -> list[str]:
+        """Returns the nodes that are running, or that their restart policy may start again."""
+        alive = await self._cluster.processes.alive() if self._cluster.processes else {}
+        return [
+            node.name for node in self._experiment.system.nodes if alive.get(node.name) or node.restart.when != "no"
+        ]
+
+    async def _finish(self, **result: Any) -> None:
+        self._result = result
+
+
+def _completion(result: Mapping[str, Any], advice: str | None) -> tuple[Type, Any]:
+    """Returns the outcome of the test command, and its error. Only a failed test has a status, and is a violation."""
+    match result["ending"]:
+        case Ending.PASSED:
+            return Type.OK, None
+        case Ending.FAILED:
+            text = f"{result['text']} ({advice})" if advice else result["text"]
+            return Type.FAIL, {"type": "exit", "status": 1, "text": text, "log": result.get("log", [])}
+        case ending:
+            return Type.INFO, {"type": str(ending), "text": result["text"]}

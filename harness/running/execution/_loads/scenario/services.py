@@ -1,0 +1,113 @@
+"""What a test can do with a node, apart from faults: run a command, read the logs, and wait until it is ready."""
+
+from __future__ import annotations
+
+import asyncio
+import tempfile
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from dataclasses import asdict
+from pathlib import Path
+from typing import Any
+
+from splitbrain.harness.contracts._abilities.containers import as_running
+from splitbrain.harness.contracts.cluster import Cluster, RunsCommands
+from splitbrain.harness.contracts.errors import NodeError, Unsupported
+from splitbrain.harness.contracts.system import Command, Finished, HealthCheck, SystemNode
+from splitbrain.harness.contracts.target import ReportsReadiness
+from splitbrain.harness.running.planning._resolving.experiment import Experiment
+
+_COMMAND_LOG = "test-commands"
+
+_PAUSE_S = 0.1
+_HEALTH_PAUSE_S = 0.5
+"""The pause between health checks. Each starts a process, which costs more than a connection attempt."""
+
+_CONNECT_S = 1.0
+
+_FIRST_LISTEN_S = 15.0
+"""How long a declared port gets to open before the test begins. It may be unused, so the wait then ends silently."""
+
+
+class Services:
+    """The nodes of a scenario. `commands` has the time of each command that the test ran, and whether it succeeded."""
+
+    def __init__(self, experiment: Experiment, cluster: Cluster) -> None:
+        self._target = experiment.target
+        self._system = experiment.system
+        self._cluster = cluster
+        self._listening: dict[str, int] = {}
+        self.commands: list[tuple[int, bool]] = []
+
+    async def await_ports(self) -> None:
+        """Waits until each node without a health check accepts connections on a port that it declares."""
+        unchecked = [node for node in self._system.nodes if node.ports and not (node.health or node.one_shot)]
+        with suppress(TimeoutError):
+            async with asyncio.timeout(_FIRST_LISTEN_S):
+                await asyncio.gather(*map(self._await_any_port, unchecked))
+
+    async def are_ready(self, names: Iterable[str]) -> bool:
+        """Waits until the nodes are as ready as when the test began. Returns false after `ready_timeout`."""
+        nodes = [as_running(self._cluster, self._system.node(name)) for name in names]
+        try:
+            async with asyncio.timeout(self._system.ready_timeout_s):
+                for node in nodes:
+                    await self._await_ready(node)
+        except (TimeoutError, NodeError):
+            return False
+        return True
+
+    async def run(self, node: str, argv: Sequence[str], timeout_s: float | None) -> dict[str, Any]:
+        began_ns = self._cluster.now()
+        finished = await self._execute(node, Command(tuple(argv), timeout_s=timeout_s, log=_COMMAND_LOG))
+        self.commands.append((began_ns, finished.status == 0))
+        return asdict(finished)
+
+    async def logs(self, node: str) -> str:
+        """Returns what the node's programs have logged so far."""
+        with tempfile.TemporaryDirectory(prefix="splitbrain-logs-") as directory:
+            await self._cluster.collect_logs(Path(directory))
+            files = sorted(file for file in Path(directory, node).glob("*") if file.stem != _COMMAND_LOG)
+            return "".join(file.read_text(encoding="utf-8", errors="replace") for file in files if file.is_file())
+
+    async def _await_ready(self, node: SystemNode) -> None:
+        if node.one_shot:
+            return
+        while node.health and not await self._is_healthy(node.name, node.health):  # noqa: ASYNC110
+            await asyncio.sleep(_HEALTH_PAUSE_S)
+        if node.name in self._listening:
+            while not await self._accepts(node.name, self._listening[node.name]):  # noqa: ASYNC110
+                await asyncio.sleep(_PAUSE_S)
+        if isinstance(self._target, ReportsReadiness):
+            await self._target.node_ready(self._cluster, node.name)
+
+    async def _await_any_port(self, node: SystemNode) -> None:
+        while True:
+            for port in node.ports:
+                if await self._accepts(node.name, port):
+                    self._listening[node.name] = port
+                    return
+            await asyncio.sleep(_PAUSE_S)
+
+    async def _accepts(self, node: str, port: int) -> bool:
+        try:
+            async with asyncio.timeout(_CONNECT_S):
+                (await self._cluster.dial(node, port)).close()
+        except OSError:
+            return False
+        return True
+
+    async def _is_healthy(self, node: str, check: HealthCheck) -> bool:
+        command = check.command if isinstance(check.command, Command) else check.command(self._runner().place(node))
+        try:
+            return (await self._execute(node, command)).status == 0
+        except NodeError:  # the node may be waiting for its restart
+            return False
+
+    async def _execute(self, node: str, command: Command) -> Finished:
+        return await self._runner().execute(node, command)
+
+    def _runner(self) -> RunsCommands:
+        if not isinstance(self._cluster, RunsCommands):
+            raise Unsupported(f"cluster {self._cluster.name} cannot run commands on its nodes")
+        return self._cluster

@@ -1,0 +1,190 @@
+"""Tries each kind of operation on each node again after the faults. The `works-again` checker reads the results.
+
+The probes continue the workload, and follow all other checks, because a write could hide a loss from the final reads.
+They are recorded as markers and not as operations, so no other checker sees them. A success on one key does not show
+that the others work, so the probes also return to the keys on which an operation was last left unanswered.
+
+A run without that claim probes only the kinds that have not succeeded since the last fault ended, which the rule for a
+pass asks for.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Collection
+from itertools import compress
+from typing import Any
+
+from splitbrain.harness._core import Recorder
+from splitbrain.harness.contracts import generators
+from splitbrain.harness.contracts._load.command_suite import WORKLOAD as COMMANDS
+from splitbrain.harness.contracts.faults import phases, spans
+from splitbrain.harness.contracts.generators import Context, Generator, nemesis, sleep, time_limit
+from splitbrain.harness.contracts.generators.protocol import Liftable
+from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.observations import PROBE_TIMEOUT_S, PROBES_MIN, RECOVERY_S, WORKS_AGAIN
+from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.contracts.optional_attributes import OfTarget, OfWorkload
+from splitbrain.harness.contracts.units import duration_s
+from splitbrain.harness.judging._pass_rule import outcomes
+from splitbrain.harness.judging._pass_rule.coverage import coverage
+from splitbrain.harness.judging.answers import Answers, client_answers
+from splitbrain.harness.running.execution._loads.commands.generators import Until
+from splitbrain.harness.running.execution._probes.needs import Needs
+from splitbrain.harness.running.execution._probes.probing import Probing
+from splitbrain.harness.running.execution._probes.resuming import Deferred, Load, Remembering, UntilServed
+from splitbrain.harness.running.execution.background import Spawn
+from splitbrain.harness.running.execution.interpreter import interpret
+from splitbrain.harness.running.execution.journal import Journal
+from splitbrain.harness.running.planning._resolving.experiment import Experiment
+
+_START = "probes"
+"""The name (`f`) of the operation that starts the probes."""
+
+_SUSPECTS_MAX = 3
+"""The number of unanswered keys that are tried for each node and kind of operation."""
+
+_OVERDUE_S = 1.0
+"""The time for which the load goes on after a bound, so that an operation is seen to fail after it."""
+
+_SECOND_CHANCE_S = 10.0
+"""The longest time for which the load goes on for a rare kind of operation that has not succeeded yet."""
+
+_SHORT_LOAD = 5000
+"""Without faults, only a load of fewer operations may miss a kind by bad luck. Longer ones are not slowed down."""
+
+_OVERTIME_S = 120.0
+"""The time that the probes get beyond the bound, for their pauses and for a workload with a low rate."""
+
+
+def bound_s(experiment: Experiment) -> float:
+    """Returns the time after the last heal by which operations must work, or 0 if the run does not check that."""
+    if claimed := _claimed_bounds_s(experiment):
+        return max(claimed)
+    is_default = experiment.nemeses and WORKS_AGAIN not in OfTarget(experiment.target).dropped_claims
+    return experiment.plan.recovery if is_default else 0.0
+
+
+def _claimed_bounds_s(experiment: Experiment) -> list[float]:
+    own = [claim.expect.options for claim in experiment.claims if claim.expect.name == WORKS_AGAIN]
+    return [duration_s(options.get("within", RECOVERY_S)) for options in own]
+
+
+class Probes:
+    """Remembers the state of the workload during the load, and continues the workload after the faults."""
+
+    def __init__(self, experiment: Experiment, journal: Journal, spawn: Spawn, clients: Callable[[str], Any]) -> None:
+        self._experiment = experiment
+        self._bound_s = bound_s(experiment)
+        self._timeout_s = max(experiment.plan.timeout, PROBE_TIMEOUT_S)
+        self._journal = journal
+        self._spawn = spawn
+        self._clients = clients
+        self._load = Load()
+        operations = getattr(experiment.workload, "rate", 0) * experiment.plan.time
+        is_wanted = self._bound_s or experiment.nemeses or operations < _SHORT_LOAD
+        self._is_active = bool(is_wanted) and experiment.plan.workload.name != COMMANDS
+        self._running: asyncio.Task[None] | None = None
+
+    def remembering(self, operations: Generator) -> Generator:
+        """Returns a generator that behaves like the workload's `operations`, and remembers their latest state."""
+        return Remembering(self._load, operations) if self._is_active else operations
+
+    def after_heal(self) -> list[Generator]:
+        """Returns the phases that continue the load, as ordinary operations, for evidence that probes cannot give.
+
+        That is the first success of a rare kind of operation, and a success within a bound that passes before the
+        probes can begin.
+        """
+        plan = self._experiment.plan
+        probes_begin_s = max(plan.settle, plan.recovery) + PROBE_TIMEOUT_S
+        early = [within_s for within_s in _claimed_bounds_s(self._experiment) if within_s < probes_begin_s]
+        in_time = [self._until_served(self._not_served_since_heal, max(early) + _OVERDUE_S)] if early else []
+        return [*in_time, self._until_served(_unlucky, _SECOND_CHANCE_S)] if self._is_active else []
+
+    def _until_served(self, kinds_of: Callable[[History], Collection[str]], limit_s: float) -> Generator:
+        def continued(ctx: Context) -> Liftable:
+            if not (kinds := frozenset(kinds_of(self._history()))):
+                return None
+            return UntilServed(kinds, Remembering(self._load, self._load.resumed(ctx)))
+
+        return time_limit(limit_s, generators.clients(Deferred(continued)))
+
+    def _not_served_since_heal(self, history: History) -> list[str]:
+        healed_ns = max((fault.healed_at_ns or 0 for fault in spans(history)), default=self._journal.now())
+        latest = outcomes.of_operations(history, client_answers(history))
+        return [f for f, last in latest.items() if 0 <= last.served_ns < healed_ns]
+
+    def final(self, thread: str) -> list[Generator]:
+        """Returns the phases that run the probes. `thread` is the harness's thread."""
+        limit_s = self._bound_s + PROBES_MIN * self._timeout_s + _OVERTIME_S
+
+        def if_needed(_: Context) -> Liftable:
+            history = self._history()
+            if not self._bound_s and not outcomes.unconfirmed(history, client_answers(history)):
+                return None
+            finished = Until(lambda: bool(self._running and self._running.done()), sleep(limit_s))
+            return generators.phases(nemesis(thread, Operation(_START)), finished)
+
+        return [Deferred(if_needed)] if self._is_active else []
+
+    def _history(self) -> History:
+        return History(self._journal.recorder.history())
+
+    def follow(self, op: Operation) -> None:
+        """Handles an operation of the harness's own thread, such as the start of a phase."""
+        if op.f == _START:
+            self._running = self._spawn(self._run())
+        elif op.value == "end" and self._running:
+            self._running.cancel()
+
+    async def _run(self) -> None:
+        """Probes until everything that worked before works again, or has still failed after the bound."""
+        plan, history = self._experiment.plan, self._history()
+        answers, nodes = client_answers(history), self._experiment.system.serving
+        served = compress(zip(answers.node, answers.f, strict=True), answers.served)
+        pairs = {(answers.nodes[at], answers.fs[f]) for at, f in set(served) if at >= 0}
+        suspects = _suspects(answers, OfWorkload(self._experiment.workload).blocking)
+        if not self._bound_s:
+            unconfirmed = outcomes.unconfirmed(history, answers)
+            pairs, suspects = {(at, f) for at in nodes for f in unconfirmed}, {}
+        deadline_ns = phases(history)["settle"].time + round(self._bound_s * 1e9)
+        needs = Needs(pairs, suspects, self._journal, deadline_ns, each_node=self._bound_s > 0)
+        first = (max(history.column("process")) // plan.concurrency + 1) * plan.concurrency
+        await interpret(
+            Deferred(lambda ctx: Probing(needs, nodes, self._load.resumed(ctx))),
+            recorder=Recorder(),
+            nodes=nodes,
+            concurrency=plan.concurrency,
+            clients=self._clients,
+            now=self._journal.now,
+            random=self._experiment.load_streams.stream("probes"),
+            timeout_ns=round(self._timeout_s * 1e9),
+            processes=range(first, first + plan.concurrency),
+            on_event=needs.take,
+        )
+
+
+def _unlucky(history: History) -> list[str]:
+    """Returns the kinds of operation that failed each of their few tries.
+
+    If no update succeeded at all, the faults met no data, and a later success would prove nothing about them.
+    """
+    answers = client_answers(history)
+    tested = coverage(answers, (), ())
+    has_updates = any(f != "read" and f not in tested.vain for f in answers.fs)
+    return [f for f in tested.vain if has_updates and tested.may_be_bad_luck(f)]
+
+
+def _suspects(answers: Answers, blocking: Collection[str]) -> dict[tuple[str, str], list[str]]:
+    """Returns, for each node and kind of operation, the latest keys that once worked and were last left unanswered."""
+    unanswered: dict[tuple[int, int, int], None] = {}
+    worked = set(compress(zip(answers.f, answers.key, strict=True), answers.served))
+    for at, f, key, outcome in zip(answers.node, answers.f, answers.key, answers.outcome, strict=True):
+        unanswered.pop((at, f, key), None)
+        if outcome in (Type.INFO, Type.INVOKE) and min(at, key) >= 0 and (f, key) in worked:
+            unanswered[at, f, key] = None
+    found: dict[tuple[str, str], list[str]] = {}
+    for at, f, key in unanswered:
+        found.setdefault((answers.nodes[at], answers.fs[f]), []).append(answers.keys[key])
+    return {pair: keys[-_SUSPECTS_MAX:] for pair, keys in found.items() if pair[1] not in blocking}

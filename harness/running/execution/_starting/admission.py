@@ -1,0 +1,89 @@
+"""Checks that an experiment can run on its nodes, and on this machine."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from splitbrain.harness.contracts._layout import DelaysLinks
+from splitbrain.harness.contracts._load.command_suite import HasCommandSuite
+from splitbrain.harness.contracts.cluster import StartsClients
+from splitbrain.harness.contracts.dependencies import EXCHANGES
+from splitbrain.harness.contracts.errors import Unsupported, UsageError
+from splitbrain.harness.contracts.faults.description import STOPPING, Effect, description_of
+from splitbrain.harness.contracts.nemesis import AlwaysSkipped, ChecksNodes, Nemesis
+from splitbrain.harness.contracts.service import CommandService
+from splitbrain.harness.running.planning._resolving.blame import about
+from splitbrain.harness.running.planning._resolving.experiment import Experiment
+from splitbrain.harness.running.planning.plan import Plan
+
+_UNSEEN = "only the simulator sees single requests: use --cluster sim"
+
+
+def check_nodes(experiment: Experiment) -> None:
+    """Raises `UsageError` if a fault cannot apply to the plan's nodes.
+
+    This check is separate from `resolve` so that stored runs with such a fault can still be judged.
+    """
+    skipped = []
+    with about("nemeses", "nodes"):
+        for nemesis in experiment.nemeses:
+            try:
+                _check_nemesis(nemesis, experiment.plan)
+            except AlwaysSkipped as problem:
+                skipped.append(problem)
+        waiting = [part.name for part in experiment.plan.nemeses if part.options.get("when") == "command"]
+        waiting += [entry.family for entry in experiment.plan.script if entry.options.get("when") == "command"]
+        operates = any(description_of(nemesis).has(Effect.OPERATES) for nemesis in experiment.nemeses)
+        if waiting and not operates and not experiment.plan.faults:  # shrinking may remove all commands
+            raise UsageError(f"{waiting[0]}: `when: command` waits for an operator command: add the nemesis operator")
+        if skipped and len(skipped) == len(experiment.nemeses):
+            raise skipped[0]
+
+
+def _check_nemesis(nemesis: Nemesis, plan: Plan) -> None:
+    if isinstance(nemesis, ChecksNodes):
+        nemesis.check_nodes(plan.node_names)
+    elif plan.nodes < (least := description_of(nemesis).nodes_min):
+        raise AlwaysSkipped(f"{nemesis.family} needs at least {least} nodes, but this cluster has {plan.nodes}")
+    if plan.keep_quorum and plan.nodes < 3 and description_of(nemesis).has(*STOPPING):
+        raise AlwaysSkipped(
+            f"{nemesis.family} with keep_quorum needs at least 3 nodes, but this cluster has {plan.nodes}: "
+            "every fault would be skipped"
+        )
+
+
+def _check_scenario(experiment: Experiment) -> None:
+    if (scenario := experiment.scenario) is None:
+        return
+    if not Path(scenario.file).is_file():
+        raise UsageError(f"the file of the test {scenario.test} is missing: {scenario.file}")
+    if issubclass(experiment.cluster_class, StartsClients):
+        return
+    if isinstance(experiment.target.service, CommandService):
+        raise Unsupported(f"cluster {experiment.plan.cluster.name} cannot run a scenario: use sim, docker or process")
+    raise Unsupported(
+        f"a scenario connects to real programs, but the nodes of {experiment.target.name} are Python objects: "
+        "use the `cluster` fixture"
+    )
+
+
+def admit(experiment: Experiment) -> None:
+    """Checks that this machine can execute the experiment.
+
+    Raises `Unsupported` if a cluster capability is missing, and `UsageError` if a referenced secret is missing.
+    """
+    experiment.confidential.require()
+    check_nodes(experiment)
+    if isinstance(experiment.target, HasCommandSuite):
+        experiment.target.command_suite(experiment.plan.node_names)
+    _check_scenario(experiment)
+    cluster, capabilities = experiment.plan.cluster.name, experiment.cluster_class.probe()
+    if reason := capabilities.get("available"):
+        raise Unsupported(f"cluster {cluster} cannot be used here: {reason}")
+    has_distances = issubclass(experiment.cluster_class, DelaysLinks) and experiment.layout.delays_ms()
+    if has_distances and (reason := capabilities.get("delay")):
+        raise Unsupported(f"cluster {cluster} cannot delay the links between regions here: {reason}")
+    for nemesis in (*experiment.nemeses, *experiment.prepared):
+        for need in sorted(nemesis.needs):
+            if reason := capabilities.get(need, _UNSEEN if need == EXCHANGES else "it does not support this fault"):
+                raise Unsupported(f"cluster {cluster} does not support {nemesis.family}: {reason}")

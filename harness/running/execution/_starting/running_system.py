@@ -1,0 +1,42 @@
+"""Brings up the system of an experiment. Runs, first starts and the pytest fixtures all start it this way."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.service import has_system
+from splitbrain.harness.running.execution._faults.active_faults import InForce
+from splitbrain.harness.running.execution._starting.restarts import Restarts
+from splitbrain.harness.running.execution._starting.startup import Startup
+from splitbrain.harness.running.planning._resolving.experiment import Experiment
+
+
+class RunningSystem:
+    """The system of an experiment on a cluster. `is_set_up` is true if its disks already hold the effects of the setup.
+
+    Call `stop_restarting` before the cluster is destroyed, even if `start` failed.
+    """
+
+    def __init__(self, experiment: Experiment, cluster: Cluster, *, is_set_up: bool = False) -> None:
+        self._experiment = experiment
+        self._cluster = cluster
+        self._system = replace(experiment.system, setup=()) if is_set_up else experiment.system
+        self.in_force = InForce(cluster.nodes, keep_quorum=experiment.plan.keep_quorum, roles=self._system.roles)
+        self._restarts = Restarts(cluster, self._system, self.in_force)
+
+    async def start(self, needs: frozenset[str]) -> None:
+        """Creates the nodes with the capabilities `needs`, and waits until the system is ready. Raises `HarnessError`.
+
+        The restart policies of the nodes apply from then on.
+        """
+        target = self._experiment.target
+        await self._cluster.create(target, needs)
+        if has_system(target):
+            await Startup(self._cluster, self._system, self.in_force, self._restarts).run(target)
+            self._restarts.watch()
+        else:  # the cluster has started the nodes
+            await target.ready(self._cluster)
+
+    async def stop_restarting(self) -> None:
+        await self._restarts.stop()

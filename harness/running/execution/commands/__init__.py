@@ -1,1 +1,0 @@
-"""Runs the test commands that a target provides (`harness.contracts.command_suite`)."""

@@ -1,0 +1,4 @@
+"""Plans the load of a run.
+
+`fixed_load` sizes fixed arrivals.
+"""

@@ -1,0 +1,36 @@
+"""Creates the nemesis for a fault that a running test asks for."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.nemesis import ChecksNodes, MeetsTarget, Nemesis
+from splitbrain.harness.contracts.versions import Upgrades
+from splitbrain.harness.running.planning._nemeses.aiming import TURNS, aimed
+from splitbrain.harness.running.planning._regions import region_names
+from splitbrain.harness.running.planning._resolving.experiment import Experiment
+from splitbrain.harness.running.planning._resolving.factories import make
+from splitbrain.harness.running.planning.plan import PluginSpec
+
+
+def nemesis_for_test(experiment: Experiment, family: str, options: Mapping[str, Any]) -> Nemesis:
+    """Returns a nemesis with the options of a plan's entry. Raises `UsageError`."""
+    if TURNS in options:
+        raise UsageError(f"{family}: `turns` varies a series of faults: call system.fault once for each")
+    part = region_names.with_nodes(PluginSpec(name=family, options=dict(options)), experiment.layout, experiment.system)
+    plugin = make("nemeses", part)
+    nemesis = aimed(plugin, experiment.system, part.options)
+    if isinstance(nemesis, MeetsTarget):
+        nemesis.meet(experiment.target)
+    if isinstance(plugin, Upgrades):
+        if experiment.successor is None:
+            raise UsageError(
+                f'both versions must be installed before the nodes start: add prepare=["{family}"] to the marker, '
+                "with the options that select the version"
+            )
+        plugin.meet_successor(experiment.successor)
+    if isinstance(nemesis, ChecksNodes):
+        nemesis.check_nodes(experiment.plan.node_names)
+    return nemesis

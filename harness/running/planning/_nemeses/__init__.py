@@ -1,0 +1,4 @@
+"""What a plan can add to any nemesis.
+
+`aiming` restricts it to some nodes, `turns` varies its options, and `nemesis_packages` names groups of nemeses.
+"""

@@ -1,0 +1,4 @@
+"""Turns a plan into its plugins.
+
+`experiment.resolve` creates all of them, and `factories.make` a single one.
+"""

@@ -1,0 +1,292 @@
+"""Creates the plugins that a plan names, and checks that they are compatible before anything starts.
+
+All usage errors are detected at this stage: unknown names and options, faults that the cluster cannot inject, and
+expectations that no checker supports. `resolve` depends only on the plan, so a stored run can also be judged on another
+machine. Only the nemesis package `all` depends on the machine, and a stored plan never contains `all`. `_admission`
+checks the current machine. Any later failure is caused by the harness or the target.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+from typing import Any, cast
+
+from splitbrain.harness.clusters.two_versions import TwoVersions
+from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts._layout import DelaysLinks, FollowsLayout, Layout
+from splitbrain.harness.contracts.checker import Budget, ReadsLogs
+from splitbrain.harness.contracts.claims import Claim
+from splitbrain.harness.contracts.cluster import ChecksOptions, Cluster, SupervisedCluster
+from splitbrain.harness.contracts.errors import Unsupported, UsageError
+from splitbrain.harness.contracts.faults import family_of, spans
+from splitbrain.harness.contracts.nemesis import MeetsTarget, Nemesis
+from splitbrain.harness.contracts.optional_attributes import OfTarget
+from splitbrain.harness.contracts.randomness import BranchingStreams, Streams
+from splitbrain.harness.contracts.service import system_of
+from splitbrain.harness.contracts.suggestions import did_you_mean, listed
+from splitbrain.harness.contracts.system import System
+from splitbrain.harness.contracts.target import MeetsWorkload, Target
+from splitbrain.harness.contracts.versions import Successor, Upgrades
+from splitbrain.harness.contracts.workload import Workload
+from splitbrain.harness.judging import judge
+from splitbrain.harness.judging._pass_rule.planned import Planned
+from splitbrain.harness.running.planning._loads import fixed_load, large_values, narrower_workloads
+from splitbrain.harness.running.planning._loads.scenario.description import Scenario
+from splitbrain.harness.running.planning._loads.scenario.target import scenario_of
+from splitbrain.harness.running.planning._nemeses import nemesis_packages
+from splitbrain.harness.running.planning._regions import regions
+from splitbrain.harness.running.planning._resolving.blame import about
+from splitbrain.harness.running.planning._resolving.claims import claims_of
+from splitbrain.harness.running.planning._resolving.clusters import cluster_class
+from splitbrain.harness.running.planning._resolving.factories import call, checker_factory, make
+from splitbrain.harness.running.planning._resolving.successor import successor_of
+from splitbrain.harness.running.planning._script import nemeses as planned_nemeses
+from splitbrain.harness.running.planning._script.entries import by_id
+from splitbrain.harness.running.planning._secrets import unmasked
+from splitbrain.harness.running.planning._secrets.confidential import Confidential
+from splitbrain.harness.running.planning.plan import Plan, PluginSpec
+
+
+@dataclass(frozen=True, slots=True)
+class Experiment:
+    """The plan and plugins of one run.
+
+    `cluster(run_id)` creates the cluster object, but does not create the nodes yet. `streams` are the random streams
+    for faults. `load_streams` are the random streams for everything else.
+    """
+
+    plan: Plan
+    target: Target
+    workload: Workload
+    nemeses: Sequence[Nemesis]
+    claims: Sequence[Claim]
+    streams: Streams
+    load_streams: Streams
+    cluster: Callable[[str], Cluster]
+    cluster_class: type[Cluster]
+    inspect: Callable[[Cluster], Awaitable[None]] | None = None
+    """A function that may examine the cluster when the load has ended. It is not called inside a supervisor."""
+    message_log: Path | None = None
+    """A file in which a simulation of real programs logs its messages, so that a failed run needs no replay."""
+    prepared: Sequence[Nemesis] = ()
+    """The nemeses that a scenario has announced. The plan does not schedule them."""
+    successor: Successor | None = None
+    """The next version of the target, if an upgrade is planned or announced."""
+
+    @property
+    def scenario(self) -> Scenario | None:
+        """The pytest function that is the load, if any."""
+        return scenario_of(self.target)
+
+    @property
+    def may_have_faults(self) -> bool:
+        return bool(self.nemeses or self.scenario)
+
+    @property
+    def needs(self) -> frozenset[str]:
+        """The capabilities with which the cluster must be created."""
+        return frozenset().union(*(nemesis.needs for nemesis in (*self.nemeses, *self.prepared)))
+
+    @property
+    def budget(self) -> Budget:
+        return Budget(self.plan.budget.check, self.plan.budget.memory)
+
+    @property
+    def system(self) -> System:
+        """The roles of the plan's nodes."""
+        return system_of(self.target, self.plan.node_names)
+
+    @property
+    def layout(self) -> Layout:
+        """The regions of the plan's nodes and of their clients."""
+        return regions.layout_of(self.plan.regions, self.system, needs_round_trips=False)
+
+    @property
+    def planned(self) -> Planned:
+        """The facts of the plan that the rule for a pass needs."""
+        listed = self.plan.families if self.plan.faults else set(map(family_of, self.plan.timed_faults))
+        scripted = [id for id in by_id(self.plan.script) if not self.plan.faults or id in self.plan.faults]
+        return Planned(list(self.system.roles.values()), listed, marks_end=True, scripted=scripted)
+
+    @property
+    def confidential(self) -> Confidential:
+        """The secrets that must not be stored."""
+        return secrets_of(self.plan)
+
+    def judge(self, history: Any, logs: Path | None = None) -> list[judge.ClaimVerdict]:
+        """Judges every claim of the experiment from the stored history and node logs, with their secrets restored."""
+        masks = self.confidential.masks
+        reads_logs = any(_may_read_logs(claim.expect.name) for claim in self.claims)
+        own = self._own_families(history)
+        with unmasked.logs(logs if reads_logs else None, masks) as original_logs:
+            verdicts = judge.judge(
+                unmasked.history(history, masks),
+                self.claims,
+                workload=self.workload,
+                families=[*self.plan.families, *own],
+                checkers=checker_factory,
+                budget=self.budget,
+                logs=original_logs or logs,
+                planned=replace(self.planned, listed={*self.planned.listed, *own}),
+            )
+        return [unmasked.masked_again(verdict, masks) for verdict in verdicts]
+
+    def _own_families(self, history: Any) -> list[str]:
+        """Returns the fault families that only a scenario injected. They must have taken effect, like the plan's."""
+        injected = dict.fromkeys(span.family for span in spans(history)) if self.scenario else ()
+        return [family for family in injected if family not in self.plan.families]
+
+
+def _may_read_logs(checker: str) -> bool:
+    factory = checker_factory(checker) if checker in plugins.names("checkers") else None
+    return not isinstance(factory, type) or issubclass(factory, ReadsLogs)
+
+
+def resolve(plan: Plan) -> Experiment:
+    """Loads and creates every plugin of a plan.
+
+    Raises `UsageError` for an invalid plan. The error's `fields` attribute names the invalid plan fields.
+    """
+    with about("target"):
+        target: Target = make("targets", plan.target)
+    plan = narrower_workloads.widened(plan, target)
+    if (names := list(OfTarget(target).node_names or ())) != list(plan.names):
+        plan = plan.model_copy(update={"names": names})
+    with about("cluster"):
+        found: Any = cluster_class(plan.cluster, target)
+        if isinstance(found, ChecksOptions):
+            found.check_options(plan.node_names, plan.cluster.options)
+    _check_cluster(plan, target)
+    with about("target"):
+        system = system_of(target, plan.node_names)
+    layout = _layout(plan, system, found)
+    if layout and isinstance(target, FollowsLayout):
+        target = target.for_layout(layout, plan.target.options)
+    with about("nemeses"):
+        plan = nemesis_packages.expand(plan, target, found, make)
+    for field, fault in [*(("faults", id) for id in plan.faults), *(("fault_times", id) for id in plan.fault_times)]:
+        if family_of(fault) not in plan.families:
+            raise UsageError(
+                f"{field}: {fault} does not match any nemesis of this plan; its nemeses are {listed(plan.families)}"
+            )
+    with about("workload"):
+        plan, workload = _with_workload(plan, layout, system, found)
+    if plan.workload.name not in target.workloads:
+        with about("workload", "target"):
+            raise Unsupported(
+                f"target {plan.target.name!r} has no client for workload {plan.workload.name!r}: "
+                f"{did_you_mean(plan.workload.name, target.workloads)}it has {listed(target.workloads)}"
+            )
+    if plan.value_size:
+        with about("value_size", "workload"):
+            large_values.require(target, plan.workload.name)
+    if isinstance(target, MeetsWorkload):
+        with about("workload", "target"):
+            target.meet(workload)
+    with about("nemeses", "target"):
+        created = list(planned_nemeses.of_plan(plan, system, layout, partial(make, "nemeses")))
+        made, nemeses = [plugin for plugin, _ in created], [nemesis for _, nemesis in created]
+        for nemesis in nemeses:
+            if isinstance(nemesis, MeetsTarget):
+                nemesis.meet(target)
+        prepared = _prepared(target)
+        successor = None
+        if upgrades := next((one for one in (*made, *prepared) if isinstance(one, Upgrades)), None):
+            upgrades.meet_successor(successor := successor_of(plan, target, upgrades, partial(make, "targets")))
+    with about("expect"):
+        claims = claims_of(plan, target)
+        judge.validate(claims, workload, checker_factory)
+    load = (BranchingStreams if plan.branch else Streams)(plan.seed if plan.load_seed is None else plan.load_seed)
+
+    def cluster(run_id: str) -> Cluster:
+        def with_nodes(nodes: Sequence[str]) -> Any:
+            created = call(found, plan.cluster, nodes=nodes, streams=load, run_id=run_id)
+            if isinstance(created, DelaysLinks) and (delays := layout.delays_ms()):
+                created.delay_links(delays)
+            return created
+
+        nodes = plan.node_names
+        return cast(Cluster, TwoVersions(with_nodes, nodes, successor) if successor else with_nodes(nodes))
+
+    return Experiment(
+        plan,
+        target,
+        workload,
+        nemeses,
+        claims,
+        Streams(plan.seed),
+        load,
+        cluster,
+        found,
+        prepared=prepared,
+        successor=successor,
+    )
+
+
+def _prepared(target: Target) -> list[Nemesis]:
+    """Creates the nemeses that the target's scenario announces."""
+    scenario = scenario_of(target)
+    try:
+        parts = [PluginSpec.of(entry) for entry in (scenario.prepare if scenario else ())]
+    except ValueError as problem:
+        raise UsageError(f"prepare: {problem}") from None
+    nemeses = [make("nemeses", part) for part in parts]
+    for nemesis in nemeses:
+        if isinstance(nemesis, MeetsTarget):
+            nemesis.meet(target)
+    return nemeses
+
+
+def _layout(plan: Plan, system: System, cluster: type[Cluster]) -> Layout:
+    """Checks and returns the plan's layout. On a real network, the regions are only labels."""
+    is_real = getattr(cluster, "has_real_network", False)
+    layout = regions.layout_of(plan.regions, system, needs_round_trips=not is_real)
+    if layout.delays_ms() and not is_real and not issubclass(cluster, DelaysLinks):
+        with about("cluster", "regions"):
+            raise Unsupported(f"cluster {plan.cluster.name} cannot delay the links between regions: use --cluster sim")
+    return layout
+
+
+def _with_workload(plan: Plan, layout: Layout, system: System, cluster: type[Cluster]) -> tuple[Plan, Workload]:
+    """Creates the workload. Fixed arrivals get the clients that they need, unless the plan sets their number."""
+    workload: Workload = make("workloads", plan.workload, concurrency=plan.concurrency)
+    rate = fixed_load.fixed_rate(plan, workload)
+    if rate is None or "concurrency" in plan.model_fields_set:
+        return plan, workload
+    are_free = plan.cluster.name == "sim" and not issubclass(cluster, SupervisedCluster)
+    concurrency = fixed_load.clients_needed(plan, rate, layout, len(system.serving), are_free=are_free)
+    workload = make("workloads", plan.workload, concurrency=concurrency)
+    return plan.model_copy(update={"concurrency": concurrency}), workload
+
+
+def _check_cluster(plan: Plan, target: Target) -> None:
+    needed = OfTarget(target).nodes_needed
+    if needed and plan.nodes != needed:
+        with about("nodes"):
+            nodes = "one node" if needed == 1 else f"{needed} nodes"
+            fix = "its file sets the number of nodes, so leave out --nodes" if plan.names else f"add --nodes {needed}"
+            raise UsageError(f"{plan.target.name} runs on {nodes}, not on {plan.nodes}: {fix}")
+    if packages_of(plan, target) and plan.cluster.name in ("docker", "ssh"):
+        with about("cluster", "target"):
+            raise Unsupported(
+                f"{plan.target.name} is a local download, which {plan.cluster.name} nodes cannot access: "
+                "use --cluster sim or process"
+            )
+
+
+def packages_of(plan: Plan, target: Target) -> Sequence[Any]:
+    """Returns the packages to download for a run.
+
+    These are the plan's packages and the packages that the target needs.
+    """
+    return [*plan.packages, *getattr(getattr(target, "service", None), "downloads", ())]
+
+
+def secrets_of(plan: Plan) -> Confidential:
+    """Looks up the secrets that the options of a plan's plugins refer to."""
+    parts = (plan.target, plan.cluster, plan.workload, *plan.nemeses)
+    settings = [*(part.options for part in parts), *(entry.options for entry in plan.script)]
+    return Confidential.of([*settings, [part.name for part in parts], plan.node_names])
