@@ -10,7 +10,8 @@ CARGO_TEST := cargo test --quiet --manifest-path core/Cargo.toml --workspace --e
 # Tests start Python hundreds of times; without cached bytecode, each process would compile its modules again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo setup test test-python test-rust test-system test-long provide coverage selftest expected lint wheel bench clean
+.PHONY: demo setup check test test-python test-rust test-system test-long durations provide coverage selftest expected
+.PHONY: lint ruff imports mypy rustfmt clippy wheel try-wheel bench clean
 .DEFAULT_GOAL := demo
 
 $(VENV)/.built: pyproject.toml $(CORE)
@@ -30,6 +31,10 @@ demo: $(VENV)/.built
 
 setup: $(SYSTEM) $(LINT)
 
+check: ruff imports
+	@$(BIN)/python -m compileall -q $(PACKAGES)
+	@$(BIN)/python -m tools.suite.check $(ARGS)
+
 # Each half leaves a core idle at times, so they run in parallel.
 test: $(VENV)/.built
 	@$(MAKE) --no-print-directory --jobs 2 --keep-going test-python test-rust
@@ -46,15 +51,17 @@ provide:
 	@tools/provide.sh
 
 test-system: provide $(SYSTEM)
-	tools/test-tier.sh $(BIN)/python system -q $(ARGS)
+	$(BIN)/python -m tools.suite.sessions --tier system $(ARGS)
 	$(CARGO_TEST) --test system
 
+SHARD ?= all
 test-long: $(SYSTEM)
 	tools/provide.sh --long
-	tools/test-tier.sh $(BIN)/python long -q $(ARGS)
-	SPLITBRAIN_TEST_LONG=1 CARGO_PROFILE_DEV_OPT_LEVEL=1 $(MAKE) test
-	$(BIN)/splitbrain selftest
-	tools/try-install.sh $(PYTHON) git+file://$(CURDIR)
+	$(BIN)/python -m tools.suite.long --shard $(SHARD) $(ARGS)
+
+durations: $(TEST)
+	$(if $(ARGS),,$(error name the tests to measure, as in ARGS=tests/cli/test_run.py or ARGS="--tier quick"))
+	$(BIN)/python -m pytest -q -p tools.suite.recording --tier all $(ARGS)
 
 # The deselected test limits file sizes, which also breaks the data file of coverage.
 coverage: $(TEST)
@@ -77,23 +84,38 @@ expected:
 		cp "$$work/output" $(PROGRAMS)/$$name.expected || { echo "$$name failed" >&2; exit 1; }; \
 	done
 
-lint: $(LINT)
+# mypy uses one core, so clippy runs beside it.
+lint: ruff imports rustfmt
+	@$(MAKE) --no-print-directory --jobs 2 --keep-going mypy clippy
+
+ruff: $(LINT)
 	$(BIN)/ruff check $(SOURCES)
 	$(BIN)/ruff format --check $(SOURCES)
+
+imports: $(LINT)
+	@output=$$($(BIN)/lint-imports 2>&1) || { echo "$$output"; exit 1; }
+
+mypy: $(LINT)
 	$(BIN)/mypy
-	$(BIN)/lint-imports
+
+rustfmt:
 	cargo fmt --manifest-path core/Cargo.toml --all --check
-	cargo clippy --quiet --manifest-path core/Cargo.toml --workspace --all-targets --test system -- -D warnings
+
+clippy:
+	MAKEFLAGS= cargo clippy --quiet --manifest-path core/Cargo.toml --workspace --all-targets --test system -- -D warnings
 
 # Builds dist/*.whl for this platform and every Python from 3.11 on.
 wheel: $(VENV)/.built
 	$(BIN)/maturin build --release --interpreter $(BIN)/python --out dist
+
+try-wheel:
+	tools/try-wheel.sh
 
 bench: $(SYSTEM)
 	for bench in $$(grep -l __main__ benchmarks/*.py); do echo "== $$bench"; $(BIN)/python -m benchmarks.$$(basename $$bench .py) || exit 1; done
 
 clean:
 	-test -x $(BIN)/splitbrain && $(BIN)/splitbrain clean
-	rm -rf $(VENV) core/target build dist runs .coverage .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache
+	rm -rf $(VENV) core/target build dist runs .test-results .coverage .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache
 	find $(SOURCES) -name __pycache__ -prune -exec rm -rf {} +
 	rm -f harness/_core*.so

@@ -8,7 +8,7 @@ if ! [ -x "$venv/bin/maturin" ]; then
     echo "installing the build tool ..." >&2
     "$venv/bin/python" -m pip install --quiet --disable-pip-version-check 'maturin>=1.9,<2'
 fi
-echo "building the Rust core: about a minute on four cores, two on two ..." >&2
+echo "building the Rust core: 2 to 6 minutes on two cores ..." >&2
 VIRTUAL_ENV=$(cd "$venv" && pwd) "$venv/bin/maturin" develop --release
 # Simulated programs cannot write bytecode, so each would compile these modules again.
 "$venv/bin/python" -m compileall -q harness checkers workloads nemeses targets reports src/splitbrain

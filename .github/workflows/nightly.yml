@@ -7,13 +7,34 @@ permissions:
   contents: read
 
 jobs:
-  long:
+  shards:
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    outputs:
+      numbers: ${{ steps.list.outputs.numbers }}
     steps:
       - uses: actions/checkout@v4
-      - uses: ./.github/actions/prepare
-      - run: sudo --preserve-env env "PATH=$PATH" SPLITBRAIN_TEST_STRICT=1 make test-long
+      - id: list
+        run: |
+          numbers=$(python3 -m tools.suite.shards)
+          echo "numbers=$numbers" >>"$GITHUB_OUTPUT"
+
+  long:
+    needs: shards
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: ${{ fromJSON(needs.shards.outputs.numbers) }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    env:
+      SHARD: ${{ matrix.shard }}
+    steps:
+      - uses: actions/checkout@v4
+      - uses: ./.github/actions/job
+        with: {name: long}
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with: {name: "long-${{ matrix.shard }}", path: .test-results/, include-hidden-files: true}
 
   # Users' machines: an ordinary user, and newer Pythons. Ubuntu forbids user namespaces by default.
   quick:

@@ -6,6 +6,7 @@ import pytest
 
 from splitbrain.harness.contracts.verdict import Verdict
 from tests.api.memory import judged
+from tests.tiers import examples
 
 CARDS = "/boards/{id}/cards"
 
@@ -50,8 +51,8 @@ def test_a_finding_quotes_the_requests_that_prove_it() -> None:
 
 
 @pytest.mark.parametrize("quirk", ["reuses-ids", "late-lists", "errors-after-commit", "eventually-consistent"])
-def test_a_harmless_quirk_is_no_violation(quirk: str, seeds: range) -> None:
-    for seed in seeds:
+def test_a_harmless_quirk_is_no_violation(quirk: str) -> None:
+    for seed in range(examples(2, 100)):
         verdict = judged(quirk, seed=seed, is_killed=seed % 2 == 0)
         assert verdict.verdict is Verdict.PASS, (seed, verdict.why, verdict.anomalies[:1])
 

@@ -1,0 +1,141 @@
+"""`make test-long` divides its cases evenly, continues after a failure, and resumes."""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tools.suite import checkout, long, sessions, shards
+from tools.suite.durations import Durations
+from tools.suite.journal import NOT_RUN, Journal
+
+COSTS = {f"tests/test_{number % 7}.py::test[{number}]": float(number % 30) for number in range(300)}
+
+
+@pytest.mark.parametrize("count", [None, 1, 7, 500])
+def test_every_case_is_in_one_shard(count: int | None) -> None:
+    costs = COSTS | {"tests/test_1.py::unmeasured": None, "tests/test_1.py::huge": 2000}
+    assert sorted(case for shard in shards.split(costs, count) for case in shard) == sorted(costs)
+
+
+def test_shards_are_even_and_independent_of_the_order_of_the_list() -> None:
+    divided = shards.split(COSTS)
+    assert divided == shards.split(dict(reversed(COSTS.items())))
+    for shard in divided:
+        assert sum(COSTS[case] for case in shard) == pytest.approx(shards.SHARD_S, rel=0.2)
+
+
+def test_commits_choose_each_shard() -> None:
+    everything = long.chosen_shards("all", COSTS, "0")
+    chosen = [name for commit in range(len(everything)) for name in long.chosen_shards("commit", COSTS, f"{commit:x}")]
+    assert chosen == list(everything)
+    assert long.chosen_shards("2", COSTS, "0") == {"2/9": everything["2/9"]}
+    assert list(long.chosen_shards("2/3", COSTS, "0")) == ["2/3"]
+
+
+@pytest.mark.parametrize("choice", ["0", "10", "4/3", "1/0", "first", ""])
+def test_a_shard_that_does_not_exist_is_refused(choice: str) -> None:
+    with pytest.raises(ValueError, match="expected"):
+        long.chosen_shards(choice, COSTS, "0")
+
+
+@pytest.mark.usefixtures("repository")
+def test_uncommitted_changes_have_results_of_their_own() -> None:
+    states = [checkout.state()]
+    for name, text in [("new.py", "1"), ("new.py", "2"), ("pytest.ini", "")]:
+        Path(name).write_text(text)
+        states.append(checkout.state())
+    assert states[0] == checkout.commit()
+    assert len(set(states)) == 4
+    Path("ignored.log").touch()
+    assert checkout.state() == states[-1]
+
+
+def test_a_line_that_was_cut_short_loses_only_its_own_result(tmp_path: Path) -> None:
+    journal = Journal(tmp_path / "results.jsonl")
+    journal.path.write_text('{"case": "a", "outc')
+    journal.add(case="b", outcome="passed")
+    assert journal.outcomes(["a", "b"]) == {"a": NOT_RUN, "b": "passed"}
+
+
+def test_a_stored_failure_counts_until_it_is_discarded(repository: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    Durations({"long": {"a.py::test": 1}}).save(repository)
+    journal = Journal(long.RESULTS / f"{checkout.state()}.jsonl")
+    journal.add(case="a.py::test", outcome="failed")
+
+    def passing(_: list[str]) -> bool:
+        journal.add(case="a.py::test", outcome="passed")
+        return True
+
+    monkeypatch.setattr(sessions, "run", passing)
+    assert not long.main([])
+    assert not long.main(["--again", "skipped"])
+    assert long.main(["--again", "failed"])
+
+
+def test_a_case_that_never_ran_is_no_success(repository: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    Durations({"long": {"a.py::renamed": 1}}).save(repository)
+    monkeypatch.setattr(sessions, "run", lambda _: True)
+    assert not long.main([])
+
+
+TESTS = """
+import os, pathlib, time, pytest, tests.tiers
+
+tests.tiers._obstacle = lambda marker: None
+
+@pytest.fixture(autouse=True)
+def logged(request):
+    yield
+    with open("ended.log", "a") as log:
+        print(request.node.name, file=log)
+
+def test_fails(): assert False
+def test_crashes(): os._exit(1)
+def test_skips(): pytest.skip()
+def test_quick(): pass
+
+@pytest.mark.process
+@pytest.mark.xdist_group("process")
+def test_real(): pass
+
+@pytest.mark.alone
+def test_alone(): pass
+
+def test_waits():
+    if os.path.exists("pipe.log"):
+        pathlib.Path("pipe.log").write_text(str(os.getpid()))
+        time.sleep(600)
+"""
+
+
+def test_a_run_continues_after_failures_and_resumes_after_an_interruption(repository: Path) -> None:
+    Path("tests/test_a.py").write_text(TESTS)
+    Path("tests/test_b.py").write_text("import no_such_module")
+    costs = {f"tests/test_a.py::test_{name}": 9 for name in ("fails", "crashes", "skips", "real", "alone")}
+    Durations({"long": costs | {"tests/test_a.py::test_waits": 10, "tests/test_b.py::test": 540}}).save(repository)
+    command = [sys.executable, "-m", "tools.suite.long"]
+    os.mkfifo("pipe.log")
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as first:
+        try:
+            worker = int(Path("pipe.log").read_text())
+        finally:
+            first.send_signal(signal.SIGINT)
+        assert "7 cases: " in first.communicate()[0]
+    assert first.returncode == sessions.INTERRUPTED
+    assert "test_waits" in Path("ended.log").read_text()
+    with pytest.raises(ProcessLookupError):
+        os.kill(worker, 0)
+
+    Path("pipe.log").unlink()
+    second = subprocess.run(command, capture_output=True, text=True)
+    assert second.returncode == 1
+    assert "shard 1/2: 0 of 1 cases to run" in second.stdout
+    assert "7 cases: 3 passed, 3 failed, 1 skipped, 0 not run" in second.stdout
+    ended = Path("ended.log").read_text().split()
+    assert [ended.count(name) for name in ("test_fails", "test_waits", "test_quick")] == [1, 2, 0]

@@ -1,0 +1,91 @@
+"""The stored results of the long tier, and a pytest plugin that adds each case as soon as it has finished."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.tiers import CLUSTERS
+from tools.suite.durations import file_of
+
+NOT_RUN = "not run"
+
+
+@dataclass(frozen=True)
+class Journal:
+    """A file of JSON lines, to which several sessions append at once. The last line about a case counts."""
+
+    path: Path
+
+    def add(self, **row: Any) -> None:
+        self.path.parent.mkdir(exist_ok=True)
+        with self.path.open("ab", buffering=0) as file:
+            # The newline comes first, so that a line that a crash has cut short does not damage this one.
+            file.write(b"\n" + json.dumps(row).encode())
+
+    def outcomes(self, cases: Iterable[str]) -> dict[str, str]:
+        """Returns the outcome of each case. A file that failed or was skipped on import decides for its cases."""
+        outcomes = dict.fromkeys(cases, NOT_RUN)
+        for row in self._rows():
+            if row.get("case") in outcomes:
+                outcomes[row["case"]] = row["outcome"]
+            elif "file" in row:
+                for case, outcome in outcomes.items():
+                    if outcome == NOT_RUN and file_of(case) == row["file"]:
+                        outcomes[case] = row["outcome"]
+        return outcomes
+
+    def seconds(self) -> float:
+        """Returns the wall time of all shards so far."""
+        return sum(row["seconds"] for row in self._rows() if "shard" in row)
+
+    def _rows(self) -> list[dict[str, Any]]:
+        if not self.path.exists():
+            return []
+        rows = []
+        for line in self.path.read_text().splitlines():
+            with suppress(json.JSONDecodeError):
+                rows.append(json.loads(line))
+        return rows
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--journal", type=Path, help="the file to which results are appended")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    is_worker = hasattr(config, "workerinput")
+    if not is_worker:
+        config.pluginmanager.register(Writer(Journal(config.getoption("journal").absolute())))
+
+
+class Writer:
+    def __init__(self, journal: Journal) -> None:
+        self._journal = journal
+        self._reports: dict[str, list[pytest.TestReport]] = {}
+
+    def pytest_collectreport(self, report: pytest.CollectReport) -> None:
+        if not report.passed:
+            self._journal.add(file=report.nodeid, outcome=report.outcome, details=report.longreprtext)
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        self._reports.setdefault(report.nodeid, []).append(report)
+        # A case ends with its teardown, or with xdist's report that its worker has crashed.
+        if report.when in ("setup", "call"):
+            return
+        reports = self._reports.pop(report.nodeid)
+        case = report.nodeid
+        for group in CLUSTERS:
+            case = case.removesuffix(f"@{group}")
+        self._journal.add(
+            case=case,
+            outcome=max((each.outcome for each in reports), key=("passed", "skipped", "failed").index),
+            seconds=round(sum(each.duration for each in reports), 1),
+            details="".join(each.longreprtext for each in reports),
+        )

@@ -1,0 +1,67 @@
+"""Divides the long tier into shards of equal cost, without collecting it.
+
+`python -m tools.suite.shards` prints the numbers of the shards as JSON. It needs only the standard library.
+"""
+
+from __future__ import annotations
+
+import json
+import math
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from itertools import groupby
+from pathlib import Path
+
+from tools.suite.durations import SYSTEM_S_MAX, Durations, file_of
+
+SHARD_S = 540
+"""The sum of a shard's durations: five minutes of two cores, less a tenth for starting workers."""
+
+BATCH_S_MAX = SHARD_S / 10
+"""Neighbouring cases stay together up to this cost, to share fixtures. Larger batches would make shards uneven."""
+
+UNMEASURED_S = SYSTEM_S_MAX
+"""The cost assumed for a case without a duration: the least that places a new case in the long tier."""
+
+
+@dataclass
+class Batch:
+    cases: list[str] = field(default_factory=list)
+    seconds: float = 0.0
+
+    def add(self, cases: list[str], seconds: float) -> None:
+        self.cases += cases
+        self.seconds += seconds
+
+
+def split(durations: Mapping[str, float | None], count: int | None = None) -> list[list[str]]:
+    """Returns the cases of `count` shards; by default, of as many as the cost requires."""
+    batches = _batches(durations)
+    if count is None:
+        count = max(1, math.ceil(sum(batch.seconds for batch in batches) / SHARD_S))
+    shards = [Batch() for _ in range(count)]
+    for batch in sorted(batches, key=lambda batch: batch.seconds, reverse=True):
+        cheapest = min(shards, key=lambda shard: shard.seconds)
+        cheapest.add(batch.cases, batch.seconds)
+    return [shard.cases for shard in shards]
+
+
+def _batches(durations: Mapping[str, float | None]) -> list[Batch]:
+    batches = []
+    for _, cases in groupby(sorted(durations), file_of):
+        current = None
+        for case in cases:
+            seconds = durations[case]
+            if seconds is None:
+                batches.append(Batch([case], UNMEASURED_S))
+                continue
+            if current is None or current.seconds + seconds > BATCH_S_MAX:
+                current = Batch()
+                batches.append(current)
+            current.add([case], seconds)
+    return batches
+
+
+if __name__ == "__main__":
+    total = len(split(Durations.load(Path()).tiers["long"]))
+    print(json.dumps(list(range(1, total + 1))))
