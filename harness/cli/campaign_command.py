@@ -7,6 +7,7 @@ from typing import Any
 
 import click
 
+from splitbrain.harness.cli._manual.option_groups import GroupedCommand
 from splitbrain.harness.cli._options.options import (
     CAMPAIGN_RUNS,
     bug_option,
@@ -20,7 +21,7 @@ from splitbrain.harness.cli._options.repeated_options import CommaList
 from splitbrain.harness.cli.completion import names, names_with_commas
 
 
-@click.command("campaign")
+@click.command("campaign", cls=GroupedCommand)
 @click.argument("targets", nargs=-1, required=True, metavar="TARGET...", shell_complete=names("targets"))
 @click.option(
     "--seeds",
@@ -103,12 +104,16 @@ from splitbrain.harness.cli.completion import names, names_with_commas
 def command(targets: tuple[str, ...], runs_root: Path, as_json: bool, **given: Any) -> int:
     """Measure TARGETs, and search them with workloads and faults that suit what was measured.
 
+    A TARGET is a compose file, a target file, a pytest scenario as FILE.py::TEST, or a name from `splitbrain list
+    targets`. A file with the setting `api` is tested from its OpenAPI description.
+
     The summary lists each distinct failure once, and gives the statistical confidence in each claim. Every run is
     recorded, and failing runs are saved. Running the command again with the same name continues after the last seed.
     The exit code covers only the runs of the current invocation.
 
     \b
     Examples:
+      splitbrain campaign compose.yaml --cpu-budget 10m --stop-on-violation
       splitbrain campaign raft --seeds 500
       splitbrain campaign etcd --cluster docker --budget 8h --time 60s --name nightly
       splitbrain campaign raft paxos --nemesis partition,kill --json

@@ -7,12 +7,13 @@ from typing import Any
 
 import click
 
+from splitbrain.harness.cli._manual.option_groups import GroupedCommand
 from splitbrain.harness.cli._options.batch_options import batch_options
 from splitbrain.harness.cli._options.options import json_option, plan_options, runs_option
 from splitbrain.harness.cli.completion import names
 
 
-@click.command("compare")
+@click.command("compare", cls=GroupedCommand)
 @click.argument("targets", nargs=-1, metavar="TARGET...", shell_complete=names("targets"))
 @click.option("--all", "every", is_flag=True, help="Compare all installed targets that run in the simulator.")
 @plan_options

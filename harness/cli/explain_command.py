@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 def command(
     run: Path, claim: str | None, budget: str, as_json: bool, jobs: int | None = None, cpu_budget: str | None = None
 ) -> int:
-    """Find out by experiment why the failed RUN fails.
+    """Find out why RUN failed, by repeating it with other faults and seeds.
 
     Reports which faults are necessary, from which moment the failure was likely, and which log lines occur only in
     failing runs. The run's report.html and finding.md then open with the result, also after an interrupt. The exit code

@@ -7,11 +7,12 @@ from typing import Any
 
 import click
 
+from splitbrain.harness.cli._manual.option_groups import GroupedCommand
 from splitbrain.harness.cli._options.batch_options import batch_options
 from splitbrain.harness.cli._options.options import json_option, quota_option, ray_option, runs_option
 
 
-@click.command("gate")
+@click.command("gate", cls=GroupedCommand)
 @click.argument("claims_file", type=click.Path(path_type=Path), metavar="CLAIMS.yaml")
 @batch_options()
 @ray_option

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     help="Show only these kinds: violation, phase, fault, program, assertion, operation, exchange, log, wait.",
 )
 @click.option("--errors", is_flag=True, help="Show only errors, warnings, and failed operations and exchanges.")
-@click.option("--since", metavar="TIME", help="Start at this time, such as 12.5s. The load begins at 0.")
+@click.option("--since", metavar="TIME", help="Start at this time, such as 12.5s. The load phase begins at 0.")
 @click.option("--until", metavar="TIME", help="Stop at this time.")
 @json_option
 def command(

@@ -7,6 +7,7 @@ import shlex
 
 import click
 
+from splitbrain.harness.cli._manual.option_groups import GroupedCommand
 from splitbrain.harness.cli.output import echo
 
 FAULTS = ("partition", "kill", "pause", "clock", "packet")
@@ -14,7 +15,7 @@ FAULTS = ("partition", "kill", "pause", "clock", "packet")
 _WORD = re.compile(r"(?P<lead>\W*)(?P<name>[^\s=]*)")
 
 
-class PassesArguments(click.Command):
+class PassesArguments(GroupedCommand):
     """A click command that passes its extra arguments (`args`) to another program.
 
     Arguments after `--` are always passed. As in Maelstrom, other positional arguments are also passed, unless they

@@ -25,9 +25,9 @@ _GROUPS = {
     "Test a system": {
         "new": "Generate a starter target file, server and client.",
         "run": "Test one target under faults and check its claims.",
-        "campaign": "Test with new seeds and random faults for hours, for nightly jobs.",
+        "campaign": "Measure a system, and search for the faults that break it.",
         "gate": "Check all claims in a file, for CI jobs.",
-        "lint": "Check claims files for errors without running them.",
+        "lint": "Check claims files, targets and plans without running them.",
         "compare": "Test several targets under the same faults and compare them.",
         "maelstrom": "Run programs written for Maelstrom, unchanged.",
     },
@@ -45,6 +45,7 @@ _GROUPS = {
         "export": "Write a run to one file that replays on another machine.",
     },
     "Explore splitbrain": {
+        "docs": "Print a page of the manual.",
         "list": "List installed targets, workloads, nemeses, checkers and clusters.",
         "bugs": "List published bugs of real systems, and reproduce them.",
         "selftest": "Check that planted bugs are found and that correct stores pass.",
@@ -57,6 +58,9 @@ _GROUPS = {
 }
 
 _COMMANDS = [name for group in _GROUPS.values() for name in group]
+
+_PRIVATE_MODULES = {"docs": "_manual.docs_command"}
+"""The modules of commands that are in a private package. Any other command is in `NAME_command`."""
 
 _INTERRUPTED = 130
 
@@ -88,7 +92,8 @@ class _LazyGroup(click.Group):
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         if cmd_name not in _COMMANDS:
             return None
-        command: click.Command = import_module(f"splitbrain.harness.cli.{cmd_name}_command").command
+        module = _PRIVATE_MODULES.get(cmd_name, f"{cmd_name}_command")
+        command: click.Command = import_module(f"splitbrain.harness.cli.{module}").command
         return command
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
@@ -124,7 +129,9 @@ def cli() -> None:
 
     Runs concurrent clients against a cluster, injects faults, records every operation, and checks the recorded history
     against the consistency and availability that the system claims. The system under test, or target, is a compose
-    file, a target file, or a name from `splitbrain list targets`.
+    file, a target file, a pytest scenario, or a name from `splitbrain list targets`.
+
+    If a message names a page such as docs/gate.md, read it with `splitbrain docs docs/gate.md`.
 
     \b
     Exit codes:

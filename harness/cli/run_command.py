@@ -8,12 +8,13 @@ from typing import Any
 
 import click
 
+from splitbrain.harness.cli._manual.option_groups import GroupedCommand
 from splitbrain.harness.cli._options.options import json_option, plan_options, runs_option
 from splitbrain.harness.cli.completion import names
 from splitbrain.harness.cli.output import echo
 
 
-@click.command("run")
+@click.command("run", cls=GroupedCommand)
 @click.argument("target", required=False, shell_complete=names("targets"))
 @plan_options
 @click.option(
@@ -28,7 +29,10 @@ def command(target: str | None, plan_file: Path | None, runs_root: Path, as_json
     """Test TARGET under faults and check its claims.
 
     TARGET is a compose file, a target file, or a name from `splitbrain list targets`, optionally followed by
-    :OPTION=VALUE,... The exit code is 0 if all claims hold, 1 if one was violated, and 3 if the run was inconclusive.
+    :OPTION=VALUE,... It can also be a pytest scenario, as FILE.py::TEST. A file with the setting `api` is tested from
+    its OpenAPI description.
+
+    The exit code is 0 if all claims hold, 1 if one was violated, and 3 if the run was inconclusive.
 
     \b
     Examples:
@@ -36,6 +40,7 @@ def command(target: str | None, plan_file: Path | None, runs_root: Path, as_json
       splitbrain run multi-leader --nemesis partition --expect linearizable
       splitbrain run quorum:r=1,w=1 --nemesis partition --expect linearizable
       splitbrain run compose.yaml --nemesis kill
+      splitbrain run test_orders.py::test_every_order_ships --nemesis kill
       splitbrain run --plan plan.yaml
     """
     from splitbrain.harness.cli import show
