@@ -38,7 +38,7 @@ class Kind(Enum):
 
     FIXED = "Defects that a later version fixed"
     AVOIDABLE = "Behaviour that a setting or a different use avoids"
-    OWN_FINDING = "Defects found by splitbrain"
+    OWN_FINDING = "Findings of splitbrain that can be reproduced by name"
 
 
 class Release(Strict):

@@ -84,7 +84,8 @@ def test_the_page_separates_fixed_defects_from_avoidable_behaviour_and_own_findi
     fixed, avoidable, own = pages.page(bugs).split("\n## ")[1:4]
     assert fixed.startswith("Defects that a later version fixed (1)") and "[pysyncobj-restart]" in fixed
     assert avoidable.startswith("Behaviour that a setting") and "[etcd-locks]" in avoidable
-    assert own.startswith("Defects found by splitbrain (1)") and "[pysyncobj-lost-success]" in own
+    assert own.startswith("Findings of splitbrain that can be reproduced by name (1)")
+    assert "[pysyncobj-lost-success]" in own
 
 
 def test_the_recorded_campaigns_can_still_be_read() -> None:
