@@ -13,7 +13,8 @@ from pathlib import Path
 
 import yaml
 
-from splitbrain.harness.contracts._load.command_suite import WORKLOAD
+from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts._load.traits import traits_of
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.foreign_text import printable
@@ -126,7 +127,8 @@ def _setting(plan: Plan, run: RunData) -> str:
     nodes = f"{count(plan.nodes, 'node')} {where}"
     names = list(dict.fromkeys(_code(str(invoked.key)) for invoked, _ in commands(run.history)))
     tests = f"test command{'s' * (len(names) > 1)} {', '.join(names)}"
-    if plan.workload.name != WORKLOAD:
+    is_installed = plan.workload.name in plugins.names("workloads")  # a report imports no module that a plan names
+    if not is_installed or traits_of(plan.workload.name).has_clients:
         load = f"{count(plan.concurrency, 'client')} ran the workload {_code(plan.workload.name)} against {nodes}"
         load += f", followed by the {tests}" if names else ""
     else:

@@ -45,7 +45,7 @@ def of_other_claims(outcome: Outcome, expectations: Sequence[Any]) -> list[Claim
     expected = claims_of(expecting, experiment.target) if expectations else []
     promised = [
         claim
-        for claim in experiment.target.claims
+        for claim in experiment.offer.claims
         if claim.speaks_for(plan.workload.name, plan.families) and claim.id not in plan.skip
     ]
     # The plan's own expectation of a checker, with its options, takes the place of the target's.

@@ -14,8 +14,6 @@ from __future__ import annotations
 import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import Any
 
 from splitbrain.harness.batch._workers.parallel import Task
@@ -26,12 +24,11 @@ from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.contracts.target import Bug, Target, Trial
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running._launch.run import Outcome, attempt
+from splitbrain.harness.running._launch.run import Outcome, launch
 from splitbrain.harness.running.planning._reading.spellings import target_and_options
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning._resolving.factories import make
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
-from splitbrain.harness.running.run_directory import RunFolder
 
 APART = 1000
 """The number of seeds reserved for each search. With 1000, repeated searches start at the seeds 0, 1000, 2000, etc."""
@@ -214,9 +211,8 @@ def _fields(trial: Trial, target: str, seed: int, **more: Any) -> dict[str, Any]
 
 
 def _attempt(experiment: Experiment) -> Outcome:
-    with TemporaryDirectory(prefix="splitbrain-selftest-") as directory:
-        folder = RunFolder.create(Path(directory), experiment.plan.target.name, experiment.plan.seed)
-        return attempt(experiment, folder)
+    with launch(experiment) as run:
+        return run.attempt()
 
 
 def _shown(outcome: Outcome, bug: Bug) -> tuple[str, str, str] | None:

@@ -9,7 +9,7 @@ import yaml
 from splitbrain.harness.batch._comparing import conditions, contenders
 from splitbrain.harness.batch._comparing.comparison import judged_on_something
 from splitbrain.harness.contracts.errors import PlanError, UsageError
-from splitbrain.harness.running._launch.learning import described, notebook_of
+from splitbrain.harness.running.execution._loads.clients import load_class
 from splitbrain.harness.running.planning._reading import documents
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
@@ -45,8 +45,8 @@ def _check_contenders(file: Path) -> None:
 
 def _check(plan: Plan, file: Path) -> None:
     try:
-        if notebook := notebook_of(resolve(plan)):
-            notebook.recall(described(plan))
+        experiment = resolve(plan)
+        load_class(experiment.workload).lint(experiment)
     except PlanError:
         raise
     except UsageError as problem:

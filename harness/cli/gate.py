@@ -17,9 +17,9 @@ from splitbrain.harness.batch._gate.baseline import Accepted
 from splitbrain.harness.batch._gate.claims_file import Case
 from splitbrain.harness.batch._workers import machines
 from splitbrain.harness.cli import gate_table
-from splitbrain.harness.cli._learning import informed_plan
 from splitbrain.harness.cli._options.batch_options import limit_s
 from splitbrain.harness.cli._options.plan_from_options import quotas_from
+from splitbrain.harness.cli._preparing import prepared_plan
 from splitbrain.harness.cli.gate_progress import GateProgress
 from splitbrain.harness.cli.output import echo, saving, settled
 from splitbrain.harness.contracts import files, plugins
@@ -42,7 +42,7 @@ def run_gate(path: Path, budget: str | None, jobs: int | None, as_json: bool, **
     quotas = quotas_from(given)
     in_file = claims_file.load(path)
     cases = [replace(case, plan=case.plan.with_quotas(quotas)) for case in _admitted(in_file, given["only"])]
-    cases = [replace(case, plan=informed_plan(case.plan, given["runs_root"])) for case in cases]
+    cases = [replace(case, plan=prepared_plan(case.plan, given["runs_root"])) for case in cases]
     not_run = {case.name for case in in_file} - {case.name for case in cases}
     accepted = baseline.load(given["baseline"]) if given["baseline"] and _reads_baseline(given) else []
     memory = given["runs_root"] / "gates" / f"{path.stem}.json"

@@ -44,7 +44,7 @@ def faults_to_try(experiment: Experiment) -> str:
 
     Faults that the target's claims cover are preferred.
     """
-    workload, claims = experiment.plan.workload.name, experiment.target.claims
+    workload, claims = experiment.plan.workload.name, experiment.offer.claims
     promised = [claim.nemeses for claim in claims if claim.workload == workload and not claim.expect.negated]
     most = max(promised, key=len, default=frozenset())
     usual = [family for family in PACKAGES["standard"] if family in most]

@@ -13,7 +13,7 @@ from typing import Any
 from pydantic import Field, ValidationError
 
 from splitbrain.harness.clusters import voidstar
-from splitbrain.harness.contracts._load.command_suite import WORKLOAD, CommandSuite
+from splitbrain.harness.contracts._load.command_suite import CommandSuite
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.observations import ASSERTIONS
 from splitbrain.harness.contracts.system import ALL_FAULTS, READY_S, System, SystemNode
@@ -125,7 +125,7 @@ class Compose(Described):
     def command_suite(self, nodes: Sequence[str]) -> CommandSuite:
         """Returns the test commands. If nothing else checks the system, the services' ports show their health."""
         found = super().command_suite(nodes)
-        if found.commands or self._workload != WORKLOAD:
+        if found.commands or self._has_clients:
             return found
         return replace(found, ports={node: one.ports[0][0] for node, one in self._services.items() if one.ports})
 

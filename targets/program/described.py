@@ -16,6 +16,7 @@ from pydantic import ValidationError
 
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts._load.command_suite import WORKLOAD, CommandSuite
+from splitbrain.harness.contracts._load.traits import traits_of
 from splitbrain.harness.contracts.claims import Claim, Expectation
 from splitbrain.harness.contracts.client import Client
 from splitbrain.harness.contracts.cluster import Cluster, RunsCommands, StartsClients
@@ -106,12 +107,13 @@ class Described:
         self._programs: Programs | None = None
         self._results = {name: HttpResults(name) for name in fields.client.served}
         self._workload = self.workloads[0]
+        self._has_clients = self._workload != WORKLOAD
         self.large_values = [name for name in self.workloads if name != API]
 
     @property
     def guesses_client(self) -> bool:
         """Whether the load is the default HTTP API, because the file describes no client."""
-        return self._workload not in (WORKLOAD, API) and "client" not in self._fields.model_fields_set
+        return self._has_clients and self._workload != API and "client" not in self._fields.model_fields_set
 
     def port_of(self, node: str) -> int | None:
         """Returns the port on which a node serves clients, if any."""
@@ -123,7 +125,7 @@ class Described:
 
     def caveats(self, nodes: Sequence[str]) -> list[str]:
         """Returns notes on what a run leaves untested although the file suggests otherwise."""
-        if self._workload == WORKLOAD:
+        if not self._has_clients:
             return []
         notes = [
             f"the clients connect to port {self.port_of(node)} of {node}, and never to {listed(map(str, others))}: "
@@ -182,15 +184,16 @@ class Described:
         return Command(self.placeholders(place).words(words))
 
     def command_suite(self, nodes: Sequence[str]) -> CommandSuite:
-        """Returns the target's test commands. Test templates are included only for the workload `commands`."""
-        templates = self._templates if self._workload == WORKLOAD else {}
+        """Returns the target's test commands. Test templates are included only for a load without clients."""
+        templates = {} if self._has_clients else self._templates
         return suite.suite_of(self._fields, templates, system_of(self, nodes), self.command, self._test_services)
 
     def meet(self, workload: Workload) -> None:
         """Raises `Unsupported` if the workload deletes keys but the target file has no delete request."""
         self._workload = workload.name
-        if workload.name not in self._claimed:  # final commands alone are a workload only on request
-            self._claimed = (*self._claimed, workload.name)
+        self._has_clients = traits_of(workload).has_clients
+        if not self._has_clients and WORKLOAD not in self._claimed:  # a file with a client claims this only on request
+            self._claimed = (*self._claimed, WORKLOAD)
             self.claims = self._all_claims()
         if self._api:
             self._api.meet(workload)

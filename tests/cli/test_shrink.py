@@ -106,7 +106,7 @@ def test_one_that_is_ended_leaves_no_process_and_no_file(
     scratch.mkdir()
     runs = sorted(splitbrain.folder.glob("runs/*/*"))
     with splitbrain.started("shrink", run, TMPDIR=str(scratch)) as running:
-        wait_until(lambda: any(scratch.glob("*/splitbrain-shrink-*")))
+        wait_until(lambda: any(scratch.glob("*/splitbrain-run-*")))
         running.send_signal(how)
         _, told = running.communicate(timeout=120)
     assert running.returncode == (130 if how == signal.SIGTERM else -how), told

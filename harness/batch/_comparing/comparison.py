@@ -21,16 +21,12 @@ from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.target import NodeService, Target
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._models.consistency_models import LADDER
-from splitbrain.harness.running._launch.run import Outcome, attempt, execute
+from splitbrain.harness.running._launch.run import Outcome, execute, launch
 from splitbrain.harness.running.execution.live_checks import Standings
-from splitbrain.harness.running.execution.streaming import ending
-from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning._loads.fixed_load import fixed_rate
-from splitbrain.harness.running.planning._loads.narrower_workloads import widened
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
-from splitbrain.harness.running.planning._resolving.factories import make
+from splitbrain.harness.running.planning._resolving.factories import offer_of
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run_directory import RunFolder
 
 TELL_S = 0.25
 """The interval between progress reports of a run."""
@@ -48,13 +44,8 @@ def measured(plan: Plan, runs_root: Path, tell: Callable[[tuple[str, float]], No
 
 def _measured_again(plan: Plan, runs_root: Path, tell: Callable[[tuple[str, float]], None]) -> dict[str, Any]:
     """Measures a further seed of a plan. The run is stored without a report, which `splitbrain report` can add."""
-    experiment = resolve(plan)
-    folder = RunFolder.create(runs_root, plan.target.name, plan.seed)
-    plan_file.write(folder, experiment.plan)
-    outcome = attempt(experiment, folder, _ProgressReporter(tell), ending(experiment) if plan.stop_on_violation else {})
-    folder.write_faults(outcome.faults)
-    folder.write_verdict(outcome.to_json())
-    return columns(outcome)
+    with launch(resolve(plan), runs_root) as run:
+        return columns(run.keep(run.attempt(_ProgressReporter(tell)), with_report=False))
 
 
 class _ProgressReporter:
@@ -99,9 +90,9 @@ def judged_on_something(plan: Plan) -> Plan:
 
     Every run needs a claim, although a comparison ignores the verdict.
     """
-    target: Target = make("targets", plan.target)
-    plan = widened(plan, target)
-    if plan.expect or any(claim.speaks_for(plan.workload.name, plan.families) for claim in target.claims):
+    offer = offer_of(plan.target)
+    plan = offer.fitted(plan)
+    if plan.expect or any(claim.speaks_for(plan.workload.name, plan.families) for claim in offer.claims):
         return plan
     return plan.model_copy(update={"expect": [_NO_CLAIM]})
 

@@ -8,12 +8,10 @@ from collections.abc import Iterator, Sequence
 from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import FaultSpan, Status
-from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.running.planning._loads.fixed_load import FREE_CLIENTS_MAX, fixed_rate
-from splitbrain.harness.running.planning._loads.narrower_workloads import can_run
 from splitbrain.harness.running.planning._resolving.clusters import cluster_class
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
-from splitbrain.harness.running.planning._resolving.factories import first_workload, make
+from splitbrain.harness.running.planning._resolving.factories import first_workload, make, offer_of
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
 _WITHOUT_CAS = "read-write"
@@ -33,9 +31,9 @@ def with_one_workload(plans: Sequence[Plan]) -> list[Plan]:
 
     A store whose default is `read-write` has no compare-and-set, and would fail the requests of `register`.
     """
-    targets: list[Target] = [make("targets", plan.target) for plan in plans]
-    defaults = [name for target in targets for name in target.workloads[:1]]
-    shared = [name for name in defaults if all(can_run(target, name) for target in targets)]
+    offers = [offer_of(plan.target) for plan in plans]
+    defaults = [name for offer in offers for name in offer.workloads[:1]]
+    shared = [name for name in defaults if all(offer.can_run(name) for offer in offers)]
     if not shared:
         return [with_default_workload(plan) for plan in plans]
     return [_with_workload(plan, _WITHOUT_CAS if _WITHOUT_CAS in shared else shared[0]) for plan in plans]

@@ -27,6 +27,7 @@ from typing import Any
 from splitbrain.harness.batch._gate.baseline import Accepted
 from splitbrain.harness.batch._gate.case_status import CaseStatus, Counterexample
 from splitbrain.harness.batch._gate.confidence import bound, percent
+from splitbrain.harness.contracts._load.traits import FORMER_NAMES
 from splitbrain.harness.contracts.observations import Properties
 from splitbrain.harness.contracts.verdict import Verdict
 
@@ -66,7 +67,7 @@ def _never_hit(standings: Sequence[CaseStatus]) -> dict[str, Any]:
 
 def fingerprint(target: str, claim: str, anomaly: str, workload: str, families: Iterable[str]) -> str:
     """Returns a hash that identifies an anomaly across runs. The hash does not depend on the seed or the time."""
-    words = [target, claim, anomaly, workload, sorted(families)]
+    words = [target, claim, anomaly, FORMER_NAMES.get(workload, workload), sorted(families)]
     return hashlib.sha256(json.dumps(words).encode()).hexdigest()[:32]
 
 

@@ -24,9 +24,9 @@ from splitbrain.harness.batch._gate.baseline import Accepted
 from splitbrain.harness.batch._gate.claims_file import Case
 from splitbrain.harness.batch._gate.confidence import bound, percent, sentence
 from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun, Violation
+from splitbrain.harness.contracts._load.learning import tell_once
 from splitbrain.harness.contracts.observations import ASSERTIONS, COMMAND, EXIT_CODES, Properties, Property
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running._launch.learning import tell_once
 from splitbrain.harness.running.planning import command_line
 
 ERRORS_MAX = 3

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import shutil
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -24,14 +23,9 @@ from splitbrain.harness.judging import messages
 from splitbrain.harness.judging._failures.causes import causes_of
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.judging.witness import witness
-from splitbrain.harness.running._launch.learning import informed
-from splitbrain.harness.running._launch.run import Outcome, attempt, explain, keep, needs_replay
-from splitbrain.harness.running.execution._starting.admission import admit
-from splitbrain.harness.running.execution.streaming import Watched, ending
-from splitbrain.harness.running.planning import plan_file
+from splitbrain.harness.running._launch.run import Launch, Outcome, explain, launch, needs_replay
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run_directory import RunFolder
 
 ANOMALIES_MAX = 10
 """The number of violations that are retained per claim and run, not counting later ones that show something new."""
@@ -164,37 +158,26 @@ def run_and_judge(
     A simulation that reaches `cpu_limit_s` without a violation is abandoned.
     """
     began, began_cpu_s = time.monotonic(), process_cpu_s()
-    experiment = resolve(plan.model_copy(update={"expect": list(expects)}))
-    admit(experiment)
-    experiment = informed(experiment, runs_root)
-    negated = {claim.id: claim.expect.negated for claim in experiment.claims}
-    folder = RunFolder.create(runs_root, plan.target.name, plan.seed)
-    kept = False
-    try:
-        plan_file.write(folder, experiment.plan)
-        observer = observe(experiment) if observe else None
-        watched = ending(experiment) if plan.stop_on_violation else None
-        outcome, is_abandoned = _limited(observer.experiment if observer else experiment, folder, watched, cpu_limit_s)
-        seen, nodes_cpu_s = observer.seen(outcome) if observer else None, folder.simulated_cpu_s()
+    with launch(resolve(plan.model_copy(update={"expect": list(expects)})), runs_root) as run:
+        negated = {claim.id: claim.expect.negated for claim in run.experiment.claims}
+        observer = observe(run.experiment) if observe else None
+        if observer:
+            run.experiment = observer.experiment
+        outcome, is_abandoned = _limited(run, cpu_limit_s)
+        seen = observer.seen(outcome) if observer else None
+        nodes_cpu_s = run.folder.simulated_cpu_s()
         outcome, violated = (outcome, None) if subjects is None else _as_regression(outcome, subjects, plan.expect)
         judged = tuple(_judged(claim, negated.get(claim.id, False), outcome) for claim in outcome.claims)
         if violated:
             judged = tuple(_violating(violated, test, outcome) for test in judged)
-        kept = not is_abandoned and keeping.wants(outcome, judged)
         logged = study(outcome) if study else {}
-        if kept:
-            outcome = _saved(outcome, replays=study is None)
-        else:
-            shutil.rmtree(folder.path, ignore_errors=True)
-    except BaseException:  # an interrupt can also arrive during checking or removal
-        if not kept:
-            shutil.rmtree(folder.path, ignore_errors=True)
-        raise
+        if not is_abandoned and keeping.wants(outcome, judged):
+            outcome = _saved(run, outcome, replays=study is None)
     return JudgedRun(
         seed=plan.seed,
         judged=judged,
         problem=outcome.problem or "",
-        folder=str(folder.path) if kept else "",
+        folder=str(run.folder.path) if run.is_kept else "",
         ops=outcome.stats.get("ops", 0),
         virtual_s=plan.time,
         wall_s=time.monotonic() - began,
@@ -208,14 +191,13 @@ def run_and_judge(
     )
 
 
-def _limited(
-    experiment: Experiment, folder: RunFolder, watched: Mapping[str, Watched] | None, cpu_limit_s: float
-) -> tuple[Outcome, bool]:
+def _limited(run: Launch, cpu_limit_s: float) -> tuple[Outcome, bool]:
     """Executes a run with a CPU quota that its stored plan does not have. Also returns whether it was abandoned."""
+    experiment = run.experiment
     if cpu_limit_s >= (experiment.plan.quotas_of_run.cpu or math.inf):
-        return attempt(experiment, folder, watched=watched), False
+        return run.attempt(), False
     limited = replace(experiment, plan=experiment.plan.with_quotas({"cpu": max(round(cpu_limit_s, 3), 0.001)}))
-    outcome = replace(attempt(limited, folder, watched=watched), experiment=experiment)
+    outcome = replace(replace(run, experiment=limited).attempt(), experiment=experiment)
     return outcome, outcome.stats.get("quota", {}).get("name") == "cpu" and outcome.verdict is not Verdict.FAIL
 
 
@@ -239,11 +221,11 @@ def _violating(violated: ClaimVerdict, test: Judged, outcome: Outcome) -> Judged
     return replace(result, claim=test.claim, why=f"{violated.id}: {result.why}", sightings=tuple(sightings))
 
 
-def _saved(outcome: Outcome, *, replays: bool) -> Outcome:
+def _saved(run: Launch, outcome: Outcome, *, replays: bool) -> Outcome:
     if not replays and needs_replay(outcome):
         why = "the campaign did not replay this run; `splitbrain replay` does, and its report has the messages"
         outcome.folder.write(outcome.folder.messages, "".join(messages.lines([], why)))
-    outcome = keep(outcome)
+    outcome = run.keep(outcome)
     if replays:
         explain(outcome)
     return outcome

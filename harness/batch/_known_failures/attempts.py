@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import logging
-import tempfile
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field, replace
 from itertools import count
-from pathlib import Path
 from typing import Any
 
 from splitbrain.harness.batch import _objections as objections
@@ -21,11 +19,9 @@ from splitbrain.harness.contracts._load import own_faults
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import Status
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running._launch.run import Outcome, attempt
-from splitbrain.harness.running.execution._starting.admission import check_nodes
+from splitbrain.harness.running._launch.run import Outcome, launch
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run_directory import RunFolder
 
 _log = logging.getLogger("splitbrain")
 
@@ -76,11 +72,9 @@ def try_plan(
     that must hold besides the claims of the target.
     """
     began_cpu_s = process_cpu_s()
-    with tempfile.TemporaryDirectory(prefix="splitbrain-shrink-") as place:
+    with ExitStack() as stack:
         try:
-            experiment = resolve(plan)
-            check_nodes(experiment)
-            outcome = attempt(experiment, RunFolder.create(Path(place), plan.target.name, plan.seed))
+            outcome = stack.enter_context(launch(resolve(plan))).attempt()
         except UsageError as problem:  # the plan became too small: more replicas than nodes, or no node to isolate
             return Attempt(plan, Verdict.ERROR, why=str(problem), is_valid=False)
         patterns = frozenset(log_patterns.of_run(outcome.folder, outcome.history) if with_patterns else ())

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.running._launch.learning import inheriting
+from splitbrain.harness.running.execution._loads.clients import load_class
 from splitbrain.harness.running.planning import file_records
 from splitbrain.harness.running.planning._loads.scenario import collecting
 from splitbrain.harness.running.planning._loads.scenario.description import SCENARIO
@@ -112,7 +112,8 @@ def build_of(plan: Plan, target: Any) -> Plan:
     new = PluginSpec.of(target_files.expanded(target, Path.cwd()))
     packages = plan.packages if _release(new) == _release(plan.target) else []
     fields = {"target": new, "packages": packages, "nodes": needed_nodes(new) or plan.nodes}
-    return resolve(inheriting(with_faults(plan, []).model_copy(update=fields), plan)).plan
+    build = with_faults(plan, []).model_copy(update=fields)
+    return resolve(load_class(plan.workload.name).inherit(build, plan)).plan
 
 
 def requiring_variables(target: Any, build: Plan) -> Any:

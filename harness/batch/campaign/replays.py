@@ -11,7 +11,8 @@ from pathlib import Path
 from splitbrain.harness.batch._workers.parallel import Task, perform
 from splitbrain.harness.batch.campaign._recording.record import Record
 from splitbrain.harness.batch.campaign._results.findings import findings
-from splitbrain.harness.running._launch.run import assess, explain
+from splitbrain.harness.running._launch.assessment import assess
+from splitbrain.harness.running._launch.run import explain
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.run_directory import RunFolder

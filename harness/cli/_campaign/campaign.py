@@ -25,9 +25,9 @@ from splitbrain.harness.batch.campaign._search.search_space import Bounds, Searc
 from splitbrain.harness.cli._campaign import table as campaign_table
 from splitbrain.harness.cli._campaign.page import with_page
 from splitbrain.harness.cli._campaign.progress import CampaignProgress
-from splitbrain.harness.cli._learning import informed_target
 from splitbrain.harness.cli._options.options import CAMPAIGN_RUNS
 from splitbrain.harness.cli._options.plan_from_options import quotas_from
+from splitbrain.harness.cli._preparing import prepared_target
 from splitbrain.harness.cli.output import echo, saving
 from splitbrain.harness.contracts.errors import HarnessError, UsageError
 from splitbrain.harness.contracts.units import duration_s
@@ -35,6 +35,7 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.execution._starting.admission import admit
 from splitbrain.harness.running.execution._starting.installing import download
 from splitbrain.harness.running.planning._loads import large_values
+from splitbrain.harness.running.planning._loads.offer import Offer
 from splitbrain.harness.running.planning._regions import regions
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning._resolving.factories import make
@@ -163,8 +164,7 @@ def _menus(targets: Sequence[str], given: dict[str, Any], runs_root: Path) -> li
     named = [target_files.expanded({"name": target, **options}, Path.cwd()) for target in dict.fromkeys(targets)]
     specs = [PluginSpec.of(target) for target in named]
     _refuse_namesakes(specs)
-    if not bounds.workloads or "api" in bounds.workloads:
-        specs = [informed_target(spec, given["cluster"], given["nodes"], runs_root) for spec in specs]
+    specs = [prepared_target(spec, bounds.workloads, bounds.cluster, bounds.nodes, runs_root) for spec in specs]
     menus = [menu(spec, _storing(spec, bounds) if _value_size(given) else bounds) for spec in specs]
     for one in menus:
         experiment = resolve(any_plan(one))
@@ -188,7 +188,9 @@ def _value_size(given: dict[str, Any]) -> int:
 def _storing(spec: PluginSpec, bounds: Bounds) -> Bounds:
     """Limits the workloads to those for which the target can store large values. Raises `Unsupported`."""
     target = make("targets", spec)
-    workloads = bounds.workloads or tuple(large_values.workloads_of(target) or target.workloads)
+    offered = Offer.of(spec, target).workloads
+    able = [workload for workload in large_values.workloads_of(target) if workload in offered]
+    workloads = bounds.workloads or tuple(able or offered)
     for workload in workloads:
         large_values.require(target, workload)
     return replace(bounds, workloads=workloads)

@@ -12,9 +12,9 @@ from splitbrain.harness.batch._workers import parallel
 from splitbrain.harness.cli import show
 from splitbrain.harness.cli._comparing import cap_table, csv_rows
 from splitbrain.harness.cli._comparing import runs as _comparison_runs
-from splitbrain.harness.cli._learning import informed_plan
 from splitbrain.harness.cli._options import plan_from_options
 from splitbrain.harness.cli._options.batch_options import limit_s
+from splitbrain.harness.cli._preparing import prepared_plan
 from splitbrain.harness.cli.output import echo, saving
 from splitbrain.harness.contracts import files, plugins
 from splitbrain.harness.contracts.errors import UsageError
@@ -116,7 +116,7 @@ def _experiments(
     labels = contenders.labels(chosen, [plan.target for plan in plans])
     for label, contender, plan in zip(labels, chosen, plans, strict=True):
         with contender.located():
-            seeded = informed_plan(plan, runs_root).model_copy(update={"seed": plans[0].seed})
+            seeded = prepared_plan(plan, runs_root).model_copy(update={"seed": plans[0].seed})
             measuring = conditions.for_measuring(seeded)
             experiments[label] = resolve(comparison.judged_on_something(measuring))
             admit(experiments[label])

@@ -1,4 +1,4 @@
 """What the harness, targets and checkers agree on about loads.
 
-Each module concerns one feature: test commands (`command_suite`), `learning`, fixed `arrivals` and `own_faults`.
+`traits` describes any load. Each other module concerns one feature, such as test commands or fixed arrivals.
 """

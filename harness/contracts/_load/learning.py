@@ -7,7 +7,9 @@ Learning is a run of its own, with one client, no faults and the workload option
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Mapping
+from functools import cache
 from pathlib import Path
 from typing import Any, Protocol
 
@@ -23,9 +25,6 @@ class Notebook(Protocol):
     `described` is the target's description as its plan has it, with references in place of secrets.
     """
 
-    workload: str
-    """The workload that needs the file."""
-
     file: Path
 
     def recall(self, described: Mapping[str, Any]) -> dict[str, Any] | None:
@@ -35,3 +34,10 @@ class Notebook(Protocol):
     def store(self, described: Mapping[str, Any], result: str, hide: Callable[[Any], Any]) -> dict[str, Any]:
         """Writes and reports the result of learning, and returns the same as `recall`. `hide` masks secrets."""
         ...
+
+
+@cache
+def tell_once(text: str) -> None:
+    """Prints a fact about what was learned. Gates and campaigns do not show the reason of a pass, which has it too."""
+    if text:
+        logging.getLogger("splitbrain").warning("%s", text)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import logging
-import shutil
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -33,27 +32,18 @@ class Executed:
 def execute(fields: Mapping[str, Any], runs_root: Path, keeps_all: bool) -> Executed:
     """Executes and judges a run. Raises `UsageError` for an invalid plan."""
     # The user's session imports this module for `Executed`, and needs none of these.
-    from splitbrain.harness.running._launch import run
-    from splitbrain.harness.running.execution._starting.admission import admit
-    from splitbrain.harness.running.planning import plan_file
+    from splitbrain.harness.running._launch.run import explain, launch
     from splitbrain.harness.running.planning._resolving.experiment import resolve
     from splitbrain.harness.running.planning.plan import Plan
-    from splitbrain.harness.running.run_directory import RunFolder
 
     logging.disable(logging.NOTSET)  # a pool silences its workers, but pytest shows their output only with a failure
-    experiment = resolve(Plan.build(fields))
-    admit(experiment)
-    experiment.cluster_class.sweep()
-    folder = RunFolder.create(runs_root, experiment.plan.target.name, experiment.plan.seed)
-    is_kept = False
-    try:
-        plan_file.write(folder, experiment.plan)
-        outcome = run.attempt(experiment, folder)
+    with launch(resolve(Plan.build(fields)), runs_root) as run:
+        folder = run.folder
+        outcome = run.attempt()
         result = _result_in(folder.path)
         if keeps_all or not _is_expected(outcome.verdict, result):
             outcome = run.keep(outcome)
-            is_kept = True
-            run.explain(outcome)
+            explain(outcome)
         lines = [
             f"{claim.id}: {claim.verdict.value}: {claim.anomalies[0].message if claim.anomalies else claim.why}"
             for claim in outcome.claims
@@ -64,12 +54,9 @@ def execute(fields: Mapping[str, Any], runs_root: Path, keeps_all: bool) -> Exec
         lines += [f"error: {outcome.problem}"] if outcome.problem else []
         lines += [f"note: {note}" for note in outcome.notes]
         lines += filter(None, [result.get("details"), _last_stack(folder.logs)])
-    finally:
-        if not is_kept:
-            shutil.rmtree(folder.path, ignore_errors=True)
     ending = Ending(result["ending"]) if result else None
     return Executed(
-        outcome.verdict, "\n".join(lines), ending, result.get("reports", []), folder.path if is_kept else None
+        outcome.verdict, "\n".join(lines), ending, result.get("reports", []), folder.path if run.is_kept else None
     )
 
 

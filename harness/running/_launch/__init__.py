@@ -1,4 +1,4 @@
 """Takes an experiment to its verdict.
 
-`run` executes and judges a run.
+`run.launch` is the one way to start a run, and `run.execute` its usual use. `assessment` judges a recorded run.
 """

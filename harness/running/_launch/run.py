@@ -10,26 +10,26 @@ from __future__ import annotations
 
 import json
 import logging
+import shutil
 import time
-from collections.abc import Mapping
-from dataclasses import replace
-from functools import reduce
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import dataclass, replace
+from functools import partial, reduce
 from operator import getitem
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any, TypeVar
 
-from splitbrain.harness.clusters.supervised import refusals
-from splitbrain.harness.contracts import faults, plugins
-from splitbrain.harness.contracts._draws import requests
+from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.errors import HarnessError, HealError, NodeError, QuotaExceeded
 from splitbrain.harness.contracts.explaining import explaining
-from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.judging._failures.crashes import crashes
-from splitbrain.harness.running._launch.learning import informed
+from splitbrain.harness.running._launch.assessment import assess, cut_short, joined
 from splitbrain.harness.running._launch.playing import play
 from splitbrain.harness.running._replay import violation_messages
+from splitbrain.harness.running.execution._loads.clients import load_class
 from splitbrain.harness.running.execution._observing.quotas import shorten_logs
 from splitbrain.harness.running.execution._starting.admission import admit
 from splitbrain.harness.running.execution.lifecycle import Progress
@@ -37,8 +37,7 @@ from splitbrain.harness.running.execution.streaming import Watched, ending, watc
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning._secrets import unmasked
-from splitbrain.harness.running.results import default_claims, likely_mistakes, node_errors
-from splitbrain.harness.running.results.heal_failures import heal_failures
+from splitbrain.harness.running.results import node_errors
 from splitbrain.harness.running.results.outcome import Outcome as Outcome
 from splitbrain.harness.running.run_directory import RunFolder
 
@@ -70,14 +69,83 @@ def decide(experiment: Experiment, runs_root: Path, progress: Progress | None = 
 
     The caller can show the verdict, and then call `explain` for the replay.
     """
+    with launch(experiment, runs_root, is_kept=True) as run:
+        return run.keep(run.attempt(progress))
+
+
+@dataclass(slots=True)
+class Launch:
+    """A run that is ready to be executed. `experiment` is prepared, and may be replaced with an instrumented copy."""
+
+    experiment: Experiment
+    folder: RunFolder
+    is_kept: bool
+
+    def attempt(self, progress: Progress | None = None) -> Outcome:
+        """Executes and judges the run."""
+        return attempt(self.experiment, self.folder, progress, _watched(self.experiment, progress))
+
+    def keep(self, outcome: Outcome, *, with_report: bool = True) -> Outcome:
+        """Saves the results, and keeps the directory."""
+        self.is_kept = True
+        return keep(outcome, with_report=with_report)
+
+
+@contextmanager
+def launch(experiment: Experiment, runs_root: Path | None = None, *, is_kept: bool = False) -> Iterator[Launch]:
+    """Admits and prepares an experiment, and creates its directory. Every command starts its runs this way.
+
+    The directory is removed after the `with` block, unless the run `is_kept` by then. Without `runs_root`, it is
+    temporary. Raises `UsageError`, or `HarnessError` if the system cannot be prepared.
+    """
+    with ExitStack() as stack:
+        root = runs_root or Path(stack.enter_context(TemporaryDirectory(prefix="splitbrain-run-")))
+        admit(experiment)
+        experiment = prepare(experiment, root)
+        _watched(experiment, None)  # refuses a run that is to stop at a violation, and cannot
+        yield stack.enter_context(_created(experiment, root, experiment.plan.target.name, is_kept=is_kept))
+
+
+def prepare(experiment: Experiment, runs_root: Path) -> Experiment:
+    """Returns the experiment with what its load must know about the system. Finding that out may take a run."""
+    if not experiment.load.needs_preparation:
+        return experiment
+    return load_class(experiment.workload).prepare(experiment, partial(_rehearse, runs_root))
+
+
+@contextmanager
+def _rehearse(runs_root: Path, experiment: Experiment, observe: Callable[[RunFolder], Progress]) -> Iterator[RunFolder]:
+    """See `harness.running.execution._loads.load.Rehearse`."""
     admit(experiment)
-    experiment = informed(experiment, runs_root)
-    plan = experiment.plan
-    watched = _watched(experiment, progress)
-    folder = RunFolder.create(runs_root, plan.target.name, plan.seed)
-    plan_file.write(folder, plan)
-    experiment.cluster_class.sweep()
-    return keep(attempt(experiment, folder, progress, watched))
+    with _created(experiment, runs_root, f"{experiment.plan.target.name}-learning", is_kept=True) as run:
+        try:
+            play(experiment, run.folder, observe(run.folder), {})
+        except HarnessError as problem:
+            why = experiment.confidential.hide(str(problem))
+            raise HarnessError(f"{why}\nthe logs are in {run.folder.logs}") from problem
+        yield run.folder
+        run.is_kept = False
+    with suppress(OSError):  # it may hold the logs of an earlier failure
+        run.folder.path.parent.rmdir()
+
+
+@contextmanager
+def _created(experiment: Experiment, runs_root: Path, name: str, *, is_kept: bool) -> Iterator[Launch]:
+    """Writes the plan to a new directory, and removes what killed runs have left on the cluster."""
+    run = Launch(experiment, RunFolder.create(runs_root, name, experiment.plan.seed), is_kept)
+    try:
+        plan_file.write(run.folder, experiment.plan)
+        experiment.cluster_class.sweep()
+        yield run
+        _remove_unless_kept(run)
+    except BaseException:  # an interrupt can also arrive during the removal
+        _remove_unless_kept(run)
+        raise
+
+
+def _remove_unless_kept(run: Launch) -> None:
+    if not run.is_kept:
+        shutil.rmtree(run.folder.path, ignore_errors=True)
 
 
 def _watched(experiment: Experiment, progress: Progress | None) -> Mapping[str, Watched]:
@@ -114,23 +182,10 @@ def attempt(
     stats |= {"wall_s": round(time.monotonic() - started, 3)}
     stats |= {"stopped": stop.to_json()} if stop else {}
     outcome = assess(experiment, folder, problem=problem, stats=stats, unhealed=unhealed)
-    return _cut_short(outcome) if "quota" in stats else outcome
+    return cut_short(outcome) if "quota" in stats else outcome
 
 
-def _cut_short(outcome: Outcome) -> Outcome:
-    """Makes the claims inconclusive that a run which a quota ended cannot decide.
-
-    The run proves no claim, and refutes none about time, because its last requests had no chance to be answered.
-    """
-    timed = {claim.id for claim in outcome.experiment.claims if claim.expect.measures_time}
-    undecided: dict[str, Any] = {"verdict": Verdict.INCONCLUSIVE, "why": "a quota ended the run", "anomalies": ()}
-    claims = [
-        replace(one, **undecided) if one.verdict is Verdict.PASS or one.id in timed else one for one in outcome.claims
-    ]
-    return replace(outcome, claims=claims)
-
-
-def keep(outcome: Outcome) -> Outcome:
+def keep(outcome: Outcome, *, with_report: bool = True) -> Outcome:
     """Writes faults.jsonl, verdict.json and the report to the run directory.
 
     Errors, such as a full disk or a defect in the report, are not raised. The error is added to `problem` in the
@@ -140,10 +195,11 @@ def keep(outcome: Outcome) -> Outcome:
     with explaining("the results were not saved", problems.append):
         folder.write_faults(outcome.faults)
         folder.write_verdict(outcome.to_json())
-        plugins.load("reports", "html")(folder.path)
+        if with_report:
+            plugins.load("reports", "html")(folder.path)
     if not problems:
         return outcome
-    outcome = replace(outcome, problem=_joined(outcome.problem, *map(outcome.experiment.confidential.hide, problems)))
+    outcome = replace(outcome, problem=joined(outcome.problem, *map(outcome.experiment.confidential.hide, problems)))
     with explaining("the verdict was not saved", _log.debug):  # verdict.json must agree with the exit code
         folder.write_verdict(outcome.to_json())
     return outcome
@@ -187,7 +243,7 @@ def conclude(experiment: Experiment, folder: RunFolder) -> Outcome:
     """
     outcome = assess(experiment, folder, problem=_stored(folder, str, "problem"))
     if quota := _stored(folder, dict, "stats", "quota"):
-        outcome = _cut_short(replace(outcome, stats={**outcome.stats, "quota": quota}))
+        outcome = cut_short(replace(outcome, stats={**outcome.stats, "quota": quota}))
     confidential = experiment.confidential
     is_changed = _stored(folder, str, "verdict") not in (None, outcome.verdict.value)
     if is_changed and outcome.history and unmasked.needs(confidential.absent.values(), outcome.history, folder.logs):
@@ -202,63 +258,3 @@ def _stored(folder: RunFolder, kind: type[_T], *path: str) -> _T | None:
     except (OSError, ValueError, KeyError, TypeError):
         return None
     return value if isinstance(value, kind) else None
-
-
-def _joined(problem: str | None, *more: str) -> str | None:
-    """Appends the messages in `more` to the text `problem`, skipping messages that the text already contains."""
-    return "; ".join(filter(None, (problem, *(one for one in more if one not in (problem or ""))))) or None
-
-
-def assess(
-    experiment: Experiment,
-    folder: RunFolder,
-    *,
-    problem: str | None = None,
-    stats: Mapping[str, Any] | None = None,
-    unhealed: str | None = None,
-) -> Outcome:
-    """Judges the recorded history of a run. Raises `HistoryError` if the history is invalid.
-
-    `unhealed` is the error of the last attempt to heal the faults. That error is ignored if a claim reports a node
-    crash, or if the history shows an earlier attempt that failed.
-    """
-    history = History.read(folder.history) if folder.history.exists() else None
-    if history is None or len(history) == 0:
-        problem = problem or unhealed or "the run recorded nothing"
-        return _with_refusals(Outcome(experiment, folder, [], [], dict(stats or {}), history, problem))
-    simulated = folder.simulated()
-    checked = time.monotonic()
-    unfaithful = [simulated.unfaithful()] if simulated and simulated.unsupported else []
-    claims, notes = ([], []) if unfaithful else default_claims.judge(experiment, history, folder.logs)
-    crashed = default_claims.crashed_nodes(claims)
-    failures = heal_failures(history, crashed)
-    problem = _joined(problem or (None if crashed or failures else unhealed), *failures, *unfaithful)
-    notes += [caveat] if simulated and (caveat := simulated.caveat()) else []
-    counts: Mapping[str, Any] = {}
-    with explaining("the run has no statistics", notes.append):
-        counts = plugins.load("checkers", "stats")().check(history, budget=experiment.budget).stats
-    timing = dict(stats or {}) | {"check_s": round(time.monotonic() - checked, 3)}
-    timing |= {"crashes": [crash.to_json() for crash in crashes(history)]}
-    timing |= {"simulation": simulated.to_json()} if simulated else {}
-    spans = [span.to_json() for span in faults.spans(history)]
-    if kinds := folder.request_kinds():
-        timing |= {"request_kinds": requests.counted(kinds, spans)}
-    with explaining("likely causes could not be determined", notes.append):
-        claims = node_errors.explained(claims, folder.logs)
-        notes += likely_mistakes.notes(experiment.plan.workload.name, claims, spans, folder.logs)
-    return _with_refusals(Outcome(experiment, folder, claims, spans, dict(counts) | timing, history, problem, notes))
-
-
-def _with_refusals(outcome: Outcome) -> Outcome:
-    """Adds a note if a Linux feature that the simulator refused may explain why the run did not pass."""
-    crashed = {crash["node"] for crash in outcome.stats.get("crashes", ())} | {
-        *default_claims.crashed_nodes(outcome.claims)
-    }
-    problem = "" if "quota" in outcome.stats else outcome.problem or ""
-    is_mute = outcome.verdict is Verdict.INCONCLUSIVE and not outcome.stats.get("ok")
-    is_open = (crashed or problem or is_mute) and "does not support" not in problem
-    simulated = outcome.folder.simulated() if is_open else None
-    if simulated is None:
-        return outcome
-    note = refusals.explain(simulated.refused if is_mute else refusals.suspects(simulated.refused, crashed, problem))
-    return replace(outcome, notes=[*outcome.notes, note]) if note else outcome

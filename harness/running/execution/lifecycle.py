@@ -12,7 +12,6 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import partial
 from typing import Any, Protocol
 
 from splitbrain.harness._core import Recorder
@@ -20,27 +19,26 @@ from splitbrain.harness.contracts import payloads
 from splitbrain.harness.contracts._abilities.changes import Pacer, Signal, changes_of
 from splitbrain.harness.contracts.cluster import Cluster, SupervisedCluster
 from splitbrain.harness.contracts.errors import HarnessError, HealError, NodeError, RecordingError
-from splitbrain.harness.contracts.generators import Generator, any, clients, concat, nemesis, on, phases
+from splitbrain.harness.contracts.generators import Generator, any, concat, nemesis, phases
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import PHASE, REPLICAS, Operation
-from splitbrain.harness.contracts.optional_attributes import OfTarget, OfWorkload
+from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.quotas import EnforcesQuotas
 from splitbrain.harness.contracts.target import Replicated, WritesLogs
 from splitbrain.harness.running.execution import interventions
-from splitbrain.harness.running.execution._clients import distant_clients, guessed_client
+from splitbrain.harness.running.execution._clients import distant_clients
 from splitbrain.harness.running.execution._clients.large_values import PayloadClient
 from splitbrain.harness.running.execution._faults.active_faults import InForce
 from splitbrain.harness.running.execution._faults.after_load import AfterLoad, IfConnected
 from splitbrain.harness.running.execution._faults.injector import FaultInjector, healing
-from splitbrain.harness.running.execution._loads.load_phase import injectors_of, load_of
-from splitbrain.harness.running.execution._loads.scenario.load import ScenarioLoad
+from splitbrain.harness.running.execution._loads.clients import load_class
+from splitbrain.harness.running.execution._loads.load import HARNESS, Load, Stage
+from splitbrain.harness.running.execution._loads.load_phase import injectors_of
+from splitbrain.harness.running.execution._observing.monitors import Monitors
 from splitbrain.harness.running.execution._observing.quotas import within
 from splitbrain.harness.running.execution._observing.replicas import compare_replicas
-from splitbrain.harness.running.execution._observing.self_checks import SelfChecks
 from splitbrain.harness.running.execution._observing.watchdog import WATCHDOG, Watchdog
-from splitbrain.harness.running.execution._probes.probes import Probes
 from splitbrain.harness.running.execution._settling.deadline_reads import settle_time
-from splitbrain.harness.running.execution._settling.settling import settling
 from splitbrain.harness.running.execution._starting.running_system import RunningSystem
 from splitbrain.harness.running.execution.background import Spawn, background
 from splitbrain.harness.running.execution.interpreter import interpret
@@ -50,9 +48,6 @@ from splitbrain.harness.running.execution.streaming import Watched
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning._secrets.confidential import RedactingRecorder
 from splitbrain.harness.running.run_directory import Epoch, RunFolder
-
-HARNESS = "harness"
-"""The name of the nemesis thread that records the start of each phase. Its process number in the history is -1."""
 
 FLUSH_S = 0.5
 """The interval at which the history is flushed and the claims are checked during a run.
@@ -68,9 +63,6 @@ HISTORY_SHARE = 0.25
 The limit keeps ever-growing responses from exhausting the machine. Reading a history needs three times as much memory
 as the file's size.
 """
-
-_FINAL_READERS_PER_NODE = 2
-"""The clients of each node that make the final reads of a fixed load: as many as in a plan with the usual defaults."""
 
 
 class Progress(Protocol):
@@ -149,9 +141,9 @@ class _Life:
             await running.stop_restarting()
             await self._undo(injectors)
 
-    async def _play(self, all_injectors: list[FaultInjector], in_force: InForce) -> None:
-        """Executes the phases of the run. A scenario adds the injectors of its own faults to `all_injectors`."""
-        injectors = tuple(all_injectors)
+    async def _play(self, to_heal: list[FaultInjector], in_force: InForce) -> None:
+        """Executes the phases of the run. The load adds the injectors of its own faults to `to_heal`."""
+        injectors = tuple(to_heal)
         plan, hidden = self.experiment.plan, self.experiment.confidential
         hide = hidden.masks.encode_record
         epoch = self.cluster.now()
@@ -168,35 +160,39 @@ class _Life:
         async def mark(op: Operation) -> Any:
             if op.value == "end":
                 watchdog.end()
-            await checks.follow(op)
-            probes.follow(op)
-            if scenario:
-                scenario.follow(op)
+            await monitors.follow(op)
+            load.follow(op)
             return await self._mark(op)
 
         async with background() as spawn:
             client = self._clients(in_force, spawn)
             journal = Journal(self.recorder, now, hide, -3 - len(injectors), on_event)  # after the nemeses below
-            checks = SelfChecks(self.experiment, self.cluster, journal, spawn, epoch)
-            probes = Probes(self.experiment, journal, spawn, client)
-            watchdog = Watchdog(self.cluster, in_force, now, restart=plan.watchdog, is_crash=checks.exits.is_crash)
-            scenario = None
-            if self.experiment.scenario:
-                scenario = ScenarioLoad(
-                    self.experiment, self.cluster, self.folder, in_force, journal, spawn, all_injectors
-                )
+            monitors = Monitors(self.experiment, self.cluster, journal, spawn, epoch)
+            watchdog = Watchdog(self.cluster, in_force, now, restart=plan.watchdog, is_crash=monitors.exits.is_crash)
+            stage = Stage(
+                self.experiment,
+                self.cluster,
+                self.folder,
+                journal,
+                spawn,
+                monitors,
+                in_force,
+                client,
+                injectors,
+                to_heal,
+            )
+            load = load_class(self.experiment.workload)(stage)
             faults = {injector.nemesis.family: injector.perform for injector in injectors}
             spawn(self._flush_for_ever(flushes))
-            await checks.begin()
-            if scenario:
-                await scenario.begin()
+            monitors.begin()
+            await load.begin()
             spawn(watchdog.watch())
             if plan.branch:
                 spawn(interventions.branch(self.experiment, self.cluster, now))
             question = interventions.question_in(self.folder)
             asking = spawn(interventions.ask(question, self.cluster, self.folder, now)) if question else None
             await interpret(
-                any(self._schedule(injectors, checks, probes, scenario), watchdog.operations()),
+                any(self._schedule(injectors, load), watchdog.operations()),
                 recorder=RedactingRecorder(self.recorder, hidden) if hidden.masks else self.recorder,
                 nodes=self.experiment.system.serving,
                 concurrency=plan.concurrency,
@@ -212,41 +208,24 @@ class _Life:
             if asking:
                 await asking
 
-    def _schedule(
-        self, injectors: Sequence[FaultInjector], checks: SelfChecks, probes: Probes, scenario: ScenarioLoad | None
-    ) -> Generator:
-        plan, workload = self.experiment.plan, self.experiment.workload
-        compared = [nemesis(HARNESS, Operation(REPLICAS))] if isinstance(self.experiment.target, Replicated) else []
-        operations = probes.remembering(workload.generator())
-        load = load_of(self.experiment, injectors, self.recorder, operations)
-        load = scenario.generator(load, HARNESS) if scenario else checks.load(load, injectors)
-        unless_rejected = partial(guessed_client.unless_rejected, self.experiment.target, self.recorder)
-        rehearsals = [settling(self.experiment, self.recorder)] if plan.recovery else []
-        last_checks = [*compared, *checks.final(HARNESS), *map(unless_rejected, probes.final(HARNESS))]
+    def _schedule(self, injectors: Sequence[FaultInjector], load: Load) -> Generator:
+        load_phase = load.generator()
         healed = concat(
-            until_violation(self.watch, load) if plan.stop_on_violation else load,
+            until_violation(self.watch, load_phase) if self.experiment.plan.stop_on_violation else load_phase,
             AfterLoad(injectors, [WATCHDOG], _mark_of("heal")),
             AfterLoad(injectors, [WATCHDOG], healing(injectors)),
         )
         return phases(
             _mark_of("load"),
             healed,
-            *map(unless_rejected, probes.after_heal()),
+            *load.after_heal(),
             _mark_of("settle"),
             settle_time(self.experiment, injectors),
-            *(IfConnected(injectors, unless_rejected(rehearsal)) for rehearsal in rehearsals),
+            *(IfConnected(injectors, phase) for phase in load.settling()),
             _mark_of("final"),
-            IfConnected(injectors, phases(unless_rejected(self._final_reads()), *last_checks)),
+            IfConnected(injectors, phases(*load.final())),
             _mark_of("end"),
         )
-
-    def _final_reads(self) -> Generator:
-        """Returns the final reads. The many clients of a fixed load would only repeat each other."""
-        plan, workload = self.experiment.plan, self.experiment.workload
-        if plan.arrivals != "fixed" or OfWorkload(workload).finishes_every_client:
-            return clients(workload.final())
-        readers = _FINAL_READERS_PER_NODE * len(self.experiment.system.serving)
-        return clients(on(range(readers), workload.final()))
 
     def _latest_ns(self) -> int:
         """Returns the time of the latest event. There is one, because the start of the load is recorded."""

@@ -104,7 +104,9 @@ def _defaults(experiment: Experiment, history: History) -> list[Claim]:
         recorded.add(NO_CRASH)
     if recorded and "load" not in phases(history):  # the harness has reported that the system never started
         recorded &= {ASSERTIONS}
-    claims = experiment.claims if plan.expect else [one for one in target.claims if one.workload == plan.workload.name]
+    claims = experiment.claims
+    if not plan.expect:
+        claims = [claim for claim in experiment.offer.claims if claim.workload == plan.workload.name]
     recorded -= {*OfTarget(target).dropped_claims, *(claim.expect.name for claim in claims)}
     return [
         Claim.of(name, _expectation(name, experiment, history), workload=plan.workload.name, nemeses=plan.families)

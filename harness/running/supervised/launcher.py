@@ -25,11 +25,11 @@ from splitbrain.harness.contracts.errors import ClusterError
 from splitbrain.harness.contracts.foreign_text import printable
 from splitbrain.harness.contracts.service import system_of
 from splitbrain.harness.downloads.fetching import COMPLETE, cache
+from splitbrain.harness.running.execution._loads.clients import load_class
 from splitbrain.harness.running.execution._probes.probes import bound_s
 from splitbrain.harness.running.execution._starting.installing import installed
 from splitbrain.harness.running.execution.lifecycle import Progress
 from splitbrain.harness.running.execution.live_checks import Stop
-from splitbrain.harness.running.planning._loads.scenario.libraries import installed_versions
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning._secrets.masks import rewrite
 from splitbrain.harness.running.planning._targets import target_paths
@@ -92,8 +92,8 @@ def simulate(
             configuration, layout = recorded_layout.settle(_configuration(ready, home), home)
             inputs = Inputs.read(run) or target_paths.inputs_of(experiment.plan.model_dump())
             inputs = inputs.model_copy(update={"layout": layout, "images": _images(ready)})
-            if experiment.scenario:
-                inputs = inputs.model_copy(update={"machine": inputs.machine | installed_versions()})
+            if libraries := load_class(experiment.workload).libraries():
+                inputs = inputs.model_copy(update={"machine": {**inputs.machine, **libraries}})
             inputs.write(run)
             settings |= disks.install(home) if disks else {}
             settings |= {"messages": str(experiment.message_log)} if experiment.message_log else {}

@@ -67,7 +67,7 @@ _kept: dict[str, Disks] = {}
 def disks_for(experiment: Experiment, images: Mapping[str, str], start: Callable[[Plan], Disks]) -> Disks:
     """Returns the disks for a run. Calls `start` with the plan of the first start, unless they are still kept."""
     own = {name: getattr(experiment.plan, name) for name in _OF_FIRST_START}
-    plan = Plan.model_construct(**own, workload=PluginSpec(name=experiment.target.workloads[0]), seed=0)
+    plan = Plan.model_construct(**own, workload=PluginSpec(name=experiment.offer.workloads[0]), seed=0)
     files = target_paths.inputs_of(plan.model_dump()).files
     key = repr((plan.to_yaml(), images, files, experiment.confidential.variables))
     disks = _kept.pop(key, None)

@@ -32,8 +32,6 @@ _log = logging.getLogger("splitbrain")
 class ApiNotebook:
     """Implements `harness.contracts._load.learning.Notebook`. `settings` have the values of their secrets."""
 
-    workload = WORKLOAD
-
     def __init__(self, file: Path, settings: ApiFields, description: Path | None) -> None:
         self.file = file
         self._settings = settings

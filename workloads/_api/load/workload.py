@@ -15,6 +15,7 @@ from splitbrain.harness.contracts.generators import Generator, lift
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.options import duration, flag
 from splitbrain.harness.contracts.suggestions import no_such
+from splitbrain.harness.running.execution._loads.api import ApiLoad
 from splitbrain.workloads._api.learned import notes, templates
 from splitbrain.workloads._api.learned.model import Learned, Resource
 from splitbrain.workloads._api.learning.options import names
@@ -44,6 +45,7 @@ class Api(BaseWorkload):
     name: ClassVar[str] = "api"
     model: ClassVar[str] = "api"
     expectations: ClassVar[Sequence[str]] = ("api", "availability", "recovers")
+    _load_class = ApiLoad
 
     def __init__(
         self,

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from splitbrain.harness.batch.campaign._costs.model import Costs
-from splitbrain.harness.contracts._load.command_suite import WORKLOAD as COMMANDS
+from splitbrain.harness.contracts._load.traits import traits_of
 from splitbrain.harness.contracts.faults import Effect, phases, spans
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.judging.answers import client_answers
@@ -88,13 +88,14 @@ def spent_by(plan: Plan, nodes: int, history: History, activity: Activity) -> Sp
     settled_ns = marks["settle"] + round(plan.settle * 1e9)
     idle_ns = min(marks["settle"] + _DRAINING_NS, settled_ns)
     answers = client_answers(history)
+    operations = len(answers.between(marks["load"], marks["heal"]))
     return Spent(
         nodes=nodes,
         prices=activity.prices,
         start=activity.prices.starting * activity.cost_before(marks["load"]),
         load=activity.cost(marks["load"], idle_ns),
         load_s=(marks["heal"] - marks["load"]) / 1e9,
-        operations=None if plan.workload.name == COMMANDS else len(answers.between(marks["load"], marks["heal"])),
+        operations=operations if traits_of(plan.workload.name).has_clients else None,
         restarts=sum(len(span.nodes) for span in spans(history) if span.applied and span.has(Effect.RESTARTS)),
         idle=activity.cost(idle_ns, settled_ns),
         idle_s=(settled_ns - idle_ns) / 1e9,

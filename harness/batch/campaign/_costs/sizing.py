@@ -7,7 +7,7 @@ from typing import Any
 
 from splitbrain.harness.batch.campaign._costs.model import USUAL, Costs
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
-from splitbrain.harness.contracts._load.command_suite import WORKLOAD as COMMANDS
+from splitbrain.harness.contracts._load.traits import traits_of
 from splitbrain.harness.contracts.faults.description import Effect, installed_description
 from splitbrain.harness.contracts.units import duration_s, format_duration
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
@@ -108,7 +108,9 @@ def _costs(plan: Plan, profile: Profile) -> Costs:
 
 
 def _rate(plan: Plan) -> float | None:
-    return None if plan.workload.name == COMMANDS else float(plan.workload.options.get("rate", _DEFAULT_RATE))
+    if not traits_of(plan.workload.name).has_clients:
+        return None
+    return float(plan.workload.options.get("rate", _DEFAULT_RATE))
 
 
 def _restarts(family: str) -> bool:

@@ -15,7 +15,7 @@ from splitbrain.harness.batch.campaign._search.drafting import Draft, drafts
 from splitbrain.harness.batch.campaign._search.plans import CLIENTS, LARGE_VALUES, plan_of
 from splitbrain.harness.batch.campaign._search.schedule import RATES, Conditions, Load, RandomSchedule
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
-from splitbrain.harness.contracts._load.command_suite import WORKLOAD as COMMANDS
+from splitbrain.harness.contracts._load.traits import traits_of
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.workload import LOST_WRITES
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
@@ -104,7 +104,7 @@ def _with_large_values(plan: Plan) -> Plan:
 
 
 def _without_faults(space: SearchSpace, workload: str, seed: int) -> Plan:
-    time_s = min(_COMMANDS_S if workload == COMMANDS else _LOAD_S, space.bounds.time_s or _COMMANDS_S)
+    time_s = min(_LOAD_S if traits_of(workload).has_clients else _COMMANDS_S, space.bounds.time_s or _COMMANDS_S)
     fewest = min(space.loads[workload], key=lambda options: options.get("keys", float("inf")))  # few final reads
     plain = replace(space, bounds=replace(space.bounds, time_s=time_s), revealing={}, loads={workload: [fewest]})
     claims = [claim for claim in space.claims if claim.workload == workload]

@@ -13,7 +13,6 @@ from splitbrain.harness.batch.campaign._costs import counting
 from splitbrain.harness.batch.campaign._profiling.profile import Profile, RoleDependency
 from splitbrain.harness.batch.campaign._profiling.services import services_of
 from splitbrain.harness.clusters.sim.cluster import SimCluster
-from splitbrain.harness.contracts._load.command_suite import WORKLOAD as COMMANDS
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.dependencies import DisruptsDependencies
 from splitbrain.harness.contracts.faults import Effect, FaultSpan, phases, spans
@@ -102,7 +101,7 @@ class Instruments:
             _durations_s(self.experiment, outcome.history) | _start_s(outcome),
             self._spent(outcome, outcome.history, report.get("activity")),
             list(OfTarget(self.experiment.target).operator_commands),
-            self.experiment.plan.workload.name != COMMANDS,
+            self.experiment.load.has_clients,
         )
 
     def _spent(self, outcome: Outcome, history: History, calls: Sequence[int] | None) -> counting.Spent | None:
@@ -129,7 +128,7 @@ def _start_s(outcome: Outcome) -> dict[str, float]:
 
 def _durations_s(experiment: Experiment, history: History) -> dict[str, float]:
     crashes = [span for span in spans(history) if span.applied and span.has(Effect.RESTARTS)]
-    if experiment.plan.workload.name == COMMANDS:
+    if not experiment.load.has_clients:
         found = _durations_of_commands(experiment, history, crashes)
     else:
         found = _durations_of_clients(experiment, client_answers(history), crashes)

@@ -14,9 +14,9 @@ from splitbrain.harness.batch._known_failures.identity import OUTAGES, is_genera
 from splitbrain.harness.batch._workers.worker_processes import Done
 from splitbrain.harness.batch.campaign._recording.record import CHARS_MAX, ITEMS_MAX, Failure, Run
 from splitbrain.harness.batch.campaign._results.log_notes import logged_errors
+from splitbrain.harness.contracts._load.learning import tell_once
 from splitbrain.harness.contracts.errors import SplitbrainError
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running._launch.learning import tell_once
 from splitbrain.harness.running._launch.run import Outcome
 from splitbrain.harness.running.planning import command_line
 from splitbrain.harness.running.planning.plan import Plan

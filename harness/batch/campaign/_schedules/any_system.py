@@ -15,7 +15,7 @@ from splitbrain.harness.batch.campaign._search.schedule import (
     ScriptedSchedule,
     fault,
 )
-from splitbrain.harness.contracts._load.command_suite import WORKLOAD as COMMANDS
+from splitbrain.harness.contracts._load.traits import traits_of
 from splitbrain.harness.contracts.units import format_duration
 from splitbrain.harness.contracts.workload import LOST_WRITES, STALE_READS
 from splitbrain.harness.running.planning.swarm import LATENCY, STALLS
@@ -60,13 +60,13 @@ def _contention(subject: Subject) -> Schedule:
     """
     # Requests race on the node that takes the writes, so replicas would mostly add to the cost.
     nodes = 1 if subject.space.is_standalone else 3
-    # Test commands keep their own pace, so they need more time, and stalled threads to widen their races.
-    has_commands = COMMANDS in subject.space.regimes
+    # A load that keeps its own pace needs more time, and stalled threads to widen its races.
+    has_own_pace = any(not traits_of(workload).has_clients for workload in subject.space.regimes)
     return RandomSchedule(
         "contention",
-        time_s=None if has_commands else subject.first_or_any((4, 7)),
+        time_s=None if has_own_pace else subject.first_or_any((4, 7)),
         load=Load(rates=(400,), crowds=1, crowded_rates=(400,), operations=2800, symptom=STALE_READS, reveals=1),
-        conditions=Conditions(nodes=(nodes,), variants=0, slow=[STALLS] if has_commands else [], is_harsh=True),
+        conditions=Conditions(nodes=(nodes,), variants=0, slow=[STALLS] if has_own_pace else [], is_harsh=True),
     )
 
 

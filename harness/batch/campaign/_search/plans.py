@@ -19,7 +19,7 @@ from splitbrain.harness.batch.campaign._search.schedule import (
     TrialSchedule,
 )
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace, measures_time
-from splitbrain.harness.contracts._load.command_suite import WORKLOAD as COMMANDS
+from splitbrain.harness.contracts._load.traits import traits_of
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.target import Trial
 from splitbrain.harness.contracts.units import duration_s
@@ -76,6 +76,9 @@ SYNCED_SETUPS = 0.75
 
 Many systems do not sync those files. If that broke every run, it would hide all other defects.
 """
+
+_LAST_REQUESTS_S = 2.0
+"""The time after a script for a load without clients. Its recovery is checked after the load phase."""
 
 _FIRST_STARTS = 0.25
 """The share of the runs that test the first start of a target whose disks can be reused."""
@@ -136,8 +139,8 @@ def _unfitted_plan(space: SearchSpace, profile: Profile, draft: Draft, seed: int
         "seed": seed,
     }
     fields |= _waits(space, profile, draft, schedule, time_s) | _faults(space, draft, schedule, scale_s, time_s, random)
-    if draft.workload == COMMANDS:  # the target's own commands set the load, and their exits say nothing about recovery
-        return Plan.build(fields | {"workload": COMMANDS, "await_recovery": 0})
+    if not traits_of(draft.workload).has_clients:  # it keeps its own pace, and does not show when nodes have recovered
+        return Plan.build(fields | {"workload": draft.workload, "await_recovery": 0})
     if draft.workload in profile.large_values and draft.faults and not random.randrange(3):
         fields["value_size"] = size = Plan.build(fields | {"value_size": random.choice(LARGE_VALUES)}).value_size
         rate = min(rate, max(round(_LARGE_BYTES_MAX / size / time_s), _RATE_MIN))
@@ -161,7 +164,7 @@ def _time_and_rate(
     operations = schedule.load.operations or _operations(space, draft, depth, random)
     if isinstance(schedule, ScriptedSchedule):
         time_s = _script_s(draft.workload, schedule, profile, scale_s)
-    elif draft.workload == COMMANDS:
+    elif not traits_of(draft.workload).has_clients:
         affordable_s = round(Allowance.of(profile, depth).loaded_s(0, TIME_S), 1)
         time_s = schedule.time_s or max(affordable_s, TIME_S_MIN, 6 * scale_s)
     else:
@@ -189,7 +192,9 @@ def _scale_s(profile: Profile, random: Random) -> float:
 
 def _script_s(workload: str, schedule: ScriptedSchedule, profile: Profile, scale_s: float) -> float:
     """Returns the duration of the load for a script. It includes the recovery from the last fault."""
-    recovery_s = 2 if workload == COMMANDS else 2 * max(scale_s, min(profile.restart_s or 0, 10))
+    recovery_s = _LAST_REQUESTS_S
+    if traits_of(workload).has_clients:  # twice the measured time, because recovery varies from run to run
+        recovery_s = 2 * max(scale_s, min(profile.restart_s or 0, 10))
     return round(max(episode.end_s for episode in schedule.script) + max(recovery_s, schedule.afterwards_s), 1)
 
 
@@ -232,7 +237,7 @@ def _waits(space: SearchSpace, profile: Profile, draft: Draft, schedule: _Genera
     Final reads are repeated until the system has settled, so only claims about time and test commands need a long one.
     """
     recovery_s = space.recovery_s or max(RECOVERY_S, min(max(profile.failover_s or 0, profile.restart_s or 0), 10))
-    is_patient = draft.workload == COMMANDS or any(map(measures_time, draft.checked))
+    is_patient = not traits_of(draft.workload).has_clients or any(map(measures_time, draft.checked))
     settle_s = (ROOM * recovery_s if is_patient and draft.faults else recovery_s) + 1
     usual = space.trials[0].fields if space.trials else {}
     is_scripted = isinstance(schedule, ScriptedSchedule)

@@ -13,7 +13,7 @@ from splitbrain.harness.batch.campaign._schedules import groups_of
 from splitbrain.harness.batch.campaign._search.drafting import Draft
 from splitbrain.harness.batch.campaign._search.schedule import RandomSchedule, TrialSchedule
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
-from splitbrain.harness.contracts._load.command_suite import WORKLOAD as COMMANDS
+from splitbrain.harness.contracts._load.traits import traits_of
 
 Kind = Literal["group", "application", "server", "python_store"]
 
@@ -134,7 +134,7 @@ def likelihood(space: SearchSpace, kind: Kind, draft: Draft) -> float:
     detecting = [workload for workload, symptoms in space.detects.items() if schedule.load.symptom in symptoms]
     if detecting and draft.workload not in detecting:
         value *= _BLIND_WORKLOAD
-    if draft.workload == COMMANDS and not draft.faults:
+    if not traits_of(draft.workload).has_clients and not draft.faults:
         value *= _OWN_LOAD
     if draft.has_stand_in:
         value *= _STAND_IN

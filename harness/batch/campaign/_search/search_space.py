@@ -21,16 +21,16 @@ from splitbrain.harness.contracts.faults.description import Effect, covered, ins
 from splitbrain.harness.contracts.nemesis import ChecksNodes, MeetsTarget
 from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.service import system_of
-from splitbrain.harness.contracts.suggestions import did_you_mean, listed
 from splitbrain.harness.contracts.system import System
 from splitbrain.harness.contracts.target import Target, Trial
 from splitbrain.harness.running.planning._loads import large_values
+from splitbrain.harness.running.planning._loads.offer import Offer
 from splitbrain.harness.running.planning._nemeses.aiming import aimed
 from splitbrain.harness.running.planning._nemeses.nemesis_packages import ALL, PACKAGES
 from splitbrain.harness.running.planning._regions import regions as _regions
 from splitbrain.harness.running.planning._regions.region_names import with_nodes
 from splitbrain.harness.running.planning._resolving.clusters import cluster_class
-from splitbrain.harness.running.planning._resolving.factories import make
+from splitbrain.harness.running.planning._resolving.factories import make, offer_of
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
 
@@ -132,18 +132,17 @@ def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
     Raises `UnknownName`, `Unsupported` or `UsageError` if nothing can be tested within the bounds.
     """
     target: Target = make("targets", asked)
-    if needed := OfTarget(target).nodes_needed:
+    offer = Offer.of(asked, target)
+    bounds = replace(bounds, workloads=tuple(map(offer.named, bounds.workloads)))
+    if needed := offer.nodes_needed:
         bounds = replace(bounds, nodes=bounds.nodes or needed)
     elif bounds.regions:
         usual = Plan.model_fields["nodes"].default
         bounds = replace(bounds, nodes=bounds.nodes or _regions.node_count(bounds.regions) or usual)
     named = None if bounds.families is None else _expanded(bounds.families)
-    if strange := [name for name in bounds.workloads if name not in target.workloads]:
-        raise Unsupported(
-            f"target {asked.name!r} has no client for workload {strange[0]!r}: "
-            f"{did_you_mean(strange[0], target.workloads)}it has {listed(target.workloads)}"
-        )
-    missing = _missing(target, bounds.cluster, named)
+    for workload in bounds.workloads:
+        offer.require(workload, asked.name)
+    missing = _missing(target, offer, bounds.cluster, named)
     if named and (impossible := [name for name in named if name in missing]):
         raise Unsupported(f"cluster {bounds.cluster} cannot inject {impossible[0]}: {missing[impossible[0]]}")
     names = OfTarget(target).node_names or numbered(bounds.nodes or 0)
@@ -151,8 +150,8 @@ def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
     if system:
         _regions.layout_of(bounds.regions, system)  # reports a wrong layout
     if named is None and system:
-        missing |= _too_few_nodes(target, system)
-    claims = {name: _claims(target, name) for name in bounds.workloads or target.workloads}
+        missing |= _too_few_nodes(offer, system)
+    claims = {name: _claims(offer, name) for name in bounds.workloads or offer.workloads}
     promised = {name: [covered(one.nemeses, named or ()) for one in each] for name, each in claims.items()}
     regimes = {workload: found for workload, sets in promised.items() if (found := _regimes(sets, missing, named))}
     if not regimes:
@@ -160,7 +159,7 @@ def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
             f"{asked.name} has no claim for {', '.join(bounds.workloads) or 'any workload'} under "
             f"{', '.join(named or ()) or 'no faults'}: a campaign tests only what a target claims"
         )
-    trials = OfTarget(target).trials
+    trials = offer.trials
     if bounds.nodes == 2:
         trials = tuple(map(_with_default_grudges, trials))
     cluster = cluster_class(PluginSpec(name=bounds.cluster), target)
@@ -176,12 +175,12 @@ def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
         recovery_s=OfTarget(target).recovery_s or None,
         revealing={workload: revealing(target, workload) for workload in regimes},
         timed={name: [covered(one.nemeses, named or ()) for one in claims[name] if is_timed(one)] for name in regimes},
-        variants=[one for one in OfTarget(target).variants if _keeps_claims(target, asked, one)],
+        variants=[one for one in OfTarget(target).variants if _keeps_claims(offer, asked, one)],
         cluster=cluster,
         system=system,
         detects={workload: detected(workload) for workload in regimes},
         claims=[claim for name in regimes for claim in claims[name]],
-        is_standalone=bool(OfTarget(target).standalone) and not bounds.nodes,
+        is_standalone=bool(offer.standalone) and not bounds.nodes,
         reuses_disks=OfTarget(target).reuse_disks and issubclass(cluster, SupervisedCluster),
         large_values=[name for name in large_values.workloads_of(target) if name in regimes],
         can_inject=injectable,
@@ -241,17 +240,17 @@ def is_timed(claim: Claim) -> bool:
     return measures_time(claim) or claim.nemeses.isdisjoint(("pause", "packet"))
 
 
-def _keeps_claims(target: Target, asked: PluginSpec, variant: Mapping[str, Any]) -> bool:
+def _keeps_claims(offer: Offer, asked: PluginSpec, variant: Mapping[str, Any]) -> bool:
     """Returns whether the options in `variant` can be added to the user's options without weakening the claims.
 
     A variant may promise more, unless that depends on timing: a plan's conditions follow from the usual claims.
     Returns False if the target rejects the combination.
     """
     try:
-        varied = make("targets", PluginSpec(name=asked.name, options={**variant, **asked.options}))
+        varied = offer_of(PluginSpec(name=asked.name, options={**variant, **asked.options}))
     except UsageError:
         return False
-    usual, others = list(target.claims), list(varied.claims)
+    usual, others = list(offer.claims), list(varied.claims)
     changed = [claim for claim in (*usual, *others) if (claim in usual) != (claim in others)]
     if any(claim.expect.negated or is_timed(claim) for claim in changed):
         return False
@@ -274,12 +273,12 @@ def _with_default_grudges(trial: Trial) -> Trial:
     return replace(trial, fields={**trial.fields, "nemeses": parts})
 
 
-def _claims(target: Target, workload: str) -> list[Claim]:
+def _claims(offer: Offer, workload: str) -> list[Claim]:
     """Returns the claims about a workload.
 
     Skips claims that expect a violation (`{not: X}`), because those claims need no runs of their own.
     """
-    return [claim for claim in target.claims if claim.workload == workload and not claim.expect.negated]
+    return [claim for claim in offer.claims if claim.workload == workload and not claim.expect.negated]
 
 
 def _regimes(
@@ -295,7 +294,7 @@ def _regimes(
     return [()] if promised and not named else []
 
 
-def _missing(target: Target, cluster: str, named: Collection[str] | None) -> dict[str, str]:
+def _missing(target: Target, offer: Offer, cluster: str, named: Collection[str] | None) -> dict[str, str]:
     """Returns the reason why each unusable fault family cannot be injected.
 
     Only the families in the target's claims and in `named` are considered.
@@ -304,7 +303,7 @@ def _missing(target: Target, cluster: str, named: Collection[str] | None) -> dic
     if reason := capabilities.get("available"):
         raise Unsupported(f"cluster {cluster} cannot be used here: {reason}")
     found = {}
-    for family in sorted(_claimed(target) | set(named or ())):
+    for family in sorted(_claimed(offer) | set(named or ())):
         nemesis = make("nemeses", PluginSpec(name=family))
         reasons = [
             why for need in sorted(nemesis.needs) if (why := capabilities.get(need, "it does not support this fault"))
@@ -319,13 +318,13 @@ def _missing(target: Target, cluster: str, named: Collection[str] | None) -> dic
     return found
 
 
-def _claimed(target: Target) -> set[str]:
-    return {family for listed in {claim.nemeses for claim in target.claims} for family in covered(listed)}
+def _claimed(offer: Offer) -> set[str]:
+    return {family for listed in {claim.nemeses for claim in offer.claims} for family in covered(listed)}
 
 
-def _too_few_nodes(target: Target, system: System) -> dict[str, str]:
+def _too_few_nodes(offer: Offer, system: System) -> dict[str, str]:
     found = {}
-    for family in sorted(_claimed(target)):
+    for family in sorted(_claimed(offer)):
         least, exposed = installed_description(family).nodes_min, _exposed(system, family)
         if len(system.nodes) < least:
             found[family] = f"it needs at least {least} nodes"

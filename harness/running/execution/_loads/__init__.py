@@ -1,4 +1,4 @@
 """Executes the load of a run.
 
-`load_phase` combines it with the faults.
+`load` has the interface, which `clients`, `commands`, `scenario` and `api` implement. `load_phase` adds the faults.
 """

@@ -17,7 +17,6 @@ from typing import Any
 
 from splitbrain.harness._core import Recorder
 from splitbrain.harness.contracts import generators
-from splitbrain.harness.contracts._load.command_suite import WORKLOAD as COMMANDS
 from splitbrain.harness.contracts.faults import phases, spans
 from splitbrain.harness.contracts.generators import Context, Generator, nemesis, sleep, time_limit
 from splitbrain.harness.contracts.generators.protocol import Liftable
@@ -83,7 +82,7 @@ class Probes:
         self._load = Load()
         operations = getattr(experiment.workload, "rate", 0) * experiment.plan.time
         is_wanted = self._bound_s or experiment.nemeses or operations < _SHORT_LOAD
-        self._is_active = bool(is_wanted) and experiment.plan.workload.name != COMMANDS
+        self._is_active = bool(is_wanted) and experiment.load.has_clients
         self._running: asyncio.Task[None] | None = None
 
     def remembering(self, operations: Generator) -> Generator:

@@ -2,16 +2,13 @@
 
 from __future__ import annotations
 
-from pathlib import Path
-
 from splitbrain.harness.contracts._layout import DelaysLinks
 from splitbrain.harness.contracts._load.command_suite import HasCommandSuite
-from splitbrain.harness.contracts.cluster import StartsClients
 from splitbrain.harness.contracts.dependencies import EXCHANGES
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.faults.description import STOPPING, Effect, description_of
 from splitbrain.harness.contracts.nemesis import AlwaysSkipped, ChecksNodes, Nemesis
-from splitbrain.harness.contracts.service import CommandService
+from splitbrain.harness.running.execution._loads.clients import load_class
 from splitbrain.harness.running.planning._resolving.blame import about
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning.plan import Plan
@@ -52,21 +49,6 @@ def _check_nemesis(nemesis: Nemesis, plan: Plan) -> None:
         )
 
 
-def _check_scenario(experiment: Experiment) -> None:
-    if (scenario := experiment.scenario) is None:
-        return
-    if not Path(scenario.file).is_file():
-        raise UsageError(f"the file of the test {scenario.test} is missing: {scenario.file}")
-    if issubclass(experiment.cluster_class, StartsClients):
-        return
-    if isinstance(experiment.target.service, CommandService):
-        raise Unsupported(f"cluster {experiment.plan.cluster.name} cannot run a scenario: use sim, docker or process")
-    raise Unsupported(
-        f"a scenario connects to real programs, but the nodes of {experiment.target.name} are Python objects: "
-        "use the `cluster` fixture"
-    )
-
-
 def admit(experiment: Experiment) -> None:
     """Checks that this machine can execute the experiment.
 
@@ -76,7 +58,7 @@ def admit(experiment: Experiment) -> None:
     check_nodes(experiment)
     if isinstance(experiment.target, HasCommandSuite):
         experiment.target.command_suite(experiment.plan.node_names)
-    _check_scenario(experiment)
+    load_class(experiment.workload).admit(experiment)
     cluster, capabilities = experiment.plan.cluster.name, experiment.cluster_class.probe()
     if reason := capabilities.get("available"):
         raise Unsupported(f"cluster {cluster} cannot be used here: {reason}")

@@ -1,4 +1,4 @@
 """Plans the load of a run.
 
-`fixed_load` sizes fixed arrivals.
+`offer` says which loads a target can run, `fixed_load` sizes fixed arrivals, and `scenario` describes a test.
 """

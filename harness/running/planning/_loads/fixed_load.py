@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 
 from splitbrain.harness.contracts._layout import Layout
-from splitbrain.harness.contracts._load.command_suite import WORKLOAD as COMMANDS
+from splitbrain.harness.contracts._load.traits import traits_of
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.running.planning.plan import CONCURRENCY_MAX, Plan
@@ -23,9 +23,9 @@ FREE_CLIENTS_MAX = 1000
 def fixed_rate(plan: Plan, workload: Workload) -> float | None:
     """Returns the requests per second of a plan with fixed arrivals, or None for any other plan. Raises `UsageError`.
 
-    Test commands send their own requests, so they have no arrivals that could be fixed.
+    A load without clients sends its own requests, so it has no arrivals that could be fixed.
     """
-    if plan.arrivals != "fixed" or plan.workload.name == COMMANDS:
+    if plan.arrivals != "fixed" or not traits_of(workload).has_clients:
         return None
     rate = getattr(workload, "rate", None) or plan.workload.options.get("rate")
     if not isinstance(rate, int | float) or rate <= 0:

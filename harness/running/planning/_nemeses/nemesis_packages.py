@@ -22,6 +22,7 @@ from splitbrain.harness.contracts.nemesis import ChecksNodes, MeetsTarget, TooFe
 from splitbrain.harness.contracts.service import system_of
 from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.contracts.target import Target
+from splitbrain.harness.running.planning._loads.offer import Offer
 from splitbrain.harness.running.planning._nemeses.aiming import aimed
 from splitbrain.harness.running.planning._regions.region_names import with_nodes
 from splitbrain.harness.running.planning._regions.regions import layout_of
@@ -64,7 +65,7 @@ def expand(plan: Plan, target: Target, cluster: type[Cluster], make: Make) -> Pl
 
 def _possible(part: PluginSpec, plan: Plan, target: Target, cluster: type[Cluster], make: Make) -> list[str]:
     capabilities = cluster.probe()
-    claims = [claim for claim in target.claims if claim.speaks_for(plan.workload.name, ())]
+    claims = [claim for claim in Offer.of(plan.target, target).claims if claim.speaks_for(plan.workload.name, ())]
     claimed = {family for claim in claims for family in covered(claim.nemeses)}
     system = system_of(target, plan.node_names)
     layout = layout_of(plan.regions, system, needs_round_trips=False)

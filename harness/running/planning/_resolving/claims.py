@@ -11,6 +11,7 @@ from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.suggestions import listed
 from splitbrain.harness.contracts.target import Target
+from splitbrain.harness.running.planning._loads.offer import Offer
 from splitbrain.harness.running.planning.plan import Plan
 
 
@@ -23,8 +24,9 @@ def claims_of(plan: Plan, target: Target) -> list[Claim]:
     if plan.expect:
         named = zip(_claim_ids(plan.expect), plan.expect, strict=True)
         return [_spelled(Claim.of(id, raw, workload=plan.workload.name, nemeses=plan.families)) for id, raw in named]
-    claims = [claim for claim in target.claims if claim.speaks_for(plan.workload.name, plan.families)]
-    ids = [claim.id for claim in target.claims]
+    offered = Offer.of(plan.target, target).claims
+    claims = [claim for claim in offered if claim.speaks_for(plan.workload.name, plan.families)]
+    ids = [claim.id for claim in offered]
     if strange := [id for id in plan.skip if id not in ids]:
         raise UsageError(f"skip: {plan.target.name} has no claim {strange[0]!r}; its claims are {listed(ids)}")
     claims = [claim for claim in claims if claim.id not in plan.skip]

@@ -17,6 +17,7 @@ from typing import Any, cast
 from splitbrain.harness.clusters.two_versions import TwoVersions
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts._layout import DelaysLinks, FollowsLayout, Layout
+from splitbrain.harness.contracts._load.traits import LoadTraits, traits_of
 from splitbrain.harness.contracts.checker import Budget, ReadsLogs
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.cluster import ChecksOptions, Cluster, SupervisedCluster
@@ -26,22 +27,22 @@ from splitbrain.harness.contracts.nemesis import MeetsTarget, Nemesis
 from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.randomness import BranchingStreams, Streams
 from splitbrain.harness.contracts.service import system_of
-from splitbrain.harness.contracts.suggestions import did_you_mean, listed
+from splitbrain.harness.contracts.suggestions import listed
 from splitbrain.harness.contracts.system import System
 from splitbrain.harness.contracts.target import MeetsWorkload, Target
 from splitbrain.harness.contracts.versions import Successor, Upgrades
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.judging import judge
 from splitbrain.harness.judging._pass_rule.planned import Planned
-from splitbrain.harness.running.planning._loads import fixed_load, large_values, narrower_workloads
+from splitbrain.harness.running.planning._loads import fixed_load, large_values
+from splitbrain.harness.running.planning._loads.offer import Offer
 from splitbrain.harness.running.planning._loads.scenario.description import Scenario
-from splitbrain.harness.running.planning._loads.scenario.target import scenario_of
 from splitbrain.harness.running.planning._nemeses import nemesis_packages
 from splitbrain.harness.running.planning._regions import regions
 from splitbrain.harness.running.planning._resolving.blame import about
 from splitbrain.harness.running.planning._resolving.claims import claims_of
 from splitbrain.harness.running.planning._resolving.clusters import cluster_class
-from splitbrain.harness.running.planning._resolving.factories import call, checker_factory, make
+from splitbrain.harness.running.planning._resolving.factories import call, checker_factory, make, scenario_of
 from splitbrain.harness.running.planning._resolving.successor import successor_of
 from splitbrain.harness.running.planning._script import nemeses as planned_nemeses
 from splitbrain.harness.running.planning._script.entries import by_id
@@ -75,15 +76,20 @@ class Experiment:
     """The nemeses that a scenario has announced. The plan does not schedule them."""
     successor: Successor | None = None
     """The next version of the target, if an upgrade is planned or announced."""
+    scenario: Scenario | None = None
+    """The pytest function that is the load, if any."""
 
     @property
-    def scenario(self) -> Scenario | None:
-        """The pytest function that is the load, if any."""
-        return scenario_of(self.target)
+    def load(self) -> type[LoadTraits]:
+        return traits_of(self.workload)
+
+    @property
+    def offer(self) -> Offer:
+        return Offer.of(self.plan.target, self.target)
 
     @property
     def may_have_faults(self) -> bool:
-        return bool(self.nemeses or self.scenario)
+        return bool(self.nemeses) or self.load.injects_faults
 
     @property
     def needs(self) -> frozenset[str]:
@@ -135,8 +141,8 @@ class Experiment:
         return [unmasked.masked_again(verdict, masks) for verdict in verdicts]
 
     def _own_families(self, history: Any) -> list[str]:
-        """Returns the fault families that only a scenario injected. They must have taken effect, like the plan's."""
-        injected = dict.fromkeys(span.family for span in spans(history)) if self.scenario else ()
+        """Returns the fault families that only the load injected. They must have taken effect, like the plan's."""
+        injected = dict.fromkeys(span.family for span in spans(history)) if self.load.injects_faults else ()
         return [family for family in injected if family not in self.plan.families]
 
 
@@ -152,14 +158,15 @@ def resolve(plan: Plan) -> Experiment:
     """
     with about("target"):
         target: Target = make("targets", plan.target)
-    plan = narrower_workloads.widened(plan, target)
+        scenario, offer = scenario_of(plan.target), Offer.of(plan.target, target)
+    plan = offer.fitted(plan)
     if (names := list(OfTarget(target).node_names or ())) != list(plan.names):
         plan = plan.model_copy(update={"names": names})
     with about("cluster"):
         found: Any = cluster_class(plan.cluster, target)
         if isinstance(found, ChecksOptions):
             found.check_options(plan.node_names, plan.cluster.options)
-    _check_cluster(plan, target)
+    _check_cluster(plan, target, offer.nodes_needed)
     with about("target"):
         system = system_of(target, plan.node_names)
     layout = _layout(plan, system, found)
@@ -174,16 +181,12 @@ def resolve(plan: Plan) -> Experiment:
             )
     with about("workload"):
         plan, workload = _with_workload(plan, layout, system, found)
-    if plan.workload.name not in target.workloads:
-        with about("workload", "target"):
-            raise Unsupported(
-                f"target {plan.target.name!r} has no client for workload {plan.workload.name!r}: "
-                f"{did_you_mean(plan.workload.name, target.workloads)}it has {listed(target.workloads)}"
-            )
+    with about("workload", "target"):
+        offer.require(plan.workload.name, plan.target.name)
     if plan.value_size:
         with about("value_size", "workload"):
             large_values.require(target, plan.workload.name)
-    if isinstance(target, MeetsWorkload):
+    if isinstance(target, MeetsWorkload) and plan.workload.name in target.workloads:
         with about("workload", "target"):
             target.meet(workload)
     with about("nemeses", "target"):
@@ -192,7 +195,7 @@ def resolve(plan: Plan) -> Experiment:
         for nemesis in nemeses:
             if isinstance(nemesis, MeetsTarget):
                 nemesis.meet(target)
-        prepared = _prepared(target)
+        prepared = _prepared(scenario, target)
         successor = None
         if upgrades := next((one for one in (*made, *prepared) if isinstance(one, Upgrades)), None):
             upgrades.meet_successor(successor := successor_of(plan, target, upgrades, partial(make, "targets")))
@@ -223,12 +226,12 @@ def resolve(plan: Plan) -> Experiment:
         found,
         prepared=prepared,
         successor=successor,
+        scenario=scenario,
     )
 
 
-def _prepared(target: Target) -> list[Nemesis]:
-    """Creates the nemeses that the target's scenario announces."""
-    scenario = scenario_of(target)
+def _prepared(scenario: Scenario | None, target: Target) -> list[Nemesis]:
+    """Creates the nemeses that a scenario announces."""
     try:
         parts = [PluginSpec.of(entry) for entry in (scenario.prepare if scenario else ())]
     except ValueError as problem:
@@ -262,8 +265,7 @@ def _with_workload(plan: Plan, layout: Layout, system: System, cluster: type[Clu
     return plan.model_copy(update={"concurrency": concurrency}), workload
 
 
-def _check_cluster(plan: Plan, target: Target) -> None:
-    needed = OfTarget(target).nodes_needed
+def _check_cluster(plan: Plan, target: Target, needed: int | None) -> None:
     if needed and plan.nodes != needed:
         with about("nodes"):
             nodes = "one node" if needed == 1 else f"{needed} nodes"

@@ -8,11 +8,9 @@ from typing import Any
 
 from splitbrain.harness.contracts import options, plugins
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.contracts.optional_attributes import OfTarget
-from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.contracts.units import duration_s
+from splitbrain.harness.running.planning._loads.offer import Offer
 from splitbrain.harness.running.planning._loads.scenario.description import SCENARIO, Scenario
-from splitbrain.harness.running.planning._loads.scenario.target import with_scenario
 from splitbrain.harness.running.planning._nemeses import aiming
 from splitbrain.harness.running.planning._secrets.confidential import Confidential
 from splitbrain.harness.running.planning._secrets.withholding import SECRETS
@@ -29,7 +27,7 @@ def checker_factory(name: str) -> Callable[..., Any]:
 def make(kind: str, part: PluginSpec, **given: Any) -> Any:
     """Creates a plugin with its options from the plan. Raises `UsageError` for an invalid option."""
     if kind == "targets" and SCENARIO in part.options:
-        return _with_scenario(part)
+        part = part.model_copy(update={"options": target_files.of_system(part.options)})
     if kind == "targets" and target_files.definition(part.options):
         with _revealed(part, in_templates=True) as revealed:
             return target_files.make(part.name, {name: one for name, one in revealed.items() if name != SECRETS})
@@ -43,11 +41,17 @@ def make(kind: str, part: PluginSpec, **given: Any) -> Any:
     return call(factory, part, **given)
 
 
-def _with_scenario(part: PluginSpec) -> Target:
-    of_system = {name: value for name, value in part.options.items() if name != SCENARIO}
-    target = make("targets", part.model_copy(update={"options": of_system}))
-    with _revealed(part) as revealed:
-        return with_scenario(target, Scenario.of(revealed[SCENARIO]))
+def scenario_of(target: PluginSpec) -> Scenario | None:
+    """Returns the test that a target's options name, if any. Raises `PlanError`."""
+    if SCENARIO not in target.options:
+        return None
+    with _revealed(target) as revealed:
+        return Scenario.of(revealed[SCENARIO])
+
+
+def offer_of(target: PluginSpec) -> Offer:
+    """Creates a target, and returns the loads that it offers. Raises `UsageError`."""
+    return Offer.of(target, make("targets", target))
 
 
 def call(factory: Callable[..., Any], part: PluginSpec, **given: Any) -> Any:
@@ -83,8 +87,8 @@ def _with_interval_in_seconds(part: PluginSpec) -> PluginSpec:
 
 def first_workload(target: str | PluginSpec) -> str:
     """Returns a target's default workload, which is the first item of `target.workloads`. Raises `UnknownName`."""
-    made: Target = make("targets", PluginSpec.of(target) if isinstance(target, str) else target)
-    return made.workloads[0] if made.workloads else str(Plan.model_fields["workload"].default.name)
+    workloads = offer_of(PluginSpec.of(target) if isinstance(target, str) else target).workloads
+    return workloads[0] if workloads else str(Plan.model_fields["workload"].default.name)
 
 
 def needed_nodes(target: PluginSpec) -> int | None:
@@ -93,6 +97,6 @@ def needed_nodes(target: PluginSpec) -> int | None:
     Returns None if the target accepts any number, or if the target cannot be created.
     """
     try:
-        return OfTarget(make("targets", target)).nodes_needed or None
+        return offer_of(target).nodes_needed or None
     except UsageError:
         return None

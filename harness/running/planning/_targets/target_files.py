@@ -26,7 +26,6 @@ from typing import Any
 from pydantic import ValidationError
 
 from splitbrain.harness.contracts import plugins
-from splitbrain.harness.contracts._load.command_suite import WORKLOAD
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.scalars import Numeral, Record
@@ -89,18 +88,18 @@ def _expanded(target: Any, folder: Path, document: Document | None, location: Lo
     if is_file(name):
         return _with_options(_of_file(folder / name, options), options)
     if "/" in name.partition(" ")[0]:
-        return _with_options(_of_program(name, _of_system(options), folder), options)
+        return _with_options(_of_program(name, of_system(options), folder), options)
     return target if name == word else spellings.written(name, options)
 
 
-def _of_system(options: Mapping[str, Any]) -> dict[str, Any]:
+def of_system(options: Mapping[str, Any]) -> dict[str, Any]:
     return {name: value for name, value in options.items() if name != SCENARIO}
 
 
 def _with_options(described: Mapping[str, Any], options: Mapping[str, Any]) -> dict[str, Any]:
     """Adds the options that were given to a file or a program, of which a run needs only the scenario."""
     scenario = {SCENARIO: options[SCENARIO]} if SCENARIO in options else {}
-    return given_options.kept(described, _of_system(options)) | scenario
+    return given_options.kept(described, of_system(options)) | scenario
 
 
 def definition(options: Mapping[str, Any]) -> str | None:
@@ -122,9 +121,9 @@ def plan_defaults(target: Any) -> dict[str, Any]:
     that definition is missing or invalid."""
     options = target.get("options") or target if isinstance(target, Mapping) else getattr(target, "options", {})
     if isinstance(options, Mapping) and isinstance(scenario := options.get(SCENARIO), Mapping):
-        of_system = plan_defaults(_of_system(options))
-        nodes = of_system.get("nodes") or scenario.get("nodes")
-        return {"workload": WORKLOAD, **({"nodes": nodes} if nodes else {})}
+        defaults = plan_defaults(of_system(options))
+        nodes = defaults.get("nodes") or scenario.get("nodes")
+        return {"workload": SCENARIO, **({"nodes": nodes} if nodes else {})}
     kind = definition(options) if isinstance(options, Mapping) else None
     if kind and isinstance(options[kind], Mapping):
         with suppress(UsageError):
@@ -164,7 +163,7 @@ def _of_file(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
         raise document.error("this is a claims file, not a target file: try splitbrain gate")
     if "target" in document.value:
         raise document.error("this is a plan, not a target file: try splitbrain run --plan")
-    fields = document.value | _of_system(options)
+    fields = document.value | of_system(options)
     name = fields.pop("name", file.stem)
     if not isinstance(name, str) or not name or name != Path(name).name:
         raise document.error(f"invalid name {name!r}; expected one like `kv`", ("name",))

@@ -172,7 +172,7 @@ MOVED = {
     "harness.running.execution.rpc": "harness.running.execution._clients.rpc",
     "harness.running.execution.schedule": "harness.running.execution._faults.schedule",
     "harness.running.execution.sdk_messages": "harness.running.execution._observing.sdk_messages",
-    "harness.running.execution.self_checks": "harness.running.execution._observing.self_checks",
+    "harness.running.execution.self_checks": "harness.running.execution._observing.monitors",
     "harness.running.execution.series": "harness.running.execution._faults.series",
     "harness.running.execution.settling": "harness.running.execution._settling.settling",
     "harness.running.execution.startup": "harness.running.execution._starting.startup",

@@ -156,6 +156,7 @@ RENAMED: dict[str, dict[str, str]] = {
         "Crash": "harness.judging._failures.crashes:Crash",
         "crashes": "harness.judging._failures.crashes:crashes",
     },
+    "harness.running.execution._observing.monitors": {"SelfChecks": "_compat.self_checks:SelfChecks"},
 }
 """The renamed attributes of each module, as `{current module: {old attribute: "module:attribute"}}`.
 

@@ -1,28 +1,30 @@
 """Drives the process of a test through the phases of a run.
 
 The test's fixtures are set up before the load phase, and torn down after the plan's faults have been healed. Those
-faults therefore only meet the test function. The whole test is recorded as one test command.
+faults therefore only meet the test function. The whole test is recorded as one operation `command`.
 """
 
 from __future__ import annotations
 
 import asyncio
 import json
+import site
 import sys
 from collections.abc import Mapping
 from contextlib import suppress
+from pathlib import Path
 from typing import Any
 
 from splitbrain.harness.contracts._draws.requests import AT_REQUEST
-from splitbrain.harness.contracts.cluster import Cluster, StartsClients, SupervisedCluster
-from splitbrain.harness.contracts.errors import HarnessError, NodeError, UsageError
+from splitbrain.harness.contracts.cluster import StartsClients, SupervisedCluster
+from splitbrain.harness.contracts.errors import HarnessError, NodeError, Unsupported, UsageError
 from splitbrain.harness.contracts.generators import Generator, concat, sleep
 from splitbrain.harness.contracts.observations import COMMAND, COMMANDS, REQUESTS
 from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.contracts.service import CommandService
 from splitbrain.harness.contracts.units import format_duration
-from splitbrain.harness.running.execution._faults.active_faults import InForce
-from splitbrain.harness.running.execution._faults.injector import FaultInjector
 from splitbrain.harness.running.execution._loads.commands.generators import Until
+from splitbrain.harness.running.execution._loads.load import HARNESS, Load, Stage
 from splitbrain.harness.running.execution._loads.scenario import requests
 from splitbrain.harness.running.execution._loads.scenario.channel import Channel
 from splitbrain.harness.running.execution._loads.scenario.faults import OwnFaults
@@ -36,10 +38,8 @@ from splitbrain.harness.running.execution._loads.scenario.protocol import (
     FaultNotApplied,
 )
 from splitbrain.harness.running.execution._loads.scenario.services import Services
-from splitbrain.harness.running.execution.background import Spawn
-from splitbrain.harness.running.execution.journal import Journal
+from splitbrain.harness.running.planning._loads.scenario.description import Scenario
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
-from splitbrain.harness.running.run_directory import RunFolder
 
 _CLIENT = "scenario"
 
@@ -49,35 +49,51 @@ _GRACE_S = 30.0
 _FOREVER_S = 1e9
 
 
-class ScenarioLoad:
-    """The load of a run with a scenario. `injectors` are the plan's, and receive those of the test's own faults."""
+class ScenarioLoad(Load):
+    """A pytest function. It replaces the target's final commands too, which depend on the target's own load."""
 
-    def __init__(
-        self,
-        experiment: Experiment,
-        cluster: Cluster,
-        folder: RunFolder,
-        in_force: InForce,
-        journal: Journal,
-        spawn: Spawn,
-        injectors: list[FaultInjector],
-    ) -> None:
-        assert experiment.scenario is not None, "only created for a scenario"
-        self._scenario = experiment.scenario
-        self._experiment = experiment
-        self._cluster = cluster
-        self._folder = folder
-        self._in_force = in_force
-        self._journal = journal
-        self._spawn = spawn
+    has_clients = False
+    injects_faults = True
+
+    @classmethod
+    def admit(cls, experiment: Experiment) -> None:
+        scenario = _scenario_of(experiment)
+        if not Path(scenario.file).is_file():
+            raise UsageError(f"the file of the test {scenario.test} is missing: {scenario.file}")
+        if issubclass(experiment.cluster_class, StartsClients):
+            return
+        if isinstance(experiment.target.service, CommandService):
+            raise Unsupported(
+                f"cluster {experiment.plan.cluster.name} cannot run a scenario: use sim, docker or process"
+            )
+        raise Unsupported(
+            f"a scenario connects to real programs, but the nodes of {experiment.target.name} are Python objects: "
+            "use the `cluster` fixture"
+        )
+
+    @classmethod
+    def libraries(cls) -> Mapping[str, str]:
+        """Returns every installed distribution. The names of their directories suffice, and are cheap to read."""
+        records = (record for folder in site.getsitepackages() for record in Path(folder).glob("*-*.dist-info"))
+        names = (record.stem.partition("-") for record in records)
+        return dict(sorted((name, version) for name, _, version in names))
+
+    def __init__(self, stage: Stage) -> None:
+        super().__init__(stage)
+        self._experiment = experiment = stage.experiment
+        self._cluster = cluster = stage.cluster
+        self._scenario = _scenario_of(experiment)
+        self._in_force = stage.in_force
+        self._journal = stage.journal
+        self._spawn = stage.spawn
         self._is_simulated = issubclass(experiment.cluster_class, SupervisedCluster)
-        self._planned = PlannedFaults(cluster, injectors, experiment.plan.time)
-        self._faults = OwnFaults(experiment, cluster, in_force, journal, injectors)
-        self._interceptions = Interceptions(experiment, cluster, self._faults, spawn)
+        self._planned = PlannedFaults(cluster, stage.injectors, experiment.plan.time)
+        self._faults = OwnFaults(experiment, cluster, stage.in_force, stage.journal, stage.to_heal)
+        self._interceptions = Interceptions(experiment, cluster, self._faults, stage.spawn)
         self._services = Services(experiment, cluster)
         self._is_set_up = asyncio.Event()
         self._is_loading = asyncio.Event()
-        self._has_awaited_recovery = not injectors
+        self._has_awaited_recovery = not stage.injectors
         self._load_end_ns: int | None = None
         self._lasts_whole_load = False
         self._advice: str | None = None
@@ -91,13 +107,12 @@ class ScenarioLoad:
         self._spawn(self._execute())
         await self._is_set_up.wait()
 
-    def generator(self, load: Generator, thread: str) -> Generator:
-        """Returns the generator of the load phase, which ends with the test. `load` has the plan's faults."""
+    def generator(self) -> Generator:
+        """Returns the generator of the load phase, which ends with the test."""
         rest = Until(lambda: self._is_over, sleep(_FOREVER_S), self._planned.poll_ns)
-        return concat(self._planned.generator(load, thread), rest)
+        return concat(self._planned.generator(super().generator(), HARNESS), rest)
 
     def follow(self, op: Operation) -> None:
-        """Handles an operation of the harness's own thread, such as the start of a phase."""
         if op.value == "load":
             self._load_end_ns = self._journal.now() + round(self._experiment.plan.time * 1e9)
             self._is_loading.set()
@@ -111,7 +126,7 @@ class ScenarioLoad:
         result = await self._run_pytest()
         self._planned.stop()
         stored = self._experiment.confidential.masks.encode_record(result)
-        self._folder.write(self._folder.path / RESULT_FILE, json.dumps(stored, indent=1) + "\n")
+        self.stage.folder.write(self.stage.folder.path / RESULT_FILE, json.dumps(stored, indent=1) + "\n")
         await self._interceptions.disarm_all()
         await self._faults.heal_all()
         self._journal.complete(invocation, *_completion(result, self._advice))
@@ -263,8 +278,14 @@ class ScenarioLoad:
         self._result = result
 
 
+def _scenario_of(experiment: Experiment) -> Scenario:
+    if experiment.scenario is None:
+        raise UsageError("the workload scenario needs a test as its target, such as tests/test_orders.py::test_crash")
+    return experiment.scenario
+
+
 def _completion(result: Mapping[str, Any], advice: str | None) -> tuple[Type, Any]:
-    """Returns the outcome of the test command, and its error. Only a failed test has a status, and is a violation."""
+    """Returns the outcome of the test, and its error. Only a failed test has a status, and is a violation."""
     match result["ending"]:
         case Ending.PASSED:
             return Type.OK, None

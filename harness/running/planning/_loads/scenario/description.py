@@ -10,6 +10,7 @@ from splitbrain.harness.contracts._validation import Duration
 from splitbrain.harness.contracts.errors import PlanError
 
 SCENARIO = "scenario"
+"""The name of the option, and of the workload."""
 
 SIMULATED_LIMIT_S = 2 * 3600.0
 """The default limit of a test on virtual time. It lets a test wait out a lease or a cache entry of an hour."""

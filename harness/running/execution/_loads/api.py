@@ -1,16 +1,13 @@
-"""Lets a target learn once how to use its system (`harness.contracts._load.learning`), and adds the result to plans."""
+"""The load of an API. It first learns how to use the system (see `harness.contracts._load.learning`)."""
 
 from __future__ import annotations
 
 import fcntl
-import logging
 import os
-import shutil
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import replace
-from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -19,10 +16,9 @@ from splitbrain.harness.contracts._load.learning import LEARN, Notebook
 from splitbrain.harness.contracts.errors import HarnessError, HistoryError, UsageError
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Operation, Type
-from splitbrain.harness.running._launch.playing import play
-from splitbrain.harness.running.execution._starting.admission import admit
+from splitbrain.harness.running.execution._loads.clients import ClientLoad
+from splitbrain.harness.running.execution._loads.load import Rehearse
 from splitbrain.harness.running.execution.live_checks import Standings
-from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning._targets import target_files
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
@@ -40,15 +36,44 @@ _SETTING, _LEARNED = "api", "learned"
 """The place in the description of a target that holds what was learned."""
 
 
-def notebook_of(experiment: Experiment) -> Notebook | None:
+class ApiLoad(ClientLoad):
+    needs_preparation = True
+
+    @classmethod
+    def lint(cls, experiment: Experiment) -> None:
+        if notebook := _notebook_of(experiment):
+            notebook.recall(_described(experiment.plan))
+
+    @classmethod
+    def prepare(cls, experiment: Experiment, rehearse: Rehearse) -> Experiment:
+        """Adds what the target has learned. If that is nothing yet, the target learns now."""
+        if not (notebook := _notebook_of(experiment)):
+            return experiment
+        plan = experiment.plan
+        with _exclusively(notebook.file.parent):
+            fields = notebook.recall(_described(plan))
+            if fields is None:
+                result = _learn(plan, rehearse)
+                fields = notebook.store(_described(plan), result, experiment.confidential.hide)
+        resolved = resolve(_with_description(plan, fields))
+        return replace(resolved, inspect=experiment.inspect, message_log=experiment.message_log)
+
+    @classmethod
+    def inherit(cls, plan: Plan, earlier: Plan) -> Plan:
+        own, inherited = _setting_of(plan.target), _setting_of(earlier.target)
+        if not own or not inherited.get(_LEARNED):
+            return plan
+        return _with_description(plan, {**_described(plan), _SETTING: {**own, _LEARNED: inherited[_LEARNED]}})
+
+
+def _notebook_of(experiment: Experiment) -> Notebook | None:
     """Returns the notebook that the experiment's plan has yet to take in, if any."""
-    if not setting_of(experiment.plan.target):
+    if not _setting_of(experiment.plan.target):
         return None
-    notebook: Notebook | None = getattr(experiment.target, "notebook", None)
-    return notebook if notebook and notebook.workload == experiment.plan.workload.name else None
+    return getattr(experiment.target, "notebook", None)
 
 
-def setting_of(target: PluginSpec) -> Mapping[str, Any]:
+def _setting_of(target: PluginSpec) -> Mapping[str, Any]:
     """Returns the setting that makes a target learn. It is empty for other targets."""
     kind = target_files.definition(target.options)
     return (kind and target.options[kind].get(_SETTING)) or {}
@@ -63,41 +88,9 @@ def _with_description(plan: Plan, fields: Mapping[str, Any]) -> Plan:
     return plan.model_copy(update={"target": PluginSpec(name=plan.target.name, options=options)})
 
 
-def inheriting(plan: Plan, earlier: Plan) -> Plan:
-    """Returns the plan with what an earlier plan's target has learned, so that both send the same requests."""
-    own, inherited = (setting_of(each.target) for each in (plan, earlier))
-    if not own or not inherited.get(_LEARNED):
-        return plan
-    return _with_description(plan, {**described(plan), _SETTING: {**own, _LEARNED: inherited[_LEARNED]}})
-
-
-def described(plan: Plan) -> Mapping[str, Any]:
+def _described(plan: Plan) -> Mapping[str, Any]:
     fields: Mapping[str, Any] = plan.target.options[_kind(plan)]
     return fields
-
-
-def informed(experiment: Experiment, runs_root: Path) -> Experiment:
-    """Returns the experiment with what its target has learned. If that is nothing yet, the target learns now.
-
-    Raises `UsageError`, or `HarnessError` if the system does not start.
-    """
-    if not (notebook := notebook_of(experiment)):
-        return experiment
-    plan = experiment.plan
-    with _exclusively(notebook.file.parent):
-        fields = notebook.recall(described(plan))
-        if fields is None:
-            result = _learn(plan, runs_root)
-            fields = notebook.store(described(plan), result, experiment.confidential.hide)
-    resolved = resolve(_with_description(plan, fields))
-    return replace(resolved, inspect=experiment.inspect, message_log=experiment.message_log)
-
-
-@cache
-def tell_once(text: str) -> None:
-    """Prints a fact about what was learned. Gates and campaigns do not show the reason of a pass, which has it too."""
-    if text:
-        logging.getLogger("splitbrain").warning("%s", text)
 
 
 @contextmanager
@@ -110,29 +103,21 @@ def _exclusively(directory: Path) -> Iterator[None]:
         yield
 
 
-def _learn(plan: Plan, runs_root: Path) -> str:
+def _learn(plan: Plan, rehearse: Rehearse) -> str:
     """Executes the run that learns, and returns its result. Its directory is kept only if it fails."""
     fields = {name: getattr(plan, name) for name in _KEPT_FIELDS}
     fields |= {"workload": {"name": plan.workload.name, LEARN: True}, "expect": [plan.workload.name]}
     fields |= {"concurrency": 1, "time": _LIMIT_S, "timeout": _LIMIT_S, "settle": 0, "seed": 0}
     experiment = resolve(Plan.model_validate(fields))
-    admit(experiment)
-    folder = RunFolder.create(runs_root, f"{plan.target.name}-learning", 0)
-    plan_file.write(folder, experiment.plan)
-    experiment.cluster_class.sweep()
-    try:
-        with ExitStack() as stack:
-            play(experiment, folder, _Progress(folder, stack), {})
-    except HarnessError as problem:
-        why = experiment.confidential.hide(str(problem))
-        raise HarnessError(f"the API could not be learned: {why}\nthe logs are in {folder.logs}") from problem
-    news = _latest_news(folder)
-    if "result" not in news:
-        why = news.get("problem", f"it was not finished within {_LIMIT_S / 60:g} minutes")
-        raise UsageError(f"the API could not be learned: {why}\nthe logs are in {folder.logs}")
-    shutil.rmtree(folder.path, ignore_errors=True)
-    with suppress(OSError):  # it may hold the logs of an earlier failure
-        folder.path.parent.rmdir()
+    with ExitStack() as stack:
+        try:
+            folder = stack.enter_context(rehearse(experiment, lambda folder: _Progress(folder, stack)))
+        except HarnessError as problem:
+            raise HarnessError(f"the API could not be learned: {problem}") from problem
+        news = _latest_news(folder)
+        if "result" not in news:
+            why = news.get("problem", f"it was not finished within {_LIMIT_S / 60:g} minutes")
+            raise UsageError(f"the API could not be learned: {why}\nthe logs are in {folder.logs}")
     return str(experiment.confidential.masks.decode(news["result"]))
 
 

@@ -1,0 +1,94 @@
+"""Judges the recorded history of a run, and adds its statistics and notes."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import Any
+
+from splitbrain.harness.clusters.supervised import refusals
+from splitbrain.harness.contracts import faults, plugins
+from splitbrain.harness.contracts._draws import requests
+from splitbrain.harness.contracts.explaining import explaining
+from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._failures.crashes import crashes
+from splitbrain.harness.running.planning._resolving.experiment import Experiment
+from splitbrain.harness.running.results import default_claims, likely_mistakes, node_errors
+from splitbrain.harness.running.results.heal_failures import heal_failures
+from splitbrain.harness.running.results.outcome import Outcome
+from splitbrain.harness.running.run_directory import RunFolder
+
+
+def assess(
+    experiment: Experiment,
+    folder: RunFolder,
+    *,
+    problem: str | None = None,
+    stats: Mapping[str, Any] | None = None,
+    unhealed: str | None = None,
+) -> Outcome:
+    """Judges the recorded history of a run. Raises `HistoryError` if the history is invalid.
+
+    `unhealed` is the error of the last attempt to heal the faults. That error is ignored if a claim reports a node
+    crash, or if the history shows an earlier attempt that failed.
+    """
+    history = History.read(folder.history) if folder.history.exists() else None
+    if history is None or len(history) == 0:
+        problem = problem or unhealed or "the run recorded nothing"
+        return _with_refusals(Outcome(experiment, folder, [], [], dict(stats or {}), history, problem))
+    simulated = folder.simulated()
+    checked = time.monotonic()
+    unfaithful = [simulated.unfaithful()] if simulated and simulated.unsupported else []
+    claims, notes = ([], []) if unfaithful else default_claims.judge(experiment, history, folder.logs)
+    crashed = default_claims.crashed_nodes(claims)
+    failures = heal_failures(history, crashed)
+    problem = joined(problem or (None if crashed or failures else unhealed), *failures, *unfaithful)
+    notes += [caveat] if simulated and (caveat := simulated.caveat()) else []
+    counts: Mapping[str, Any] = {}
+    with explaining("the run has no statistics", notes.append):
+        counts = plugins.load("checkers", "stats")().check(history, budget=experiment.budget).stats
+    timing = dict(stats or {}) | {"check_s": round(time.monotonic() - checked, 3)}
+    timing |= {"crashes": [crash.to_json() for crash in crashes(history)]}
+    timing |= {"simulation": simulated.to_json()} if simulated else {}
+    spans = [span.to_json() for span in faults.spans(history)]
+    if kinds := folder.request_kinds():
+        timing |= {"request_kinds": requests.counted(kinds, spans)}
+    with explaining("likely causes could not be determined", notes.append):
+        claims = node_errors.explained(claims, folder.logs)
+        notes += likely_mistakes.notes(experiment.plan.workload.name, claims, spans, folder.logs)
+    return _with_refusals(Outcome(experiment, folder, claims, spans, dict(counts) | timing, history, problem, notes))
+
+
+def _with_refusals(outcome: Outcome) -> Outcome:
+    """Adds a note if a Linux feature that the simulator refused may explain why the run did not pass."""
+    crashed = {crash["node"] for crash in outcome.stats.get("crashes", ())} | {
+        *default_claims.crashed_nodes(outcome.claims)
+    }
+    problem = "" if "quota" in outcome.stats else outcome.problem or ""
+    is_mute = outcome.verdict is Verdict.INCONCLUSIVE and not outcome.stats.get("ok")
+    is_open = (crashed or problem or is_mute) and "does not support" not in problem
+    simulated = outcome.folder.simulated() if is_open else None
+    if simulated is None:
+        return outcome
+    note = refusals.explain(simulated.refused if is_mute else refusals.suspects(simulated.refused, crashed, problem))
+    return replace(outcome, notes=[*outcome.notes, note]) if note else outcome
+
+
+def cut_short(outcome: Outcome) -> Outcome:
+    """Makes the claims inconclusive that a run which a quota ended cannot decide.
+
+    The run proves no claim, and refutes none about time, because its last requests had no chance to be answered.
+    """
+    timed = {claim.id for claim in outcome.experiment.claims if claim.expect.measures_time}
+    undecided: dict[str, Any] = {"verdict": Verdict.INCONCLUSIVE, "why": "a quota ended the run", "anomalies": ()}
+    claims = [
+        replace(one, **undecided) if one.verdict is Verdict.PASS or one.id in timed else one for one in outcome.claims
+    ]
+    return replace(outcome, claims=claims)
+
+
+def joined(problem: str | None, *more: str) -> str | None:
+    """Appends the messages in `more` to the text `problem`, skipping messages that the text already contains."""
+    return "; ".join(filter(None, (problem, *(one for one in more if one not in (problem or ""))))) or None

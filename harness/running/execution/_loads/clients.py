@@ -1,0 +1,73 @@
+"""The default load: the harness's clients perform the operations of a workload."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from splitbrain.harness.contracts._load.traits import traits_of
+from splitbrain.harness.contracts.generators import Generator, clients, on
+from splitbrain.harness.contracts.operation import Operation
+from splitbrain.harness.contracts.optional_attributes import OfWorkload
+from splitbrain.harness.running.execution._clients.guessed_client import unless_rejected, until_rejected
+from splitbrain.harness.running.execution._loads.commands.suite import SuiteRun
+from splitbrain.harness.running.execution._loads.load import HARNESS, Load, Stage
+from splitbrain.harness.running.execution._loads.load_phase import load_of
+from splitbrain.harness.running.execution._probes.probes import Probes
+from splitbrain.harness.running.execution._settling.settling import settling
+
+_FINAL_READERS_PER_NODE = 2
+"""The clients of each node that make the final reads of a fixed load: as many as in a plan with the usual defaults."""
+
+
+def load_class(workload: object) -> type[Load]:
+    """Returns the kind of load of a workload, or of the workload with this name."""
+    traits = traits_of(workload)
+    return traits if issubclass(traits, Load) else ClientLoad
+
+
+class ClientLoad(Load):
+    """A workload's operations. They are followed by its final reads, the target's final commands, and the probes."""
+
+    def __init__(self, stage: Stage) -> None:
+        super().__init__(stage)
+        self._experiment = experiment = stage.experiment
+        self._recorder = stage.journal.recorder
+        self._checks = SuiteRun(experiment, stage.cluster, stage.journal, stage.monitors, is_load=False)
+        self._probes = Probes(experiment, stage.journal, stage.spawn, stage.client)
+        self._unless_rejected = partial(unless_rejected, experiment.target, self._recorder)
+
+    async def begin(self) -> None:
+        await self._checks.begin()
+
+    def generator(self) -> Generator:
+        operations = self._probes.remembering(self._experiment.workload.generator())
+        load = load_of(self._experiment, self.stage.injectors, self._recorder, operations)
+        return until_rejected(load, self._experiment)
+
+    def after_heal(self) -> list[Generator]:
+        return list(map(self._unless_rejected, self._probes.after_heal()))
+
+    def settling(self) -> list[Generator]:
+        if not self._experiment.plan.recovery:
+            return []
+        return [self._unless_rejected(settling(self._experiment, self._recorder))]
+
+    def final(self) -> list[Generator]:
+        return [
+            self._unless_rejected(self._final_reads()),
+            *self.replica_comparison(),
+            *self._checks.final(HARNESS),
+            *map(self._unless_rejected, self._probes.final(HARNESS)),
+        ]
+
+    def follow(self, op: Operation) -> None:
+        self._checks.follow(op)
+        self._probes.follow(op)
+
+    def _final_reads(self) -> Generator:
+        """Returns the final reads. The many clients of a fixed load would only repeat each other."""
+        plan, workload = self._experiment.plan, self._experiment.workload
+        if plan.arrivals != "fixed" or OfWorkload(workload).finishes_every_client:
+            return clients(workload.final())
+        readers = _FINAL_READERS_PER_NODE * len(self._experiment.system.serving)
+        return clients(on(range(readers), workload.final()))
