@@ -8,12 +8,13 @@ from __future__ import annotations
 import json
 import re
 import shutil
+import sys
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from splitbrain.reports.serve import gates
+from splitbrain.reports.serve import gates, pair
 from splitbrain.reports.serve.store import Store
 from tests import images
 from tests.supervised import needs_namespaces
@@ -21,6 +22,7 @@ from tests.supervised import needs_namespaces
 STORED = Path(__file__).parents[1] / "stored" / "format1"
 SECOND = STORED.with_name("aecc8a2")
 THIRD = STORED.with_name("a717559")
+FOURTH = STORED.with_name("a377c7f")
 EVENTS = 1_322
 
 
@@ -30,7 +32,9 @@ def folder(splitbrain: Any, request: pytest.FixtureRequest) -> Path:
     return Path(shutil.copytree(getattr(request, "param", STORED), splitbrain.folder, dirs_exist_ok=True))
 
 
-of_each_release = pytest.mark.parametrize("folder", [STORED, SECOND, THIRD], indirect=True, ids=lambda path: path.name)
+of_each_release = pytest.mark.parametrize(
+    "folder", [STORED, SECOND, THIRD, FOURTH], indirect=True, ids=lambda path: path.name
+)
 
 
 def run_of(folder: Path) -> str:
@@ -79,7 +83,7 @@ def test_a_gate_knows_its_baseline_and_its_record(splitbrain: Any, folder: Path)
     assert len(kept.cases) == 2
 
 
-@pytest.mark.parametrize("release", [SECOND, THIRD], ids=lambda path: path.name)
+@pytest.mark.parametrize("release", [SECOND, THIRD, FOURTH], ids=lambda path: path.name)
 def test_an_export_replays_to_the_same_history_and_verdict(splitbrain: Any, release: Path) -> None:
     """The earlier run has partitions, kills, pauses, clock steps and power losses."""
     replayed = splitbrain.json("replay", str(release / "store.zip"))
@@ -121,3 +125,61 @@ def test_the_plan_of_a_compose_file_still_runs(splitbrain: Any) -> None:
     (folder / "plan.yaml").write_text(plan.replace("/srv/sample", str(folder)))
     done = splitbrain("run", "--plan", "plan.yaml")
     assert done.returncode == 0, done.stdout + done.stderr
+
+
+of_the_fourth = pytest.mark.parametrize("folder", [FOURTH], indirect=True, ids=lambda path: path.name)
+
+
+@of_the_fourth
+@pytest.mark.parametrize("target", ["kv", "tracker", "raft"], ids=["scenario", "api", "compared"])
+def test_a_run_of_each_load_keeps_its_verdicts(splitbrain: Any, folder: Path, target: str) -> None:
+    [run] = folder.glob(f"runs/{target}/*")
+    before = json.loads((run / "verdict.json").read_text())["claims"]
+    after = splitbrain.json("check", str(run))["claims"]
+    for field in ("id", "verdict", "why"):
+        assert [claim[field] for claim in after] == [claim[field] for claim in before]
+    assert before[0]["id"] in (run / "report.html").read_text(encoding="utf-8")
+
+
+def test_a_comparison_is_still_listed() -> None:
+    assert [name for name, _ in pair.pages(Store(FOURTH / "runs"))] == ["compare-raft-multi-leader-1.html"]
+
+
+def add_programs(folder: Path) -> None:
+    """Adds the servers of the stored targets, and points their files to this machine."""
+    root = STORED.parents[2]
+    for file in [
+        *root.glob("tests/verdicts/files/*.py"),
+        root / "examples/api/tracker.py",
+        root / "examples/api/openapi.json",
+    ]:
+        shutil.copy(file, folder)
+    (folder / "test_kv.py.txt").rename(folder / "test_kv.py")
+    (folder / "pytest.ini").write_text("[pytest]\n")
+    for file in folder.rglob("*.yaml"):
+        file.write_text(
+            file.read_text().replace("/usr/bin/python3", sys.executable).replace("/srv/sample", str(folder))
+        )
+
+
+@needs_namespaces
+@of_the_fourth
+def test_a_learned_file_is_used_as_it_is(splitbrain: Any, folder: Path) -> None:
+    add_programs(folder)
+    answer = splitbrain.json("run", "tracker.yaml", "--time", "2s", "--settle", "0s", "--seed", "1")
+    assert [claim["id"] for claim in answer["claims"] if claim["verdict"] == "fail"] == ["no-lost-update"]
+    assert (folder / "tracker.learned.yaml").read_text() == (FOURTH / "tracker.learned.yaml").read_text()
+
+
+@needs_namespaces
+@of_the_fourth
+def test_a_scenario_that_was_stored_as_commands_runs_and_its_failure_stays_known(splitbrain: Any, folder: Path) -> None:
+    add_programs(folder)
+    [plan] = folder.glob("runs/kv/*/plan.yaml")
+    shutil.copy(plan, folder)
+    assert "assert None == 7" in splitbrain("run", "--plan", "plan.yaml").stdout
+    words = ("--workload", "commands", "--nemesis", "none", "--seeds", "1", "--jobs", "1")
+    found = splitbrain.json("campaign", "test_kv.py::test_crash", "--name", "scenario", "--runs", ".", *words)
+    [failure] = found["failures"]
+    assert failure["here"] > 0
+    assert not failure["new"]

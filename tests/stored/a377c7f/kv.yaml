@@ -1,0 +1,4 @@
+command: /usr/bin/python3 -S {folder}/server.py
+port: 8080
+count: 1
+environment: {SYSTEM: forgets}
