@@ -4,14 +4,14 @@ VENV := .venv
 BIN := $(VENV)/bin
 CORE := $(shell find core -path core/target -prune -o \( -name '*.rs' -o -name 'Cargo.*' \) -print)
 PACKAGES := src harness checkers workloads nemeses targets reports
-SOURCES := $(PACKAGES) tests tools/suite benchmarks examples
+SOURCES := $(PACKAGES) tests tools benchmarks examples
 CARGO_TEST := cargo test --quiet --manifest-path core/Cargo.toml --workspace --exclude splitbrain-python
 
 # Tests start Python hundreds of times; without cached bytecode, each process would compile its modules again.
 unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: demo setup check test test-python test-rust test-system test-long durations provide coverage selftest expected
-.PHONY: lint ruff imports mypy rustfmt clippy wheel try-wheel bench clean
+.PHONY: lint ruff imports mypy rustfmt clippy docs wheel try-wheel bench clean
 .DEFAULT_GOAL := demo
 
 $(VENV)/.built: pyproject.toml $(CORE)
@@ -104,6 +104,10 @@ rustfmt:
 clippy:
 	MAKEFLAGS= cargo clippy --quiet --manifest-path core/Cargo.toml --workspace --all-targets --test system -- -D warnings
 
+# Reads every page again, because a change to one page can break the links of another.
+docs: $(VENV)/.extra-docs
+	$(BIN)/sphinx-build --quiet --fail-on-warning --fresh-env --conf-dir tools/manual --doctree-dir build/doctrees docs site
+
 # Builds dist/*.whl for this platform and every Python from 3.11 on.
 wheel: $(VENV)/.built
 	$(BIN)/maturin build --release --interpreter $(BIN)/python --out dist
@@ -116,6 +120,6 @@ bench: $(SYSTEM)
 
 clean:
 	-test -x $(BIN)/splitbrain && $(BIN)/splitbrain clean
-	rm -rf $(VENV) core/target build dist runs .test-results .coverage .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache
+	rm -rf $(VENV) core/target build dist site runs .test-results .coverage .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache
 	find $(SOURCES) -name __pycache__ -prune -exec rm -rf {} +
 	rm -f harness/_core*.so
