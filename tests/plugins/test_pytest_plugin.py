@@ -27,7 +27,7 @@ Pytest = Callable[..., "subprocess.CompletedProcess[str]"]
 def run_pytest(tmp_path: Path) -> Pytest:
     def run(*words: str) -> subprocess.CompletedProcess[str]:
         return subprocess.run(
-            [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", *words],
+            [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "-p", "no:asyncio", *words],
             cwd=tmp_path,
             capture_output=True,
             text=True,
@@ -86,7 +86,7 @@ def test_a_baseline_accepts_what_is_known(tmp_path: Path, run_pytest: Pytest) ->
     (tmp_path / "store.claims.yaml").write_text(CLAIMS.replace("seeds: 2", "seeds: 1"))
     known = "\n".join(
         f"  - {{claim: broken, anomaly: {anomaly}, reason: last write wins}}"
-        for anomaly in ("stale-read", "lost-write", "non-linearizable", "read-inversion", "future-read")
+        for anomaly in ("stale-read", "lost-write", "non-linearizable", "read-inversion", "future-read", "forked-cas")
     )
     (tmp_path / "known.yaml").write_text(f"accepted:\n{known}\n")
     done = run_pytest("store.claims.yaml::broken", "--splitbrain-baseline", "known.yaml")
