@@ -1,1 +1,4 @@
-"""Checks the history of the workload `api`. `operations` describes that history."""
+"""Checks the history of the workload `api`. `operations` describes that history.
+
+`checker` has the plugin.
+"""

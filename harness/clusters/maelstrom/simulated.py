@@ -58,7 +58,7 @@ class SimulatedLines(ProgramsCluster):
         return LineProcesses(control, self._exchange)
 
     def configuration(self, home: Path, target: Deployable, harness: Sequence[str], **how: Any) -> Mapping[str, Any]:
-        """See `harness.contracts.cluster.HoldsHarness`."""
+        """See `harness.contracts.cluster.SupervisedCluster`."""
         service = _service(target)
         made = {**super().configuration(home, target, harness, **how), **_latency(service)}
         if service.records:

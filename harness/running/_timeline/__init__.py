@@ -8,5 +8,5 @@ search.py           the search syntax, and the recognition of errors
 packets.py          reads the traffic of a replay, and masks its secrets
 exchanges.py        pairs requests with replies, and stores them
 pcapng.py           writes the traffic as a capture
-_diagnosis/         lost data and long waits, in sentences
+diagnosis/          lost data and long waits, in sentences
 """

@@ -1,1 +1,4 @@
-"""Storage for the writable layers of simulated containers."""
+"""Storage for the writable layers of simulated containers.
+
+`storage` is the entry point. It starts the program `holder`.
+"""

@@ -1,4 +1,5 @@
 """Adapts a target's clients to a run.
 
-Each module adds one thing, such as the distance between regions, large values, or a thread for a blocking client.
+`distant_clients` adds the distance between regions, `large_values` payloads, and `threads` a thread for a blocking
+client. `guessed_client` ends requests that a server rejects, and `rpc` classifies the errors of bundled stores.
 """

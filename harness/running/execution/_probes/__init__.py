@@ -1,1 +1,1 @@
-"""The generators with which `harness.running.execution._probes.probes` continues a workload after the faults."""
+"""Continues a workload after the faults, to try each node again. `probes.Probes` is the entry point."""

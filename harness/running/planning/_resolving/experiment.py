@@ -2,8 +2,8 @@
 
 All usage errors are detected at this stage: unknown names and options, faults that the cluster cannot inject, and
 expectations that no checker supports. `resolve` depends only on the plan, so a stored run can also be judged on another
-machine. Only the nemesis package `all` depends on the machine, and a stored plan never contains `all`. `_admission`
-checks the current machine. Any later failure is caused by the harness or the target.
+machine. Only the nemesis package `all` depends on the machine, and a stored plan never contains `all`.
+`execution._starting.admission` checks the current machine. Any later failure is caused by the harness or the target.
 """
 
 from __future__ import annotations
