@@ -74,14 +74,14 @@ class _OnRequests(OnDependencies):
     def __init__(
         self,
         *,
-        interval: float | str,
-        callers: Any,
-        callees: Any,
-        behaviours: Any,
-        request: Any,
-        containing: Any,
-        max_delay: float | str | None,
-        tried: Any,
+        interval: float | str = 0.5,
+        callers: Any = None,
+        callees: Any = None,
+        behaviours: Any = None,
+        request: Any = None,
+        containing: Any = None,
+        max_delay: float | str | None = None,
+        tried: Any = None,
     ) -> None:
         super().__init__(interval=interval, callers=callers, callees=callees)
         own = [name for name, family in FAMILY_OF.items() if family == self.family]
@@ -173,29 +173,6 @@ class Sweep(_OnRequests):
     )
     needs = frozenset({EXCHANGES})
 
-    def __init__(
-        self,
-        *,
-        interval: float | str = 0.5,
-        callers: Any = None,
-        callees: Any = None,
-        behaviours: Any = None,
-        request: Any = None,
-        containing: Any = None,
-        max_delay: float | str | None = None,
-        tried: Any = None,
-    ) -> None:
-        super().__init__(
-            interval=interval,
-            callers=callers,
-            callees=callees,
-            behaviours=behaviours,
-            request=request,
-            containing=containing,
-            max_delay=max_delay,
-            tried=tried,
-        )
-
 
 class SweepPause(_OnRequests):
     """A sweep of stalls: after each kind of request, the thread that sent it is suspended while the others go on.
@@ -271,7 +248,6 @@ class SweepKill(_OnRequests):
             behaviours=behaviours,
             request=request,
             containing=containing,
-            max_delay=None,
             tried=tried,
         )
 

@@ -11,8 +11,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, ClassVar
 
-from splitbrain.harness.contracts.cluster import Cluster, Processes
+from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection, Status
+from splitbrain.nemeses.down import processes
 from splitbrain.nemeses.stopping import Stopping
 from splitbrain.nemeses.victims import resolve
 
@@ -43,7 +44,7 @@ class Pause(Stopping):
         hits = await self.await_event(cluster, fault, nodes)
         self._held[fault.id] = nodes  # recorded first, so that a partial pause is healed in full
         evidence = {
-            **await _processes(cluster).pause([node for node in nodes if node not in hits.files]),
+            **await processes(cluster).pause([node for node in nodes if node not in hits.files]),
             **{node: Evidence(Status.APPLIED, {"state": "paused"}) for node in hits.files},
         }
         self._held[fault.id] = [
@@ -52,15 +53,10 @@ class Pause(Stopping):
         return hits.injection(nodes, evidence)
 
     async def heal(self, cluster: Cluster, fault: Fault) -> Mapping[str, Evidence]:
-        evidence = await _processes(cluster).resume(self._held.get(fault.id, []))
+        evidence = await processes(cluster).resume(self._held.get(fault.id, []))
         self._held.pop(fault.id, None)
         return evidence
 
     async def teardown(self, cluster: Cluster) -> None:
         self._held.clear()
-        await _processes(cluster).resume(cluster.nodes)
-
-
-def _processes(cluster: Cluster) -> Processes:
-    assert cluster.processes is not None, "a run is refused before it starts on a cluster that cannot pause"
-    return cluster.processes
+        await processes(cluster).resume(cluster.nodes)

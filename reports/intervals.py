@@ -112,31 +112,16 @@ def _bar(span: Span, time: Scale, y: float) -> list[Markup]:
             fill=f"url(#outcome-{span.outcome})",
             stroke=colour,
         ),
-        tag(
-            "line",
-            x1=f"{start:.2f}%",
-            x2=f"{start:.2f}%",
-            y1=middle - 7,
-            y2=middle + 7,
-            class_="edge",
-            stroke="#333",
-            stroke_width=1.5,
-        ),
+        _edge(start, middle),
     ]
     if not span.open:
-        parts.append(
-            tag(
-                "line",
-                x1=f"{end:.2f}%",
-                x2=f"{end:.2f}%",
-                y1=middle - 7,
-                y2=middle + 7,
-                class_="edge",
-                stroke="#333",
-                stroke_width=1.5,
-            )
-        )
+        parts.append(_edge(end, middle))
     return parts
+
+
+def _edge(percent: float, middle: float) -> Markup:
+    x = f"{percent:.2f}%"
+    return tag("line", x1=x, x2=x, y1=middle - 7, y2=middle + 7, class_="edge", stroke="#333", stroke_width=1.5)
 
 
 def _ticks(time: Scale, first_ns: int, last_ns: int, height: float) -> list[Markup]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Annotated, Any
 
 from pydantic import BaseModel, BeforeValidator, ConfigDict, PlainSerializer
@@ -31,3 +31,13 @@ def read_by(parse: Callable[[object], Any]) -> BeforeValidator:
 
 Duration = Annotated[float, read_by(duration_s), PlainSerializer(format_duration)]
 """A duration in seconds, which is written as `500ms`, for example."""
+
+
+def with_command(raw: object) -> object:
+    """Expands the short form of an entry, which is only its command."""
+    return raw if isinstance(raw, Mapping) else {"command": raw}
+
+
+def as_list(raw: Any) -> list[Any]:
+    """Expands the short form of a list, which is its only item."""
+    return raw if isinstance(raw, list) else [raw]

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from splitbrain.harness.contracts._validation import as_list
 from splitbrain.harness.running.planning._reading.documents import Location
 from splitbrain.targets.compose.fields import REMOTE
 from splitbrain.targets.compose.interpolation import Lookup
@@ -105,7 +106,7 @@ class _Normalizer:
             case ("networks",), list():
                 return _mapping(node, lambda name: {_name(name): None})
             case ((("extra_hosts",) | ("build", "extra_hosts")), dict()):
-                hosts = {name: _listed(inner.plain()) for name, inner in node.entries.items()}
+                hosts = {name: as_list(inner.plain()) for name, inner in node.entries.items()}
                 return node.holding([f"{name}={address}" for name in hosts for address in hosts[name]])
             case ("env_file" | "label_file" | "tmpfs" | "dns" | "dns_search",), str(text):
                 return node.holding([text] if text else [])
@@ -146,7 +147,3 @@ def _name(item: Any) -> str:
     if not isinstance(name := text_of(item), str):
         raise ValueError(f"expected a name, got {item!r:.80}")
     return name
-
-
-def _listed(value: Any) -> list[Any]:
-    return value if isinstance(value, list) else [value]

@@ -11,6 +11,7 @@ from typing import Annotated, Any, Literal, Self
 from pydantic import AfterValidator, BeforeValidator, Field, ValidationInfo, model_validator
 
 from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts._validation import with_command
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.scalars import JsonText
@@ -292,10 +293,6 @@ class Ready(Strict):
         return self
 
 
-def _step(raw: object) -> object:
-    return raw if isinstance(raw, Mapping) else {"command": raw}
-
-
 def _token_pattern(raw: bool | str) -> bool | str:
     if not isinstance(raw, str):
         return raw
@@ -356,7 +353,7 @@ class TestFields(Strict):
     port: Port | None = PORT
     peers: Peers = Peers()
     lists: dict[RoleName, NodeList] = {}
-    setup: list[Annotated[Step, BeforeValidator(_step)]] = []
+    setup: list[Annotated[Step, BeforeValidator(with_command)]] = []
     ready: Annotated[Ready | None, BeforeValidator(_ready)] = None
     ready_timeout: Seconds | None = None
     start_date: Annotated[str, AfterValidator(start_dates.normalized)] | None = None
@@ -372,7 +369,7 @@ class TestFields(Strict):
     test_timeout: Seconds | None = None
     operator: OperatorEntries = {}
     membership: MembershipFields | None = None
-    replica: Annotated[Replica | None, BeforeValidator(_step)] = None
+    replica: Annotated[Replica | None, BeforeValidator(with_command)] = None
     recovery_time: Seconds | None = None
     max_delay: Seconds | None = None
     reuse_disks: bool = False

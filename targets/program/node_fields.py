@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Literal
 
 from pydantic import AfterValidator, BeforeValidator
 
+from splitbrain.harness.contracts._validation import with_command
 from splitbrain.harness.contracts.suggestions import did_you_mean, listed
 from splitbrain.harness.contracts.system import Condition
 from splitbrain.harness.running.planning._reading.documents import Location
@@ -66,10 +67,6 @@ def _conditions(raw: object) -> object:
     return dict.fromkeys(map(str, names)) if isinstance(names, list) else raw
 
 
-def _program(raw: object) -> object:
-    return raw if isinstance(raw, Mapping) else {"command": raw}
-
-
 RoleName = Annotated[str, AfterValidator(_identifier)]
 HostName = Annotated[str, AfterValidator(_host_name)]
 
@@ -101,7 +98,7 @@ class NewVersion(Strict):
     """The field `upgrade`: the fields in which a node's next version differs."""
 
     command: NodeWords | None = None
-    programs: dict[RoleName, Annotated[ProgramFields, BeforeValidator(_program)]] = {}
+    programs: dict[RoleName, Annotated[ProgramFields, BeforeValidator(with_command)]] = {}
     environment: dict[str, Template] = {}
     directory: Template | None = None
     health: NodeWords | None = None
@@ -115,7 +112,7 @@ class NodeFields(Strict):
     """
 
     command: NodeWords | None = None
-    programs: dict[RoleName, Annotated[ProgramFields, BeforeValidator(_program)]] = {}
+    programs: dict[RoleName, Annotated[ProgramFields, BeforeValidator(with_command)]] = {}
     idle: bool = False
     environment: dict[str, Template] = {}
     files: Files = {}

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
 from typing import Annotated, Self
 
 from pydantic import AfterValidator, BeforeValidator, model_validator
 
+from splitbrain.harness.contracts._validation import with_command
 from splitbrain.targets.program import command_line
 from splitbrain.targets.program.field_types import NODE, NodeWords, Strict, Words, check_placeholders
 from splitbrain.targets.program.node_fields import RoleName
@@ -37,16 +37,12 @@ class OperatorEntry(Strict):
         return self
 
 
-def _entry(raw: object) -> object:
-    return raw if isinstance(raw, Mapping) else {"command": raw}
-
-
 def _member_words(words: tuple[str, ...]) -> tuple[str, ...]:
     check_placeholders(words, (*NODE, "member", "member_address"))
     return command_line.with_scripts_escaped(words)
 
 
-OperatorEntries = dict[RoleName, Annotated[OperatorEntry, BeforeValidator(_entry)]]
+OperatorEntries = dict[RoleName, Annotated[OperatorEntry, BeforeValidator(with_command)]]
 _MemberWords = Annotated[Words, AfterValidator(_member_words)]
 
 

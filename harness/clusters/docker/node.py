@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 from splitbrain.harness.clusters.docker import engine, launch, memory_mounts, names, wiring
 from splitbrain.harness.clusters.docker.execution import Execution
 from splitbrain.harness.clusters.docker.launch import DATA, LOGS, POLL_S, SETTLE_TIMEOUT_S
-from splitbrain.harness.clusters.linux import commands, logs, processes, status
+from splitbrain.harness.clusters.linux import commands, logs, processes
 from splitbrain.harness.clusters.linux.identity import Identity
 from splitbrain.harness.clusters.linux.node import Done
 from splitbrain.harness.clusters.linux.programs import user_of
@@ -155,14 +155,6 @@ class DockerNode(TrackedNode):
     def status(self, pid: int) -> int | None:
         """Returns the exit status of a program or command, or None while it runs."""
         return self._executions[pid].status()
-
-    def answers(self) -> bool:
-        if self.speaks:
-            return status.ask(self.name, self.address, self.port) is not None
-        return all(status.accepts(self.address, daemon.port) for daemon in self.daemons if daemon.port)
-
-    def wall_ns(self) -> int | None:
-        return status.wall_ns(self.name, self.address, self.port) if self.speaks else None
 
     def log_tail(self) -> str:
         return "\n".join(filter(None, (self._tail(daemon, TAIL_LINES) for daemon in self.daemons)))

@@ -24,7 +24,7 @@ from typing import Any
 
 from splitbrain.harness.clusters.docker import launch, memory_mounts
 from splitbrain.harness.clusters.docker.launch import DATA, LOGS
-from splitbrain.harness.clusters.linux import commands, logs, nft, processes, status
+from splitbrain.harness.clusters.linux import commands, logs, nft, processes
 from splitbrain.harness.clusters.linux.agent import beside
 from splitbrain.harness.clusters.linux.capabilities import NodeCapabilities, problems
 from splitbrain.harness.clusters.linux.cgroups import CPU, MEMORY, Group
@@ -114,14 +114,6 @@ class NeighbourNode(TrackedNode):
         """Returns the exit status of a program or command, or None while it runs."""
         code = self._children[pid].poll()
         return code if code is None or code >= 0 else 128 - code
-
-    def answers(self) -> bool:
-        if self.speaks:
-            return status.ask(self.name, self.address, self.port) is not None
-        return all(status.accepts(self.address, daemon.port) for daemon in self.daemons if daemon.port)
-
-    def wall_ns(self) -> int | None:
-        return status.wall_ns(self.name, self.address, self.port) if self.speaks else None
 
     def log_tail(self) -> str:
         return "\n".join(filter(None, (self._tail(daemon, TAIL_LINES) for daemon in self.daemons)))

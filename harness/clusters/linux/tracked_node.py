@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from splitbrain.harness.clusters.linux import processes
+from splitbrain.harness.clusters.linux import processes, status
 from splitbrain.harness.clusters.linux.logs import TAIL_BYTES, tail
 from splitbrain.harness.contracts.errors import ClusterError
 from splitbrain.harness.contracts.service import Daemon
@@ -26,12 +26,15 @@ class CannotExecute(ClusterError):
 class TrackedNode(ABC):
     """The base class for nodes that run commands and track process exits (`TracksPrograms`). Methods block.
 
-    A subclass provides `name`, `daemons` and `logs`, and starts each process in a new session. It identifies the
+    A subclass provides the attributes `name` to `data`, and starts each process in a new session. It identifies the
     process by a handle, such as its pid inside the node.
     """
 
     if TYPE_CHECKING:
         name: str = field(init=False)
+        address: str = field(init=False)
+        port: int = field(init=False)
+        speaks: bool = field(init=False)
         daemons: Sequence[Daemon] = field(init=False)
         logs: Path = field(init=False)
 
@@ -63,6 +66,14 @@ class TrackedNode(ABC):
     def _outer(self, pid: int) -> int:
         """Translates the process handle `pid` to a pid on this machine. Returns 0 if the process has exited."""
         return pid
+
+    def answers(self) -> bool:
+        if self.speaks:
+            return status.ask(self.name, self.address, self.port) is not None
+        return all(status.accepts(self.address, daemon.port) for daemon in self.daemons if daemon.port)
+
+    def wall_ns(self) -> int | None:
+        return status.wall_ns(self.name, self.address, self.port) if self.speaks else None
 
     def written_paths(self) -> tuple[list[Path], list[Path]]:
         """Returns the directories with the node's logs, and those with its other files, as paths on this machine."""

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from splitbrain.harness.clusters.linux import commands, logs, processes, sdk_output, status
+from splitbrain.harness.clusters.linux import commands, logs, processes, sdk_output
 from splitbrain.harness.clusters.linux.logs import TAIL_BYTES as TAIL_BYTES
 from splitbrain.harness.clusters.linux.node import Done
 from splitbrain.harness.clusters.linux.programs import user_of
@@ -70,14 +70,6 @@ class RoomNode(TrackedNode):
         with self._asking:
             self.requests.send(json.dumps({"status": pid}).encode())
             return answer_of(self.requests, self.name)["status"]
-
-    def answers(self) -> bool:
-        if self.speaks:
-            return status.ask(self.name, self.address, self.port) is not None
-        return all(status.accepts(self.address, daemon.port) for daemon in self.daemons if daemon.port)
-
-    def wall_ns(self) -> int | None:
-        return status.wall_ns(self.name, self.address, self.port) if self.speaks else None
 
     def log_tail(self) -> str:
         return "\n".join(filter(None, (logs.tail(self._log(daemon), TAIL_LINES) for daemon in self.daemons)))

@@ -11,6 +11,7 @@ from typing import Annotated, Any
 from pydantic import AfterValidator, BeforeValidator, ValidationInfo
 
 from splitbrain.checkers._api import anomalies
+from splitbrain.harness.contracts._validation import as_list
 from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.targets.program.field_types import AS_TYPED, Names, Strict, Text, check_placeholders
 from splitbrain.targets.program.variables import substituted
@@ -63,10 +64,6 @@ def _anomalies(allowance: dict[str, list[str]]) -> dict[str, list[str]]:
     return allowance
 
 
-def _listed(raw: object) -> object:
-    return raw if isinstance(raw, list) else [raw]
-
-
 Allowance = Annotated[dict[str, Names], BeforeValidator(_allowance), AfterValidator(_anomalies)]
 
 
@@ -82,7 +79,7 @@ class ApiFields(Strict):
     headers: Annotated[dict[str, Text], AfterValidator(_headers)] = {}
     examples: dict[str, dict[str, Any]] = {}
     skip: Names = []
-    allow: Annotated[list[Allowance], BeforeValidator(_listed)] = []
+    allow: Annotated[list[Allowance], BeforeValidator(as_list)] = []
     fresh_reads: bool = False
     file: str | None = None
     learned: dict[str, Any] | None = None

@@ -28,6 +28,7 @@ from splitbrain.harness.running.execution._faults.active_faults import InForce
 from splitbrain.harness.running.execution._faults.injector import FaultInjector
 from splitbrain.harness.running.execution._faults.schedule import draw_of, when_of
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
+from splitbrain.harness.running.planning._script.entries import number_of
 from splitbrain.harness.running.planning.plan import FaultTime
 
 _NS = 1_000_000_000
@@ -55,7 +56,7 @@ class SweepInjector(FaultInjector):
         super().__init__(nemesis, cluster, experiment.target, in_force)
         self._experiment = experiment
         self._orders = {order.id: order for order in _orders_of(nemesis, experiment)}
-        scripted = [_number(order.id) for order in self._orders.values() if order.time]
+        scripted = [number_of(order.id) for order in self._orders.values() if order.time]
         self._spare_numbers = count(max(scripted, default=0) + 1)
         self._ids: dict[int, str] = {}
         self._started: set[str] = set()
@@ -149,7 +150,7 @@ class SweepInjector(FaultInjector):
             end_s = plan.time + plan.extend if order.is_single else min(time.at + time.lasts, max(plan.time, time.at))
             return replace(aim, period_ns=(self._clock_ns(time.at), self._clock_ns(end_s)))
         assert aim.repetition is not None, "only an entry of a script is a single hit"
-        only = [_number(id) for id in plan.faults if family_of(id) == self.nemesis.family]
+        only = [number_of(id) for id in plan.faults if family_of(id) == self.nemesis.family]
         repetition = replace(aim.repetition, first=self.last_number + 1, only=only)
         return replace(aim, period_ns=(self._clock_ns(0), self._clock_ns(plan.time)), repetition=repetition)
 
@@ -199,13 +200,9 @@ def _orders_of(nemesis: Nemesis, experiment: Experiment) -> Iterator[_Order]:
     times = {id: time for id, time in plan.timed_faults.items() if family_of(id) == family}
     for id, time in sorted(times.items(), key=lambda item: item[1].at):
         if not plan.faults or id in plan.faults:
-            yield _Order(id, draw_of(nemesis, experiment.streams, _number(id)), time)
+            yield _Order(id, draw_of(nemesis, experiment.streams, number_of(id)), time)
     if not times and (not plan.faults or family in map(family_of, plan.faults)):
         yield _Order(f"{family}-1", draw_of(nemesis, experiment.streams, 1), None)
-
-
-def _number(id: str) -> int:
-    return int(id.rpartition("-")[2])
 
 
 @node

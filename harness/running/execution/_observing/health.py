@@ -160,15 +160,20 @@ class HealthObserver:
         return [one for one in exits if one.node == node]
 
     async def _accepts(self, node: str) -> bool:
-        try:
-            async with asyncio.timeout(_CONNECT_S):
-                (await self._cluster.dial(node, self._ports[node])).close()
-        except OSError:
-            return False
-        return True
+        return await accepts(self._cluster, node, self._ports[node], _CONNECT_S)
 
 
 def _limit_s(node: SystemNode) -> float:
     check = node.health
     own_s = check.start_period_s + (check.retries or 0) * check.interval_s if check else 0.0
     return min(node.start_timeout_s or _LIMIT_S + own_s, _LIMIT_S_MAX)
+
+
+async def accepts(cluster: Cluster, node: str, port: int, timeout_s: float) -> bool:
+    """Returns whether a port of a node accepts a connection in time."""
+    try:
+        async with asyncio.timeout(timeout_s):
+            (await cluster.dial(node, port)).close()
+    except OSError:
+        return False
+    return True

@@ -10,16 +10,16 @@ writes and have given the same answers for a while, because no replica is then l
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from dataclasses import dataclass, replace
 
 from splitbrain.harness._core import Recorder
 from splitbrain.harness.contracts.generators import Context, Generator, clients, phases, sleep, time_limit, until_ok
-from splitbrain.harness.contracts.generators.protocol import Answer, Liftable, lift, node
+from splitbrain.harness.contracts.generators.protocol import Liftable
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import NEMESIS, PHASE, Type
 from splitbrain.harness.contracts.optional_attributes import OfChecker
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.execution._probes.resuming import Deferred
 from splitbrain.harness.running.execution._settling.agreement import Agreement
 from splitbrain.harness.running.execution.live_checks import Recorded
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
@@ -50,16 +50,16 @@ class _Rehearsals:
     agreement: Agreement
 
     def repeated(self, pause_s: float) -> Generator:
-        def rehearse() -> Liftable:
+        def rehearse(_: Context) -> Liftable:
             first_row = len(History(self.recorded.history()))
-            return phases(clients(self.experiment.workload.final()), _Deferred(lambda: again(first_row)))
+            return phases(clients(self.experiment.workload.final()), Deferred(lambda _: again(first_row)))
 
         def again(first_row: int) -> Liftable:
             if self._is_settled(first_row):
                 return None
             return phases(sleep(pause_s), self.repeated(min(2 * pause_s, _PAUSE_S_MAX)))
 
-        return _Deferred(rehearse)
+        return Deferred(rehearse)
 
     def _is_settled(self, first_row: int) -> bool:
         history = History(self.recorded.history())
@@ -89,13 +89,3 @@ def _as_final(history: History, first_row: int) -> History:
         else:
             copy.event(op.time, op.process or 0, op.type, op.f, op.key, op.value, op.node, op.error)
     return History(copy.history())
-
-
-@node
-class _Deferred(Generator):
-    """A generator that is created by calling `make` at its first poll."""
-
-    make: Callable[[], Liftable]
-
-    def op(self, ctx: Context) -> Answer:
-        return lift(self.make()).op(ctx)

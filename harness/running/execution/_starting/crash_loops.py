@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 
 from splitbrain.harness.contracts.cluster import Cluster, ReportsExits
 from splitbrain.harness.contracts.system import Exit, System, SystemNode
+from splitbrain.harness.running.execution._observing.health import accepts
 
 EXITS_MIN = 3
 """The number of identical exits in a row that make a crash loop."""
@@ -111,10 +112,7 @@ class CrashLoops:
 
     async def _accepts(self, node: str, port: int) -> bool:
         if (node, port) not in self._listening:
-            try:
-                async with asyncio.timeout(_CONNECT_S):
-                    (await self._cluster.dial(node, port)).close()
-            except OSError:
+            if not await accepts(self._cluster, node, port, _CONNECT_S):
                 return False
             self._listening.add((node, port))
         return True

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from splitbrain.harness.contracts._layout import Layout
+from splitbrain.harness.contracts._validation import as_list
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults.description import installed_description
 from splitbrain.harness.contracts.suggestions import did_you_mean, listed
@@ -69,14 +70,10 @@ def _words(value: Any) -> list[str]:
 def _exposed(family: str, options: Mapping[str, Any], layout: Layout, system: System) -> Layout:
     """Returns the layout without the nodes that the system or the options `roles` and `spare` exempt from a fault."""
     kinds = (family, *installed_description(family).like)
-    wanted = system.select(_as_list(options.get("roles") or system.names))
-    spared = system.select(_as_list(options.get("spare") or []))
+    wanted = system.select(as_list(options.get("roles") or system.names))
+    spared = system.select(as_list(options.get("spare") or []))
     exposed = {name for name in wanted if name not in spared and not any(map(system.node(name).is_spared, kinds))}
     return Layout({region: [node for node in nodes if node in exposed] for region, nodes in layout.regions.items()})
-
-
-def _as_list(value: Any) -> list[Any]:
-    return value if isinstance(value, list) else [value]
 
 
 def _has_empty_choice(targets: Any) -> bool:
@@ -87,14 +84,14 @@ def _nodes(value: Any, layout: Layout) -> Any:
     """Expands a name or a list of names."""
     if isinstance(value, str):
         return list(layout.regions[value]) if value in layout.regions else value
-    if not _is_list_of_names(value):
+    if not is_list_of_names(value):
         return value
     return list(dict.fromkeys(node for name in value for node in layout.regions.get(name, [name])))
 
 
 def _targets(value: Any, layout: Layout) -> Any:
     """Expands `targets`. A list of names is one choice, and any other list holds alternatives."""
-    is_one_choice = _is_list_of_names(value) and not any(name in GROUPS for name in value)
+    is_one_choice = is_list_of_names(value) and not any(name in GROUPS for name in value)
     if is_one_choice or not isinstance(value, list | tuple):
         return _nodes(value, layout)
     return [_nodes(choice, layout) for choice in value]
@@ -102,7 +99,7 @@ def _targets(value: Any, layout: Layout) -> Any:
 
 def _grudge(grudge: Any, layout: Layout) -> Any:
     """Expands both sides of a map from receivers to the senders whose messages they drop."""
-    if not isinstance(grudge, Mapping) or not all(map(_is_list_of_names, grudge.values())):
+    if not isinstance(grudge, Mapping) or not all(map(is_list_of_names, grudge.values())):
         return grudge
     drops: dict[str, list[str]] = {}
     for receivers, senders in grudge.items():
@@ -111,5 +108,5 @@ def _grudge(grudge: Any, layout: Layout) -> Any:
     return drops
 
 
-def _is_list_of_names(value: Any) -> bool:
+def is_list_of_names(value: Any) -> bool:
     return isinstance(value, list | tuple) and all(isinstance(name, str) for name in value)

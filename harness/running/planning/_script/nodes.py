@@ -11,6 +11,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from splitbrain.harness.contracts.system import System
+from splitbrain.harness.running.planning._regions.region_names import is_list_of_names
 from splitbrain.harness.running.planning._regions.regions import GROUPS
 
 _LISTS_OF_NODES = ("callers", "callees", "primaries")
@@ -22,7 +23,7 @@ def with_present_nodes(options: Mapping[str, Any], system: System) -> dict[str, 
     for name, value in options.items():
         if name == "targets":
             present[name] = _targets(value, system)
-        elif name in _LISTS_OF_NODES and _is_list_of_names(value):
+        elif name in _LISTS_OF_NODES and is_list_of_names(value):
             present[name] = _nodes(value, system)
         elif name == "grudges" and isinstance(value, list):
             present[name] = [_grudge(grudge, system) for grudge in value]
@@ -44,7 +45,7 @@ def nodes_called(name: str, system: System) -> list[str]:
 def _targets(value: Any, system: System) -> Any:
     if isinstance(value, str):
         return value if value in GROUPS else nodes_called(value, system) or value
-    if _is_list_of_names(value) and not any(name in GROUPS for name in value):
+    if is_list_of_names(value) and not any(name in GROUPS for name in value):
         return _nodes(value, system)
     return [_targets(choice, system) for choice in value] if isinstance(value, list) else value
 
@@ -54,14 +55,10 @@ def _nodes(names: Sequence[str], system: System) -> list[str]:
 
 
 def _grudge(grudge: Any, system: System) -> Any:
-    if not isinstance(grudge, Mapping) or not all(map(_is_list_of_names, grudge.values())):
+    if not isinstance(grudge, Mapping) or not all(map(is_list_of_names, grudge.values())):
         return grudge
     drops: dict[str, list[str]] = {}
     for name, senders in grudge.items():
         for receiver in _nodes([str(name)], system):
             drops[receiver] = _nodes([*drops.get(receiver, ()), *senders], system)
     return drops
-
-
-def _is_list_of_names(value: Any) -> bool:
-    return isinstance(value, list | tuple) and all(isinstance(name, str) for name in value)

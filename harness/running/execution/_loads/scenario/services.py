@@ -15,6 +15,7 @@ from splitbrain.harness.contracts.cluster import Cluster, RunsCommands
 from splitbrain.harness.contracts.errors import NodeError, Unsupported
 from splitbrain.harness.contracts.system import Command, Finished, HealthCheck, SystemNode
 from splitbrain.harness.contracts.target import ReportsReadiness
+from splitbrain.harness.running.execution._observing.health import accepts
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 
 _COMMAND_LOG = "test-commands"
@@ -76,7 +77,7 @@ class Services:
         while node.health and not await self._is_healthy(node.name, node.health):  # noqa: ASYNC110
             await asyncio.sleep(_HEALTH_PAUSE_S)
         if node.name in self._listening:
-            while not await self._accepts(node.name, self._listening[node.name]):  # noqa: ASYNC110
+            while not await accepts(self._cluster, node.name, self._listening[node.name], _CONNECT_S):  # noqa: ASYNC110
                 await asyncio.sleep(_PAUSE_S)
         if isinstance(self._target, ReportsReadiness):
             await self._target.node_ready(self._cluster, node.name)
@@ -84,18 +85,10 @@ class Services:
     async def _await_any_port(self, node: SystemNode) -> None:
         while True:
             for port in node.ports:
-                if await self._accepts(node.name, port):
+                if await accepts(self._cluster, node.name, port, _CONNECT_S):
                     self._listening[node.name] = port
                     return
             await asyncio.sleep(_PAUSE_S)
-
-    async def _accepts(self, node: str, port: int) -> bool:
-        try:
-            async with asyncio.timeout(_CONNECT_S):
-                (await self._cluster.dial(node, port)).close()
-        except OSError:
-            return False
-        return True
 
     async def _is_healthy(self, node: str, check: HealthCheck) -> bool:
         command = check.command if isinstance(check.command, Command) else check.command(self._runner().place(node))
