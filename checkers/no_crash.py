@@ -96,7 +96,7 @@ class NoCrash:
     def check(self, history: History, *, budget: Budget) -> Result:
         """Checks node exits and restarts.
 
-        `stats` has `failures` (all) and `explained` (those that are acceptable). A crash loop adds `outage`.
+        `stats` has `failures` (all) and `explained` (those that are acceptable). A crash loop is an outage.
         """
         recorded = spans(history)
         faults = [fault for fault in recorded if fault.status is not Status.SKIPPED]
@@ -119,7 +119,7 @@ class NoCrash:
             why = f"{count(len(unexplained), 'unexpected failure')} of {nodes}"
             return Result(Verdict.FAIL, NO_CRASH, list(distinct.values())[:ANOMALIES_MAX], stats, why)
         if looping := _crash_loop([one for one, _ in found if one.expected and one.status != 0], history, faults):
-            return Result(Verdict.INCONCLUSIVE, NO_CRASH, (), stats | {"outage": True}, looping)
+            return Result(Verdict.INCONCLUSIVE, NO_CRASH, (), stats, looping, is_outage=True)
         allowed = f"; {count(len(reasons), 'exit')} allowed: {'; '.join(list(dict.fromkeys(reasons))[:3])}"
         verdict, why = Verdict.PASS, "no node crashed" + (allowed if reasons else "")
         if uncovered := [failure for failure, reason in found if reason.startswith(_UNCOVERED)]:

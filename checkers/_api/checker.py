@@ -89,8 +89,8 @@ class Api:
             subjects = [anomaly.details["subject"] for anomaly in reported]
             return Result(Verdict.FAIL, "api", reported, stats, _joined(*_first(subjects), *remarks))
         if gaps := list(self._gaps(history, usages, judged, found)):
-            stats["outage"] = any(map(_has_stopped, usages.values()))
-            return Result(Verdict.INCONCLUSIVE, "api", (), stats, _joined(*_first(gaps), *remarks))
+            is_outage = any(map(_has_stopped, usages.values()))
+            return Result(Verdict.INCONCLUSIVE, "api", (), stats, _joined(*_first(gaps), *remarks), is_outage)
         shown = [self._tested(anomaly, usages, judged) for anomaly in self._anomalies]
         share = self._extent.share(usages) if is_first_claim else ""
         return Result(Verdict.PASS, "api", (), stats, _joined(*shown, share, *remarks))

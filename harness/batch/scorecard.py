@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable
 from dataclasses import asdict, dataclass
 from statistics import median
@@ -11,6 +12,7 @@ from splitbrain.harness.batch._workers.parallel import Lost
 from splitbrain.harness.batch.selftest import BugSearch, CleanRun, Detection
 from splitbrain.harness.contracts.renamed import renamed_attributes
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._pass_rule.tally import Tally
 
 INCONCLUSIVE_SHARE_MAX = 0.02
 """A selftest cannot pass if more than this fraction of its runs is inconclusive."""
@@ -69,19 +71,21 @@ class TrialRow:
     verdicts: dict[Verdict, int]
     whys: tuple[str, ...]
     wall_s: float
+    outages: tuple[CleanRun, ...] = ()
 
     @classmethod
     def of(cls, runs: list[CleanRun]) -> TrialRow:
-        first = runs[0]
+        first, tally = runs[0], Tally.of(runs)
         whys = [f"seed {run.seed}: {run.why}" for run in sorted(runs, key=lambda run: run.seed) if run.why]
         return cls(
             target=first.target,
             trial=first.trial + 1,
             workload=first.workload,
             nemeses=first.nemeses,
-            verdicts={verdict: sum(run.verdict is verdict for run in runs) for verdict in Verdict},
+            verdicts={verdict: tally.count[verdict] for verdict in Verdict},
             whys=tuple(whys[:WHYS_MAX]),
             wall_s=round(median(run.wall_s for run in runs), 2),
+            outages=tuple(tally.outages),
         )
 
     @property
@@ -145,18 +149,13 @@ class Scorecard:
 
     @property
     def verdict(self) -> Verdict:
-        """The overall verdict of the selftest.
-
-        A missed bug or a failed run of a correct store gives `fail`. Otherwise, a crashed run or task gives `error`.
-        Otherwise, too many inconclusive runs or an empty selftest give `inconclusive`.
-        """
-        if self.missed or self.runs(Verdict.FAIL):
-            return Verdict.FAIL
-        if self.lost or self.runs(Verdict.ERROR):
-            return Verdict.ERROR
+        """The verdict on the runs of correct stores. A missed bug counts as a failure, and a lost task as an error."""
+        count = Counter({verdict: self.runs(verdict) for verdict in Verdict})
+        count.update({Verdict.FAIL: len(self.missed), Verdict.ERROR: len(self.lost)})
+        tally = Tally(count, outages=[run for row in self.trials for run in row.outages])
         unsure = self.runs(Verdict.INCONCLUSIVE) > INCONCLUSIVE_SHARE_MAX * self.runs()
         nothing = not (self.bugs or self.trials)
-        return Verdict.INCONCLUSIVE if unsure or nothing or self.unstarted else Verdict.PASS
+        return tally.verdict(is_enough=not (unsure or nothing or self.unstarted))
 
     def summary(self) -> str:
         hunts, found = sum(row.hunts for row in self.bugs), sum(row.found for row in self.bugs)
@@ -168,6 +167,8 @@ class Scorecard:
                 f"{blamed or 'no'} false alarm{'' if blamed == 1 else 's'} in {runs:,} runs of correct stores, "
                 f"{unsure or 'none'} inconclusive"
             )
+        if outages := sum(len(row.outages) for row in self.trials):
+            parts.append(f"{outages} ended in an outage")
         broken = len(self.lost) + self.runs(Verdict.ERROR)
         parts += [f"{broken} crashed"] if broken else []
         parts += [f"the budget ran out with {self.unstarted:,} searches and runs left"] if self.unstarted else []

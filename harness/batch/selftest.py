@@ -86,6 +86,7 @@ class CleanRun:
     verdict: Verdict
     why: str
     wall_s: float
+    is_outage: bool = False
 
 
 def subjects(only: Sequence[str] = ()) -> dict[str, Target]:
@@ -196,7 +197,9 @@ def clean(target: str, place: int, seed: int, nodes: Mapping[str, Any] = OBJECTS
         + ([outcome.problem] if outcome.problem else [])
     )
     took_s = time.monotonic() - began
-    return CleanRun(target, place, trial.workload, trial.nemeses, seed, outcome.verdict, why, took_s)
+    return CleanRun(
+        target, place, trial.workload, trial.nemeses, seed, outcome.verdict, why, took_s, outcome.result.is_outage
+    )
 
 
 def _created(target: str, **more: Any) -> Any:

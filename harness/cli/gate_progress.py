@@ -24,7 +24,7 @@ class GateProgress(Ticker):
     def watch(self, standings: Sequence[CaseStatus], plans: Sequence[Plan]) -> None:
         count = Counter(standing.verdict for standing in standings if not standing.wants)
         settled = ", ".join(f"{count[verdict]} {verdict.value}" for verdict in reversed(Verdict) if count[verdict])
-        runs = sum(standing.tried for standing in standings)
+        runs = sum(standing.tally.runs for standing in standings)
         left = sum(max(0, standing.wants) for standing in standings)
         running = ", ".join(dict.fromkeys(f"{plan.target.name} {plan.workload.name}" for plan in plans))
         self._status = f"{settled or 'no claim decided yet'} · {runs} runs done, at most {left} left · {running}"

@@ -16,6 +16,7 @@ from splitbrain.harness.cli.output import echo, saving
 from splitbrain.harness.clusters.maelstrom.exchange import FOLDER, RECORD
 from splitbrain.harness.contracts.errors import HarnessError, RecordingError
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._pass_rule.tally import Tally
 from splitbrain.harness.running._launch.run import Outcome, decide
 from splitbrain.harness.running.execution._starting.admission import admit
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
@@ -97,23 +98,24 @@ def several(plans: Sequence[Plan], root: Path, as_json: bool, store: Store | Non
     tasks = (Task(f"seed {each.seed}", run_and_judge, (each, each.expect, *how)) for each in plans)
     # Real-time runs would compete for CPU time, so they execute one at a time.
     workers = processors() if plans[0].cluster.name == "sim" else 1
-    worst, found, stored = Verdict.PASS, [], {}
+    found, stored = [], {}
     for run in perform(tasks, min(workers, seeds)):
         if isinstance(run, Lost):
             raise HarnessError(f"{run.name}: {run.why}")
         found.append(replace(run, seen=None))
         if run.seen.stored:
-            stored[_verdict(run)] = run.seen.stored
+            stored[run.result.verdict] = run.seen.stored
         for line in run.seen.logged:
             echo(f"seed {run.seed}: {line}", err=True)
-        worst = Verdict.worst([worst, _verdict(run)])
         if not as_json:
             with saving():
                 _show(run, conditions(plans[run.seed - plans[0].seed]))
+    tally = Tally.of(run.result for run in found)
+    worst = tally.verdict(is_enough=tally.passes == seeds)
     _link(store, stored.get(worst))
-    failed = sum(_verdict(run) is Verdict.FAIL for run in found)
+    failed = tally.count[Verdict.FAIL]
     if as_json:
-        runs = [{**asdict(run), "verdict": _verdict(run).value} for run in sorted(found, key=lambda run: run.seed)]
+        runs = [{**asdict(run), "verdict": run.result.verdict.value} for run in sorted(found, key=lambda run: run.seed)]
         echo(json.dumps({"verdict": worst.value, "exit_code": worst.exit_code, "runs": runs}))
     else:
         echo(f"{failed} of {seeds} runs failed" if failed else f"none of {seeds} runs failed")
@@ -138,13 +140,9 @@ def _link(store: Store | None, folder: Path | None) -> None:
         echo(f"splitbrain: {problem}", err=True)
 
 
-def _verdict(run: JudgedRun) -> Verdict:
-    return Verdict.worst([*(one.verdict for one in run.judged), *([Verdict.ERROR] if run.problem else [])])
-
-
 def _show(run: JudgedRun, withstood: str) -> None:
     out = show.console()
-    verdict = _verdict(run)
+    verdict = run.result.verdict
     whys = [f"{one.claim}: {one.why}" for one in run.judged if one.verdict is verdict and verdict is not Verdict.PASS]
     why = show.plain(run.problem or "; ".join(whys) or f"{run.ops:,} operations")
     under = f" ({withstood})" if withstood else ""

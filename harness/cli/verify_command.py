@@ -102,7 +102,7 @@ def command(
         more = {}
         if claims:
             more["regression"] = _add(claims, verification, new_build.requiring_variables(named, build), others)
-        if verification.failing and verification.tried:
+        if verification.failing and verification.new.runs:
             more["report"] = str(execute(resolve(verification.failing), runs_root).folder.report)
     _show(verification, {name: value for name, value in more.items() if value}, as_json)
     return verification.verdict.exit_code
@@ -123,7 +123,7 @@ def _add(claims: Path, verification: Verification, target: Any, others: list[Any
     from splitbrain.harness.batch._verify import regression
 
     rate = verification.old
-    if rate is None or not rate.failed or (verification.obstacle and not verification.tried):
+    if rate is None or not rate.failed or (verification.obstacle and not verification.new.runs):
         verification.notes.append(f"no regression test was added to {claims}")
         return ""
     plan = rate.plan_of(verification.build).model_copy(update={"expect": others})

@@ -64,6 +64,13 @@ class Result:
     anomalies: Sequence[Anomaly] = ()
     stats: Mapping[str, Any] = field(default_factory=dict)
     why: str = ""
+    is_outage: bool = False
+    """True if the check is inconclusive because the system did not work again. Other runs cannot make up for that."""
+
+    def __post_init__(self) -> None:
+        if self.is_outage or self.stats.get("outage") is True:  # the form in JSON, and in checkers for version 0.4.0
+            object.__setattr__(self, "is_outage", True)
+            object.__setattr__(self, "stats", {**self.stats, "outage": True})
 
 
 class Checker(Protocol):

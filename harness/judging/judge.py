@@ -27,6 +27,7 @@ from splitbrain.harness.judging import flows
 from splitbrain.harness.judging._pass_rule import measuring, rule
 from splitbrain.harness.judging._pass_rule.coverage import Coverage
 from splitbrain.harness.judging._pass_rule.planned import Planned
+from splitbrain.harness.judging._pass_rule.tally import RunResult
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -58,6 +59,16 @@ class ClaimVerdict:
     anomalies: Sequence[Anomaly] = ()
     stats: Mapping[str, Any] = field(default_factory=dict)
     traceback: str = ""
+    is_outage: bool = False
+    """True if the claim is inconclusive because the system did not work again. JSON has it in `coverage`."""
+
+    def __post_init__(self) -> None:
+        if self.is_outage:
+            object.__setattr__(self, "coverage", {**self.coverage, "outage": True})
+
+    @property
+    def result(self) -> RunResult:
+        return RunResult(self.verdict, self.why, self.is_outage)
 
     def to_json(self) -> dict[str, Any]:
         """Returns the verdict as JSON, for the `claims` list in verdict.json."""
@@ -190,10 +201,11 @@ def _verdict(claim: Claim, checker: Checker, check: _Check, tested: Coverage) ->
     if flow := claim.expect.options.get(flows.OPTION):
         why = f"{flow}: {why}"
     covered = tested.to_json(answered=needs_service)
-    if result.stats.get("outage") is True:  # the checker saw that the system did not work again
-        covered["outage"] = True
+    has_stopped = result.is_outage or (needs_service and tested.is_outage)
+    is_outage = verdict is Verdict.INCONCLUSIVE and has_stopped
+    expect = claim.expect.to_json()
     return ClaimVerdict(
-        claim.id, claim.expect.to_json(), verdict, why, covered, result.anomalies, result.stats, check.traceback
+        claim.id, expect, verdict, why, covered, result.anomalies, result.stats, check.traceback, is_outage
     )
 
 

@@ -115,6 +115,7 @@ def columns(outcome: Outcome) -> dict[str, Any]:
         "options": contenders.shown_options(plan.target.options),
         "seed": plan.seed,
         "verdict": outcome.verdict.value,
+        "is_outage": outcome.result.is_outage,
         "has_claims": plan.expect != [_NO_CLAIM],
         "run": str(outcome.folder.path),
         "workload": outcome.experiment.workload.name,

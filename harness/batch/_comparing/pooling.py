@@ -14,6 +14,7 @@ from typing import Any
 from splitbrain.harness.batch._comparing import tradeoff
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._models.consistency_models import LADDER
+from splitbrain.harness.judging._pass_rule.tally import RunResult, Tally
 
 Figures = Mapping[str, Any]
 
@@ -41,8 +42,10 @@ _LAYOUT = ("nodes", "round_trip_ms")
 def pooled(label: str, runs: Sequence[Figures]) -> dict[str, Any]:
     """Returns the figures of all runs together. `run` remains the directory of the first."""
     measured = [run for run in runs if run["models"] is not None]
-    figures = dict(runs[0]) | {
-        "verdict": Verdict.worst(Verdict(run["verdict"]) for run in runs).value,
+    tally = Tally.of(RunResult(Verdict(run["verdict"]), is_outage=run["is_outage"]) for run in runs)
+    figures: dict[str, Any] = dict(runs[0]) | {
+        "verdict": tally.verdict(is_enough=tally.passes == tally.runs).value,
+        "is_outage": bool(tally.outages),
         "problem": _first(runs, "problem"),
     }
     if measured:
@@ -56,7 +59,7 @@ def pooled(label: str, runs: Sequence[Figures]) -> dict[str, Any]:
     }
 
 
-_OF_EACH_RUN = ("seed", "verdict", "problem", "strongest_model", "violation", "converged", *NUMERIC)
+_OF_EACH_RUN = ("seed", "verdict", "is_outage", "problem", "strongest_model", "violation", "converged", *NUMERIC)
 
 
 def _numbers(runs: Sequence[Figures]) -> dict[str, Any]:

@@ -50,7 +50,7 @@ def document(
         "exit_code": verdict.exit_code,
         "file": file,
         "seconds": round(seconds, 3),
-        "runs": sum(standing.tried for standing in standings),
+        "runs": sum(standing.tally.runs for standing in standings),
         "cases": [_case(standing) for standing in standings],
         "baseline": [_entry(entry, standings, today, not_run) for entry in accepted],
         "objections": [],
@@ -82,7 +82,7 @@ def broken_seeds(answer: Mapping[str, Any]) -> dict[str, int]:
 
 def _case(standing: CaseStatus) -> dict[str, Any]:
     case, plan = standing.case, standing.case.plan
-    counted = not case.expect.negated and not standing.shown and standing.clean > 0
+    counted = not case.expect.negated and not standing.shown and standing.tally.passes > 0
     return {
         "name": case.name,
         "claim": case.claim,
@@ -96,12 +96,12 @@ def _case(standing: CaseStatus) -> dict[str, Any]:
         "verdict": standing.verdict.value,
         "why": standing.why,
         "wanted": case.wanted,
-        "runs": standing.tried,
-        "clean": standing.clean,
-        "inconclusive": len(standing.unsure),
-        "errors": len(standing.errors),
+        "runs": standing.tally.runs,
+        "clean": 0 if case.expect.negated else standing.tally.passes,
+        "inconclusive": len(standing.tally.inconclusive),
+        "errors": len(standing.tally.errors),
         "confidence": case.confidence,
-        "bound": round(bound(standing.clean, case.confidence), 6) if counted else None,
+        "bound": round(bound(standing.tally.passes, case.confidence), 6) if counted else None,
         "operations": standing.ops,
         "seconds": round(standing.wall_s, 3),
         "shown": _shown(standing, standing.shown) if standing.shown else None,
@@ -162,7 +162,8 @@ def _state(entry: Accepted, standings: Sequence[CaseStatus], today: date) -> tup
         return "unexplained", "the violation is accepted without a reason: replace the placeholder"
     if entry in standing.known:
         return "shown", f"known: {entry.reason}"
-    if standing.verdict is not Verdict.PASS or not standing.clean:
+    if standing.verdict is not Verdict.PASS or standing.case.expect.negated:
         return "untried", "the case did not pass, so it is unknown whether the violation still occurs"
-    share = percent(bound(standing.clean, standing.case.confidence))
-    return "absent", f"the violation did not occur in {standing.clean} runs (rate under {share}): remove the entry"
+    clean = standing.tally.passes
+    share = percent(bound(clean, standing.case.confidence))
+    return "absent", f"the violation did not occur in {clean} runs (rate under {share}): remove the entry"

@@ -11,7 +11,7 @@ reports an upper bound on the fraction of violating runs.
 A case that expects `assertions` is inconclusive if a required assertion is never hit in any run. A case that expects
 `exit-codes` is inconclusive if a test command never exits with 0 in any run.
 
-A regression test also fails if a run violates another claim (`harness.batch._objections`).
+A regression test also fails if a run violates another claim (`_known_failures.objections`).
 """
 
 from __future__ import annotations
@@ -26,7 +26,9 @@ from splitbrain.harness.batch._gate.confidence import bound, percent, sentence
 from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun, Violation
 from splitbrain.harness.contracts._load.learning import tell_once
 from splitbrain.harness.contracts.observations import ASSERTIONS, COMMAND, EXIT_CODES, Properties, Property
+from splitbrain.harness.contracts.renamed import renamed_attributes
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._pass_rule.tally import Tally
 from splitbrain.harness.running.planning import command_line
 
 ERRORS_MAX = 3
@@ -43,6 +45,13 @@ class Counterexample:
     folder: str
 
 
+@renamed_attributes(
+    clean="tally.passes",
+    tried="tally.runs",
+    unsure="tally.inconclusive",
+    errors="tally.errors",
+    outages="tally.outages",
+)
 @dataclass(slots=True)
 class CaseStatus:
     """The progress of one gate case. The state changes only when `note` records the result of a run."""
@@ -50,26 +59,23 @@ class CaseStatus:
     case: Case
     accepted: Sequence[Accepted]
     today: date
-    clean: int = 0
-    tried: int = 0
+    tally: Tally[tuple[int, str]] = field(default_factory=Tally)
+    """The runs, each as its seed and its reason."""
     ops: int = 0
     wall_s: float = 0.0
-    unsure: list[tuple[int, str]] = field(default_factory=list)
-    errors: list[tuple[int, str]] = field(default_factory=list)
     shown: Counterexample | None = None
     known: dict[Accepted, Counterexample] = field(default_factory=dict)
     given_up: str = ""
     properties: Properties = field(default_factory=Properties)
-    outages: list[tuple[int, str]] = field(default_factory=list)
 
     @property
     def wants(self) -> int:
         """The number of further runs that this gate case needs to reach a verdict."""
-        if self.shown or len(self.errors) >= ERRORS_MAX:
+        if self.shown or len(self.tally.errors) >= ERRORS_MAX:
             return 0
         if self.case.expect.negated:
-            return max(0, self.case.wanted - self.tried)
-        return min(max(self.case.wanted - self.clean, bool(self.missed)), 2 * self.case.wanted - self.tried)
+            return max(0, self.case.wanted - self.tally.runs)
+        return min(max(self.case.wanted - self.tally.passes, bool(self.missed)), 2 * self.case.wanted - self.tally.runs)
 
     @property
     def missed(self) -> list[Property]:
@@ -82,49 +88,34 @@ class CaseStatus:
     def note(self, trial: JudgedRun, judged: Judged | None) -> None:
         """Records a finished run. `judged` is the result of checking this case's claim, or None if no check ran."""
         tell_once(judged.outdated if judged else "")
-        self.tried += 1
         self.ops += trial.ops
         self.wall_s += trial.wall_s
         self.properties.add(*trial.properties)
-        if not trial.problem and (broken := [one for one in trial.judged if one.verdict is Verdict.ERROR]):
-            trial = replace(trial, problem=broken[0].why)
-        if judged and judged.verdict is Verdict.FAIL:
-            self._note_failure(trial, judged)
-        elif judged is None or judged.verdict is Verdict.ERROR or trial.problem:
-            self.errors.append((trial.seed, trial.problem or (judged.why if judged else "the run recorded nothing")))
-        elif self.case.expect.negated:
-            self._note_limit(trial, judged)
-        elif judged.verdict is Verdict.PASS:
-            self.clean += 1
-        else:
-            self.unsure.append((trial.seed, judged.why))
-            if judged.is_outage:
-                self.outages.append((trial.seed, judged.why))
+        if judged is None:
+            judged = Judged(self.case.claim, False, Verdict.ERROR, "the run recorded nothing")
+        if judged.verdict is Verdict.FAIL and not self._note_violations(trial, judged):
+            judged = replace(judged, verdict=Verdict.PASS)
+        result = trial.result_for([judged])
+        self.tally.add((trial.seed, result.why), result)
+        if self.case.expect.negated and result.verdict is Verdict.PASS:
+            self.shown = self._example(trial, self._sightings(judged)[0])
 
-    def _note_failure(self, trial: JudgedRun, judged: Judged) -> None:
+    def _note_violations(self, trial: JudgedRun, judged: Judged) -> bool:
+        """Records a run's violations, and returns whether there is one that the baseline does not accept."""
         for sighting in self._sightings(judged):
             entries = {cause: self._accepting(sighting, cause) for cause in sighting.causes or ("",)}
             for entry in filter(None, entries.values()):
                 self.known.setdefault(entry, self._example(trial, sighting))
             if new := [cause for cause, entry in entries.items() if entry is None]:
                 self.shown = self._example(trial, replace(sighting, causes=tuple(filter(None, new))))
-                return
-        if trial.problem:
-            self.errors.append((trial.seed, trial.problem))
-        else:
-            self.clean += 1  # the run has no new violations
+                return True
+        return False
 
     def _accepting(self, sighting: Violation, cause: str) -> Accepted | None:
         for entry in self.accepted:
             if entry.covers(self.case.name, sighting.anomaly, self.today, sighting.subject, cause):
                 return entry
         return None
-
-    def _note_limit(self, trial: JudgedRun, judged: Judged) -> None:
-        if judged.verdict is Verdict.PASS:
-            self.shown = self._example(trial, self._sightings(judged)[0])
-        else:
-            self.unsure.append((trial.seed, judged.why))
 
     def _sightings(self, judged: Judged) -> Sequence[Violation]:
         """Returns a run's violations.
@@ -140,51 +131,44 @@ class CaseStatus:
     @property
     def verdict(self) -> Verdict:
         if self.case.expect.negated:
-            return Verdict.PASS if self.shown else Verdict.ERROR if self.errors else Verdict.INCONCLUSIVE
-        if self.shown:
-            return Verdict.FAIL
-        if self.errors:
-            return Verdict.ERROR
-        if self.outages or self.case.obstacle:
-            return Verdict.INCONCLUSIVE
-        return Verdict.PASS if self.clean >= self.case.wanted and not self.missed else Verdict.INCONCLUSIVE
+            return Verdict.PASS if self.shown else self.tally.verdict(is_enough=False)
+        has_passes = self.tally.passes >= self.case.wanted
+        return self.tally.verdict(is_enough=has_passes and not self.missed and not self.case.obstacle)
 
     @property
     def why(self) -> str:
         """The reason for the verdict, as one sentence."""
+        tally = self.tally
+        if self.verdict is Verdict.ERROR:
+            return f"the harness failed in {_runs(len(tally.errors))}: {_first(tally.errors)}"
         if self.case.expect.negated:
             return self._why_limit()
         if self.shown:
             return f"seed {self.shown.seed}: {self.shown.sighting.message}"
-        if self.errors:
-            return f"the harness failed in {_runs(len(self.errors))}: {_first(self.errors)}"
-        if self.outages:
-            return f"the system did not work again in {_runs(len(self.outages))}: {_first(self.outages)}"
+        if tally.outages:
+            return f"the system did not work again in {_runs(len(tally.outages))}: {_first(tally.outages)}"
         if self.case.obstacle:
             return self.case.obstacle
-        sure = sentence(self.clean, self.case.confidence)
+        sure = sentence(tally.passes, self.case.confidence)
         if self.known:
             known = ", ".join(sorted({entry.anomaly for entry in self.known}))
-            sure = f"only known violations ({known}) in {_runs(self.clean)}"
-        if self.clean >= self.case.wanted and (missed := self.missed):
+            sure = f"only known violations ({known}) in {_runs(tally.passes)}"
+        if tally.passes >= self.case.wanted and (missed := self.missed):
             return f"never hit: {missed[0]}" + (f" and {len(missed) - 1} more" if missed[1:] else "") + f"; {sure}"
-        if self.clean >= self.case.wanted:
-            return sure + (
-                f" ({_runs(len(self.unsure))} inconclusive, repeated with other seeds)" if self.unsure else ""
-            )
-        reason = self.given_up or f"{_runs(len(self.unsure))} inconclusive: {_first(self.unsure)}"
-        return f"{self.clean} of {self.case.wanted} clean runs; {reason}; {sure}"
+        unsure = f"{_runs(len(tally.inconclusive))} inconclusive"
+        if tally.passes >= self.case.wanted:
+            return f"{sure} ({unsure}, repeated with other seeds)" if tally.inconclusive else sure
+        reason = self.given_up or f"{unsure}: {_first(tally.inconclusive)}"
+        return f"{tally.passes} of {self.case.wanted} clean runs; {reason}; {sure}"
 
     def _why_limit(self) -> str:
-        name = self.case.expect.name
+        name, runs = self.case.expect.name, self.tally.runs
         if self.shown:
             return f"{name} was violated, as expected: seed {self.shown.seed}: {self.shown.sighting.message}"
-        if self.errors:
-            return f"the harness failed in {_runs(len(self.errors))}: {_first(self.errors)}"
-        if not self.tried:
+        if not runs:
             return self.given_up or "the case was not run"
-        share = percent(bound(self.tried, self.case.confidence))
-        return f"expected a violation of {name}, but found none in {_runs(self.tried)}: under {share} of runs show one"
+        share = percent(bound(runs, self.case.confidence))
+        return f"expected a violation of {name}, but found none in {_runs(runs)}: under {share} of runs show one"
 
 
 def _runs(count: int) -> str:

@@ -22,8 +22,7 @@ from splitbrain.harness.batch._gate.baseline import Accepted
 from splitbrain.harness.batch._gate.case_status import CaseStatus
 from splitbrain.harness.batch._gate.claims_file import Case
 from splitbrain.harness.batch._gate.judged_run import JudgedRun, Keep
-from splitbrain.harness.batch._workers.worker_processes import Done, Pool, WorkerPool
-from splitbrain.harness.contracts.errors import SplitbrainError
+from splitbrain.harness.batch._workers.worker_processes import Pool, WorkerPool
 from splitbrain.harness.running.planning.plan import Plan
 
 Watch = Callable[[Sequence[CaseStatus], Sequence[Plan]], None]
@@ -95,11 +94,11 @@ def run_cases(cases: Sequence[Case], settings: Settings, watch: Watch | None = N
     for standing in standings:
         if standing.wants and time.monotonic() >= deadline:
             standing.given_up = (
-                f"the budget of {settings.budget_s:g} s ended after {standing.tried} of the required runs"
+                f"the budget of {settings.budget_s:g} s ended after {standing.tally.runs} of the required runs"
             )
         elif standing.wants and _cpu_s(regimes) >= settings.cpu_budget_s:
             standing.given_up = (
-                f"the CPU budget of {settings.cpu_budget_s:g} s ended after {standing.tried} of the required runs"
+                f"the CPU budget of {settings.cpu_budget_s:g} s ended after {standing.tally.runs} of the required runs"
             )
     return standings
 
@@ -166,7 +165,7 @@ def _exhaust(
             _note(
                 regimes[tag.regime],
                 tag.judged,
-                replace(done.result, seed=tag.seed) if done.result else _failed(tag.seed, done),
+                replace(done.result, seed=tag.seed) if done.result else JudgedRun.of_exception(tag.seed, done),
             )
 
 
@@ -201,12 +200,3 @@ def _note(regime: _Regime, judged: Sequence[int], found: JudgedRun) -> None:
     regime.cpu_s += found.cpu_s
     for position, place in enumerate(judged):
         regime.standings[place].note(found, found.judged[position] if position < len(found.judged) else None)
-
-
-def _failed(seed: int, done: Done) -> JudgedRun:
-    """Returns the result of a run that raised an exception.
-
-    The result contains the message of a `SplitbrainError`, or the traceback of any other exception.
-    """
-    problem = str(done.failure) if isinstance(done.failure, SplitbrainError) else done.traceback
-    return JudgedRun(seed, (), problem, "", 0, 0.0, 0.0)

@@ -10,17 +10,20 @@ from enum import StrEnum
 from pathlib import Path
 from typing import Any, Protocol
 
-from splitbrain.harness.batch import _objections as objections
+from splitbrain.harness.batch._known_failures import objections
 from splitbrain.harness.batch._known_failures.known_failure import subject_of
 from splitbrain.harness.batch._workers.spending import process_cpu_s
+from splitbrain.harness.batch._workers.worker_processes import Done
 from splitbrain.harness.contracts._load.learning import OUTDATED
 from splitbrain.harness.contracts.checker import EXCUSED, Anomaly
+from splitbrain.harness.contracts.errors import SplitbrainError
 from splitbrain.harness.contracts.explaining import explaining
 from splitbrain.harness.contracts.faults import Status
 from splitbrain.harness.contracts.observations import Property, properties
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging import messages
 from splitbrain.harness.judging._failures.causes import causes_of
+from splitbrain.harness.judging._pass_rule.tally import RunResult, result_of
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.judging.witness import witness
 from splitbrain.harness.running._launch.run import Launch, Outcome, explain, launch, needs_replay
@@ -87,7 +90,10 @@ class Judged:
     """True if data is missing, but the claim passed because indeterminate operations may explain the loss."""
     is_outage: bool = False
     outdated: str = ""
-    """True if the claim is inconclusive because the system never worked again. Other runs cannot make up for that."""
+
+    @property
+    def result(self) -> RunResult:
+        return RunResult(self.verdict, self.why, self.is_outage)
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,6 +122,20 @@ class JudgedRun:
     logged: Mapping[str, str] = field(default_factory=dict)
     is_abandoned: bool = False
     """True if the run reached the caller's limit of CPU time, and says nothing about the target."""
+
+    @classmethod
+    def of_exception(cls, seed: int, done: Done) -> JudgedRun:
+        """Returns a run whose problem is the message of a `SplitbrainError`, or the traceback of another exception."""
+        problem = str(done.failure) if isinstance(done.failure, SplitbrainError) else done.traceback
+        return cls(seed, (), problem, "", 0, 0.0, 0.0)
+
+    @property
+    def result(self) -> RunResult:
+        return self.result_for(self.judged)
+
+    def result_for(self, claims: Sequence[Judged]) -> RunResult:
+        """Returns what the run showed about some of its claims."""
+        return result_of([claim.result for claim in self.judged], self.problem, [claim.result for claim in claims])
 
 
 class Observer(Protocol):
@@ -154,7 +174,7 @@ def run_and_judge(
     If `expects` is empty, checks the target's own claims. Raises `UsageError` if the plan cannot run on this machine.
     The target's behaviour never causes an exception. With a `study`, the caller decides which failed runs to replay.
 
-    `subjects` makes the run one of regression tests, and has the subject of each (`harness.batch._objections`).
+    `subjects` makes the run one of regression tests, and has the subject of each (`_known_failures.objections`).
     A simulation that reaches `cpu_limit_s` without a violation is abandoned.
     """
     began, began_cpu_s = time.monotonic(), process_cpu_s()
@@ -205,11 +225,9 @@ def _as_regression(
     outcome: Outcome, subjects: Sequence[str], others: Sequence[Any]
 ) -> tuple[Outcome, ClaimVerdict | None]:
     """Adds the objections to the verdicts of a run. Also returns another claim that the run violated, if any."""
-    objecting = objections.of_other_claims(outcome, others)
-    tests = zip(outcome.claims, outcome.experiment.claims, subjects, strict=False)
-    amended = [objections.amended(*test, outcome.history, objecting) for test in tests]
-    violated = next((claim for claim in objecting if claim.verdict is Verdict.FAIL), None)
-    return replace(outcome, claims=[*amended, *outcome.claims[len(amended) :], *objecting]), violated
+    amended = objections.added_to(outcome, subjects, others)
+    objecting = amended.claims[len(outcome.claims) :]
+    return amended, next((claim for claim in objecting if claim.verdict is Verdict.FAIL), None)
 
 
 def _violating(violated: ClaimVerdict, test: Judged, outcome: Outcome) -> Judged:
@@ -243,9 +261,8 @@ def _judged(claim: ClaimVerdict, negated: bool, outcome: Outcome) -> Judged:
         for anomaly in _retained(claim.anomalies)
     )
     is_excused = claim.verdict is Verdict.PASS and bool(claim.stats.get(EXCUSED))
-    is_outage = claim.verdict is Verdict.INCONCLUSIVE and bool(claim.coverage.get("outage"))
     outdated = claim.stats.get(OUTDATED, "")
-    return Judged(claim.id, negated, claim.verdict, claim.why, sightings, is_excused, is_outage, outdated)
+    return Judged(claim.id, negated, claim.verdict, claim.why, sightings, is_excused, claim.is_outage, outdated)
 
 
 def _retained(anomalies: Sequence[Anomaly]) -> list[Anomaly]:

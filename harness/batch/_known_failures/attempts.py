@@ -9,8 +9,7 @@ from dataclasses import dataclass, field, replace
 from itertools import count
 from typing import Any
 
-from splitbrain.harness.batch import _objections as objections
-from splitbrain.harness.batch._known_failures import log_patterns
+from splitbrain.harness.batch._known_failures import log_patterns, objections
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._workers.parallel import processors
 from splitbrain.harness.batch._workers.spending import process_cpu_s
@@ -68,7 +67,7 @@ def try_plan(
 ) -> Attempt:
     """Runs a plan in a temporary directory. Without `failure`, any violation counts as the failure.
 
-    If `others` is given, the run passes only if it is evidence of a fix (`_objections`). `others` are the expectations
+    If `others` is given, the run passes only if it is evidence of a fix (`objections`). `others` are the expectations
     that must hold besides the claims of the target.
     """
     began_cpu_s = process_cpu_s()
@@ -84,9 +83,8 @@ def try_plan(
             outcome = _with_objections(outcome, failure, others)
         cpu_s = outcome.folder.simulated_cpu_s() + process_cpu_s() - began_cpu_s
     violated = None if failed else next((one.expect for one in outcome.claims if one.verdict is Verdict.FAIL), None)
-    is_outage = any(one.verdict is Verdict.INCONCLUSIVE and one.coverage.get("outage") for one in outcome.claims)
     result = Attempt(plan, outcome.verdict, failed, _why(outcome), own_faults.of_plan(outcome.faults), patterns)
-    return replace(result, is_covered=is_covered, violated=violated, is_outage=is_outage, cpu_s=cpu_s)
+    return replace(result, is_covered=is_covered, violated=violated, is_outage=outcome.result.is_outage, cpu_s=cpu_s)
 
 
 def _failed(outcome: Outcome, failure: KnownFailure | None) -> bool:
@@ -94,14 +92,11 @@ def _failed(outcome: Outcome, failure: KnownFailure | None) -> bool:
 
 
 def _with_objections(outcome: Outcome, failure: KnownFailure, others: Sequence[Any]) -> Outcome:
-    if outcome.history is None or not outcome.claims:
+    outcome = objections.added_to(outcome, [failure.subject], others)
+    if not failure.must_be_reached or outcome.history is None or not outcome.claims:
         return outcome
-    own, *errors = outcome.claims
-    objecting = objections.of_other_claims(outcome, others)
-    own = objections.amended(own, outcome.experiment.claims[0], failure.subject, outcome.history, objecting)
-    if failure.must_be_reached:
-        own = objections.requiring_assertion(own, failure.subject, outcome.history)
-    return replace(outcome, claims=[own, *errors, *objecting])
+    own = objections.requiring_assertion(outcome.claims[0], failure.subject, outcome.history)
+    return replace(outcome, claims=[own, *outcome.claims[1:]])
 
 
 def _why(outcome: Outcome) -> str:

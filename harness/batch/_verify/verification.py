@@ -21,7 +21,9 @@ from splitbrain.harness.batch._workers.spending import Spending
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import spans
 from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.renamed import renamed_attributes
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._pass_rule.tally import Tally
 from splitbrain.harness.running.execution._starting.admission import check_nodes
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning._resolving.experiment import resolve
@@ -41,12 +43,13 @@ _FULL_LENGTH_TRIES = 3
 _RECURRENCE = 0.99
 """The probability with which an old build should show its failure when its rate is measured again."""
 
-_CONCLUSIONS = {Verdict.PASS: "fixed", Verdict.FAIL: "still failing", Verdict.INCONCLUSIVE: "not enough evidence"}
+_CONCLUSIONS = {Verdict.PASS: "fixed", Verdict.FAIL: "still failing"}
 
 
+@renamed_attributes(tried="new.runs", passed="new.passes")
 @dataclass(slots=True)
 class Verification:
-    """The state of a verification. `build` has the new target.
+    """The state of a verification. `build` has the new target, and `new` counts its runs.
 
     `failing` is a plan with which the new build fails. If it violates another claim, `violation` describes how.
     `obstacle` is the reason why no number of passes would show a fix, and `notes` qualify the conclusion.
@@ -58,11 +61,9 @@ class Verification:
     confidence: float
     stage: str = "starting"
     old: FailureRate | None = None
-    tried: int = 0
-    passed: int = 0
+    new: Tally[Attempt] = field(default_factory=Tally)
     failing: Plan | None = None
     why_undecided: str = ""
-    undecided: int = 0
     violation: str = ""
     obstacle: str = ""
     notes: list[str] = field(default_factory=list)
@@ -86,8 +87,8 @@ class Verification:
         self.stage = "new build"
         for attempt in pool.of(takewhile(lambda _: spending.within(), self.old.variations(self.build))):
             self._note_new(attempt)
-            is_hopeless = is_futile(self.passed, self.tried) or self._doubtful >= FAILURES_ENOUGH
-            if self.verdict is not Verdict.INCONCLUSIVE or self.obstacle or is_hopeless:
+            is_hopeless = is_futile(self.new.passes, self.new.runs) or self._doubtful >= FAILURES_ENOUGH
+            if self.verdict is Verdict.PASS or self.new.veto or is_hopeless:
                 break
         if self.verdict is Verdict.PASS:
             self._try_full_length(pool, self.old.plan_of(self.build))
@@ -104,23 +105,20 @@ class Verification:
             if attempt.passed:
                 self.obstacle = ""
                 return
-            if attempt.failed or attempt.violated is not None or attempt.is_outage:
+            if Tally.of([attempt]).veto:
                 break
         self._note_new(attempt)
 
     def _note_new(self, attempt: Attempt) -> None:
-        self.tried += 1
+        self.new.add(attempt, attempt)
         if attempt.failed:
             self.failing = attempt.plan
         elif attempt.violated is not None:
             self.failing = attempt.plan.model_copy(update={"expect": [attempt.violated]})
             self.violation = attempt.why
-        elif attempt.passed:
-            self.passed += 1
-        else:
-            self.undecided += 1
+        elif not attempt.passed:
             self.why_undecided = attempt.why
-            if attempt.is_outage:
+            if self.new.veto:
                 self.obstacle = "the failure may only have changed its form, so further passes would prove nothing"
 
     def _old_runs(self, pool: Attempts, spending: Spending) -> Iterator[Attempt]:
@@ -190,9 +188,13 @@ class Verification:
         return shrink.shrink(plan, partial(first_failing, pool), limits, keep=partial(keep_shrunk, self.folder))
 
     @property
+    def undecided(self) -> int:
+        return len(self.new.inconclusive) + len(self.new.errors)
+
+    @property
     def _doubtful(self) -> int:
         """The undecided runs of the new build beyond the old build's share. Each may hide the failure."""
-        usual = self.tried * (1 - self.old.runs / self.old.tried) if self.old and self.old.tried else 0
+        usual = self.new.runs * (1 - self.old.runs / self.old.tried) if self.old and self.old.tried else 0
         return max(self.undecided - round(usual), 0)
 
     @property
@@ -204,12 +206,12 @@ class Verification:
     def verdict(self) -> Verdict:
         if self.failing:
             return Verdict.FAIL
-        has_enough = self.passed >= (self.needed or math.inf)
-        return Verdict.PASS if has_enough and not self.obstacle else Verdict.INCONCLUSIVE
+        has_enough = self.new.passes >= (self.needed or math.inf)
+        return self.new.verdict(is_enough=has_enough and not self.obstacle)
 
     @property
     def conclusion(self) -> str:
-        return "failing in another way" if self.violation else _CONCLUSIONS[self.verdict]
+        return "failing in another way" if self.violation else _CONCLUSIONS.get(self.verdict, "not enough evidence")
 
     def lines(self) -> Iterator[str]:
         """Yields the measurements, and what follows from them."""
@@ -219,18 +221,18 @@ class Verification:
 
     def _measurements(self) -> Iterator[str]:
         failed, runs = (self.old.failed, self.old.runs) if self.old else (0, 0)
-        undecided = self.undecided
+        tried, undecided = self.new.runs, self.undecided
         if failed:
-            yield f"{'old' if self.tried or not self.failing else 'this'} build: {failed} of {runs} variations failed"
+            yield f"{'old' if tried or not self.failing else 'this'} build: {failed} of {runs} variations failed"
         else:
             yield f"none of {runs} variations of the recorded plan failed, so the rate of the old build is unknown"
             undecided += self.old.tried - runs if self.old else 0
         if self.violation:
-            yield f"new build: variation {self.tried} violated {self.violation}"
-        elif decided := self.tried - self.undecided:
-            yield f"new build: {decided - self.passed} of {decided} variations failed"
+            yield f"new build: variation {tried} violated {self.violation}"
+        elif decided := tried - self.undecided:
+            yield f"new build: {decided - self.new.passes} of {decided} variations failed"
         if undecided:
-            which = f"new build: {undecided} of {self.tried} variations" if self.tried else f"{undecided} more"
+            which = f"new build: {undecided} of {tried} variations" if tried else f"{undecided} more"
             yield f"{which} neither passed nor failed; the last: {self.why_undecided}"
 
     def _consequences(self) -> Iterator[str]:
@@ -238,7 +240,7 @@ class Verification:
         if self.verdict is Verdict.PASS:
             yield f"at {confidence}, the failure is gone, or at least {RARER} times rarer"
         elif self.failing:
-            if not self.tried:
+            if not self.new.runs:
                 yield "the rate is stored; change the system, and run this command again"
         elif self.obstacle:
             yield self.obstacle
@@ -260,6 +262,6 @@ class Verification:
             "claim": self.failure.claim,
             "confidence": self.confidence,
             "old": {"failed": self.old.failed if self.old else 0, "runs": self.old.runs if self.old else 0},
-            "new": {"tried": self.tried, "passed": self.passed, "needed": self.needed},
+            "new": {"tried": self.new.runs, "passed": self.new.passes, "needed": self.needed},
             "lines": list(self.lines()),
         }

@@ -267,8 +267,7 @@ class Runner:
         return replace(run, properties=news, logged=self._examples.news(run.logged), calls=_effects(done).calls)
 
     def _record(self, run: Run, done: Done, more: Mapping[str, Any] | None = None) -> None:
-        is_evidence = not run.is_measuring or run.verdict in (Verdict.FAIL, Verdict.ERROR)
-        self._recorder.append({"run" if is_evidence else "measuring": {**run.to_json(), **(more or {})}})
+        self._recorder.append({"run" if run.is_evidence else "measuring": {**run.to_json(), **(more or {})}})
         self.ended.append(run)
         self._is_stopped = self._settings.stop_on_violation and bool(run.failures)
         is_nodes_doing = done.result is not None and done.result.has_exceeded_quota

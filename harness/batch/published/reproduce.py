@@ -6,17 +6,18 @@ import math
 import time
 from collections.abc import Generator, Iterable, Iterator
 from contextlib import closing
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import chain, takewhile
 from pathlib import Path
 from typing import Any
 
-from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun, Keep, run_and_judge
+from splitbrain.harness.batch._gate.judged_run import Judged, Keep, run_and_judge
 from splitbrain.harness.batch._workers.spending import Spending
 from splitbrain.harness.batch._workers.worker_processes import WorkerPool
 from splitbrain.harness.batch.published.catalog import PublishedBug, Release
 from splitbrain.harness.contracts.errors import SplitbrainError
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._pass_rule.tally import Tally
 from splitbrain.harness.running.execution._starting.installing import download
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 
@@ -36,6 +37,7 @@ class SeedResult:
     folder: str
     wall_s: float
     cpu_s: float = 0.0
+    is_outage: bool = False
 
     def to_json(self) -> dict[str, Any]:
         claim, message = self.shown or (None, None)
@@ -71,20 +73,13 @@ class Reproduction:
 
     @property
     def verdict(self) -> Verdict:
-        """The verdict of the reproduction.
-
-        The verdict is a pass if the bug occurred and the fixed version violated no claim. It is an error if a run of
-        the fixed version ended with an error. It is inconclusive if a version had no run that passed or failed, or
-        if a budget ran out.
-        """
-        is_unrepaired = any(one.verdict is Verdict.FAIL for one in self.repaired)
-        is_missed = self.found is None and not self.is_cut_short and not all(map(_undecided, self.broken))
-        if is_unrepaired or is_missed:
+        """The verdict of the reproduction. A pass needs the bug, and one pass of the fixed version if that ran."""
+        is_searched = any(run.verdict in (Verdict.PASS, Verdict.FAIL) for run in self.broken)
+        if self.found is None and is_searched and not self.is_cut_short:
             return Verdict.FAIL
-        if any(one.verdict is Verdict.ERROR for one in self.repaired):
-            return Verdict.ERROR
-        undecided = self.found is None or self.is_cut_short or (self.repaired and all(map(_undecided, self.repaired)))
-        return Verdict.INCONCLUSIVE if undecided else Verdict.PASS
+        fixed = Tally.of(self.repaired)
+        has_held = fixed.passes > 0 or not fixed.runs
+        return fixed.verdict(is_enough=self.found is not None and has_held and not self.is_cut_short)
 
     def to_json(self) -> dict[str, Any]:
         return {
@@ -168,13 +163,16 @@ def _run(bug: PublishedBug, release: Release, seed: int, runs: Path) -> SeedResu
     expected = {claim.id: claim.expect.name for claim in resolve(plan).claims}
     run = run_and_judge(plan, plan.expect, runs, Keep.FAILURES)
     shown = next(filter(None, (_shown(bug, expected.get(one.claim, one.claim), one) for one in run.judged)), None)
-    # A violation of a default claim, such as a crash, usually comes from an unrelated defect.
-    if not shown and (other := next((one for one in run.judged if one.claim not in expected and one.sightings), None)):
-        own = [one.verdict for one in run.judged if one.claim in expected]
-        verdict = Verdict.worst([*own, Verdict.ERROR if run.problem else Verdict.INCONCLUSIVE])
-        return SeedResult(seed, verdict, None, other.sightings[0].message, run.folder, run.wall_s, run.cpu_s)
-    verdict = Verdict.worst([*(one.verdict for one in run.judged), *([Verdict.ERROR] if run.problem else [])])
-    return SeedResult(seed, verdict, shown, run.problem or _why_undecided(run), run.folder, run.wall_s, run.cpu_s)
+    result = run.result_for([one if shown or one.claim in expected else _as_unrelated(one) for one in run.judged])
+    problem = run.problem if result.verdict in (Verdict.PASS, Verdict.FAIL) else result.why
+    return SeedResult(seed, result.verdict, shown, problem, run.folder, run.wall_s, run.cpu_s, result.is_outage)
+
+
+def _as_unrelated(default: Judged) -> Judged:
+    """Makes a violation of a default claim inconclusive. A crash, for example, usually comes from another defect."""
+    if not default.sightings:
+        return default
+    return replace(default, verdict=Verdict.INCONCLUSIVE, why=default.sightings[0].message)
 
 
 def _shown(bug: PublishedBug, check: str, judged: Judged) -> tuple[str, str] | None:
@@ -184,11 +182,3 @@ def _shown(bug: PublishedBug, check: str, judged: Judged) -> tuple[str, str] | N
     if not fitting and check in bug.shows_as:
         fitting = [judged.why]
     return (judged.claim, fitting[0]) if fitting else None
-
-
-def _why_undecided(run: JudgedRun) -> str:
-    return "; ".join(one.why for one in run.judged if one.verdict in (Verdict.INCONCLUSIVE, Verdict.ERROR))
-
-
-def _undecided(tried: SeedResult) -> bool:
-    return tried.verdict in (Verdict.INCONCLUSIVE, Verdict.ERROR)

@@ -1,1 +1,1 @@
-"""The rule that decides whether a claim passes (`rule`), and the measurements that it needs."""
+"""Decides whether a claim passes in one run (`rule`) and in many (`tally`). The other modules measure the evidence."""

@@ -9,8 +9,6 @@ A violation fails a claim, whatever else happened. Without one, a claim passes o
 
 A claim that judges unanswered requests too, such as `availability` or `no-crash`, does not need the third. Neither does
 a known limit, whose evidence is the violation. Missing evidence makes the claim inconclusive.
-
-Over many runs, passes outweigh runs that merely tested too little, but not a run that ended in an outage.
 """
 
 from __future__ import annotations

@@ -8,6 +8,7 @@ from typing import Any
 
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._pass_rule.tally import RunResult, result_of
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running.planning import command_line
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
@@ -34,8 +35,11 @@ class Outcome:
     @property
     def verdict(self) -> Verdict:
         """The worst verdict of all claims, counting a harness failure as an error."""
-        broken = [Verdict.ERROR] if self.problem else []
-        return Verdict.worst([*(claim.verdict for claim in self.claims), *broken])
+        return self.result.verdict
+
+    @property
+    def result(self) -> RunResult:
+        return result_of([claim.result for claim in self.claims], self.problem)
 
     def to_json(self) -> dict[str, Any]:
         """Returns the object that `run --json` prints and verdict.json contains."""

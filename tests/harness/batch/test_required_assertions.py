@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from splitbrain.checkers.assertions import Assertions
-from splitbrain.harness.batch import _objections as objections
 from splitbrain.harness.batch._gate import claims_file
+from splitbrain.harness.batch._known_failures import objections
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._verify import regression
 from splitbrain.harness.contracts.checker import Budget

@@ -10,9 +10,9 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch import _objections as objections
 from splitbrain.harness.batch._gate import claims_file
 from splitbrain.harness.batch._gate.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch._known_failures import objections
 from splitbrain.harness.batch._known_failures.attempts import Attempt, try_plan
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._verify import failure_rate, new_build

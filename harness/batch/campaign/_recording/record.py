@@ -31,6 +31,7 @@ from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.errors import RecordingError, UsageError
 from splitbrain.harness.contracts.observations import Property
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._pass_rule.tally import RunResult, result_of
 
 FORMAT = 1
 """The version of the record format.
@@ -80,7 +81,7 @@ class Run:
     `properties` are the target's assertions and test commands about which this run showed something new. `excused`
     lists the claims that passed only because indeterminate operations may explain missing data. `logged` has the
     errors in the nodes' logs (`harness.batch.campaign._results.log_notes`). `skipped` lists the seeds that version
-    0.3.0 passed over before this run. A measuring run uses up no seed, and counts only if it does not pass.
+    0.3.0 passed over before this run. A measuring run uses up no seed, and counts only with a violation or an error.
     """
 
     seed: int
@@ -109,13 +110,17 @@ class Run:
     doubt: str = ""
     """The reason why the run is inconclusive, if it is."""
     is_outage: bool = False
-    """Whether it is inconclusive because the system never worked again."""
+    """Whether a claim is inconclusive because the system never worked again."""
     schedule: str = ""
     """The name of the schedule from which the plan was made, if any."""
     calls: int = 0
     """The system calls that the simulator forwarded for real programs. Unlike `cpu_s`, this cost repeats exactly."""
     attempt: Attempt | None = None
     """The experiments of the run (`_search.account`)."""
+
+    @property
+    def is_evidence(self) -> bool:
+        return not self.is_measuring or self.verdict in (Verdict.FAIL, Verdict.ERROR)
 
     @property
     def is_broken(self) -> bool:
@@ -125,8 +130,12 @@ class Run:
     @property
     def verdicts(self) -> dict[str, Verdict]:
         """The verdicts that count for the campaign. In a broken run, each claim that was not violated has an error."""
-        floor = Verdict.ERROR if self.is_broken else Verdict.PASS
-        return {claim: Verdict.worst([verdict, floor]) for claim, verdict in self.claims.items()}
+        return {claim: self.result_for(verdict).verdict for claim, verdict in self.claims.items()}
+
+    def result_for(self, checked: Verdict) -> RunResult:
+        """Returns what the run showed about a claim whose own verdict is `checked`."""
+        claim = RunResult(checked, is_outage=self.is_outage and checked is Verdict.INCONCLUSIVE)
+        return result_of([claim, RunResult(self.verdict)], self.problem, about=[claim])
 
     def to_json(self) -> dict[str, Any]:
         """Returns the run as a JSON object.

@@ -15,7 +15,6 @@ from splitbrain.harness.batch._workers.worker_processes import Done
 from splitbrain.harness.batch.campaign._recording.record import CHARS_MAX, ITEMS_MAX, Failure, Run
 from splitbrain.harness.batch.campaign._results.log_notes import logged_errors
 from splitbrain.harness.contracts._load.learning import tell_once
-from splitbrain.harness.contracts.errors import SplitbrainError
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running._launch.run import Outcome
 from splitbrain.harness.running.planning import command_line
@@ -33,12 +32,12 @@ def study(outcome: Outcome) -> Mapping[str, str]:
 
 def summary(seed: int, plan: Plan, done: Done, runs_root: Path) -> Run:
     """Returns the record of a finished run."""
-    found: JudgedRun = done.result or _failed(seed, done)
+    found: JudgedRun = done.result or JudgedRun.of_exception(seed, done)
     for judged in found.judged:
         tell_once(judged.outdated)
     promised = [judged for judged in found.judged if not judged.negated]
-    verdicts = [judged.verdict for judged in promised] + ([Verdict.ERROR] if found.problem else [])
-    failures = tuple(islice(_failures(plan, found.judged), ITEMS_MAX))
+    problem = found.problem or _reason(found.judged, Verdict.ERROR)
+    outages = [judged for judged in found.judged if judged.is_outage]
     return Run(
         seed=seed,
         target=plan.target.name,
@@ -46,11 +45,11 @@ def summary(seed: int, plan: Plan, done: Done, runs_root: Path) -> Run:
         nemeses=tuple(plan.families),
         applied=found.applied,
         nodes=plan.nodes,
-        verdict=Verdict.worst([*verdicts, *([Verdict.FAIL] if failures else [])]),
+        verdict=found.result_for(promised).verdict,
         claims={one.claim: Verdict.worst(j.verdict for j in promised if j.claim == one.claim) for one in promised},
         limits={judged.claim: judged.verdict is Verdict.PASS for judged in found.judged if judged.negated},
-        failures=failures,
-        problem=(found.problem or _unjudged(promised))[:MESSAGE_CHARS_MAX],
+        failures=tuple(islice(_failures(plan, found.judged), ITEMS_MAX)),
+        problem=problem[:MESSAGE_CHARS_MAX] if done.result else problem[-MESSAGE_CHARS_MAX:],  # a traceback's end
         folder=Path(found.folder).relative_to(runs_root).as_posix() if found.folder else "",
         command=_command(plan, found.folder) if found.folder else "",
         ops=found.ops,
@@ -60,15 +59,13 @@ def summary(seed: int, plan: Plan, done: Done, runs_root: Path) -> Run:
         cpu_s=round(found.cpu_s, 3),
         properties=found.properties,
         logged=found.logged,
-        doubt=next((judged.why for judged in promised if judged.verdict is Verdict.INCONCLUSIVE), "")[
-            :MESSAGE_CHARS_MAX
-        ],
-        is_outage=any(judged.is_outage for judged in promised),
+        doubt=_reason(outages or promised, Verdict.INCONCLUSIVE)[:MESSAGE_CHARS_MAX],
+        is_outage=bool(outages),
     )
 
 
-def _unjudged(promised: Sequence[Judged]) -> str:
-    return next((judged.why for judged in promised if judged.verdict is Verdict.ERROR), "")
+def _reason(claims: Sequence[Judged], verdict: Verdict) -> str:
+    return next((judged.why for judged in claims if judged.verdict is verdict), "")
 
 
 def _failures(plan: Plan, claims: Sequence[Judged]) -> Iterator[Failure]:
@@ -102,12 +99,3 @@ def _command(plan: Plan, folder: str) -> str:
     """
     command = command_line.command(plan)
     return f"splitbrain run --plan {folder}/plan.yaml" if "--plan" in command else command
-
-
-def _failed(seed: int, done: Done) -> JudgedRun:
-    """Returns the result of a run that raised an exception.
-
-    The result contains the message of a `SplitbrainError`, or the traceback of any other exception.
-    """
-    problem = str(done.failure) if isinstance(done.failure, SplitbrainError) else done.traceback
-    return JudgedRun(seed, (), problem[-MESSAGE_CHARS_MAX:], "", 0, 0.0, 0.0)

@@ -48,11 +48,12 @@ from splitbrain.harness.batch.campaign._recording.record import FORMAT, ClaimKey
 from splitbrain.harness.batch.campaign._results.log_notes import log_notes
 from splitbrain.harness.batch.campaign._results.reached import never_hit
 from splitbrain.harness.batch.campaign._results.unchecked import unchecked
-from splitbrain.harness.batch.campaign._results.unproven import unproven
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.faults.description import Effect, installed_description
 from splitbrain.harness.contracts.observations import CRASH, FAILED_RESTART, NO_CRASH, NO_RECOVERY
+from splitbrain.harness.contracts.renamed import renamed_attributes
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._pass_rule.tally import RunResult, Tally
 
 PROBLEMS_MAX = 20
 _RUNS_LISTED = 12
@@ -193,26 +194,25 @@ def _kind(family: str) -> str:
     return next((kind for kind, effects in _KINDS.items() if description.has(*effects)), family)
 
 
+@renamed_attributes(here="tally.count")
 @dataclass(slots=True)
 class ClaimSummary:
     """The number of runs with each verdict, for one claim of one target.
 
-    `count` covers the whole campaign, and `here` covers one invocation of the command.
+    `count` covers the whole campaign, and `tally` covers one invocation of the command.
     """
 
     target: str
     claim: str
     count: Counter[Verdict] = field(default_factory=Counter)
-    here: Counter[Verdict] = field(default_factory=Counter)
+    tally: Tally[Run] = field(default_factory=Tally)
     excused: int = 0
     """The number of passing runs that may hide a data loss (see `Run.excused`). These runs add no confidence."""
 
     @property
     def verdict(self) -> Verdict:
-        """The claim's verdict in this invocation of the command. Inconclusive runs are ignored if any run passed."""
-        if self.here[Verdict.FAIL] or self.here[Verdict.ERROR]:
-            return Verdict.FAIL if self.here[Verdict.FAIL] else Verdict.ERROR
-        return Verdict.PASS if self.here[Verdict.PASS] else Verdict.INCONCLUSIVE
+        """The claim's verdict in this invocation of the command. One pass is enough."""
+        return self.tally.verdict(is_enough=self.tally.passes > 0)
 
     def to_json(self) -> dict[str, Any]:
         """Returns this summary as an item of the `claims` list in the campaign's JSON document."""
@@ -228,8 +228,8 @@ class ClaimSummary:
             "violated": violated,
             "unanswered": runs - clean - violated,
             "errors": self.count[Verdict.ERROR],
-            "here": self.here.total(),
-            "verdict": self.verdict.value if self.here else None,
+            "here": self.tally.runs,
+            "verdict": self.verdict.value if self.tally.runs else None,
             "bound": None if violated else round(bound(clean - self.excused), 6),
             "sure": share if violated else sentence(clean - self.excused) + uncounted,
         }
@@ -241,16 +241,19 @@ def promises(runs: Iterable[Run], call: int) -> list[ClaimSummary]:
     runs = list(runs)
     exited = {run.target for run in runs if NO_CRASH in run.claims}
     for run in runs:
-        # A run has a verdict on `no-crash` only if a node exited. In any other run that was judged, the claim held.
-        held = Verdict.ERROR if run.is_broken else Verdict.PASS if run.verdict is Verdict.FAIL else run.verdict
-        implied = {NO_CRASH: held} if run.target in exited else {}
-        for claim, verdict in {**implied, **run.verdicts}.items():
-            if run.is_measuring and verdict is not Verdict.FAIL:
+        results = {claim: run.result_for(checked) for claim, checked in run.claims.items()}
+        if run.target in exited:
+            # A run has a verdict on `no-crash` only if a node exited. In any other run that was judged, the claim held.
+            is_judged = run.verdict is not Verdict.INCONCLUSIVE
+            results.setdefault(NO_CRASH, run.result_for(Verdict.PASS) if is_judged else RunResult(run.verdict))
+        for claim, result in results.items():
+            if run.is_measuring and result.verdict is not Verdict.FAIL:
                 continue
             promise = found.setdefault((run.target, claim), ClaimSummary(run.target, claim))
-            promise.count[verdict] += 1
-            promise.excused += verdict is Verdict.PASS and claim in run.excused
-            promise.here[verdict] += run.call == call
+            promise.count[result.verdict] += 1
+            promise.excused += result.verdict is Verdict.PASS and claim in run.excused
+            if run.call == call:
+                promise.tally.add(run, result)
     return [found[name] for name in sorted(found)]
 
 
@@ -277,7 +280,7 @@ def document(
     searched = [run for run in record.runs if not run.is_measuring]
     left = unchecked_in(record, call)
     worst = verdict(here, call, left)
-    doubtful = unproven(here) or [run for run in here if run.doubt and worst is Verdict.INCONCLUSIVE]
+    doubtful = _unproven(here) or [run for run in here if run.doubt and worst is Verdict.INCONCLUSIVE]
     distinct = findings(record.runs)
     found = [finding.to_json(call) for finding in distinct]
     found.sort(key=lambda one: (not one["here"], not one["new"], -one["times"]))
@@ -327,12 +330,23 @@ def unchecked_in(record: Record, call: int) -> list[ClaimKey]:
 def verdict(here: Sequence[Run], call: int, left: Sequence[ClaimKey] = ()) -> Verdict:
     """Returns the overall verdict for the runs of one invocation of the command.
 
-    A claim passes if at least one run passed and all other runs were inconclusive. A harness failure in any run
-    prevents a pass, and so do an unchecked claim in `left` and an `unproven` run.
+    A pass needs a pass of every claim, no unchecked claim in `left`, and no unproven run.
     """
-    decisive = [run.verdict for run in here if run.verdict in (Verdict.FAIL, Verdict.ERROR)]
-    missing = [Verdict.INCONCLUSIVE] if left or unproven(here) else []
-    return Verdict.worst([*decisive, *missing, *(promise.verdict for promise in promises(here, call))])
+    claims = Verdict.worst(promise.verdict for promise in promises(here, call))
+    tally = Tally.of(run for run in here if run.is_evidence)
+    return tally.verdict(is_enough=claims is Verdict.PASS and not left and not _unproven(here))
+
+
+def _unproven(runs: Sequence[Run]) -> list[Run]:
+    """Returns the runs that ended in an outage, and those with a kind of fault that took effect in no decided run."""
+    searched = [run for run in runs if not run.is_measuring]
+    decided = [run for run in searched if run.verdict in (Verdict.PASS, Verdict.FAIL)]
+    tested = {(run.target, family) for run in decided for family in run.applied}
+    return [
+        run
+        for run in Tally.of(searched).inconclusive
+        if run.is_outage or any((run.target, family) not in tested for family in run.applied)
+    ]
 
 
 def _counted(runs: Sequence[Run]) -> dict[str, Any]:

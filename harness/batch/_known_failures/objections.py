@@ -32,7 +32,15 @@ A command that merely was in progress at the end of the load, or that waited for
 """
 
 
-def of_other_claims(outcome: Outcome, expectations: Sequence[Any]) -> list[ClaimVerdict]:
+def added_to(outcome: Outcome, subjects: Sequence[str], expectations: Sequence[Any]) -> Outcome:
+    """Amends the verdicts on a run's first claims, one for each of `subjects`, and appends the claims that object."""
+    objecting = _of_other_claims(outcome, expectations)
+    tests = zip(outcome.claims, outcome.experiment.claims, subjects, strict=False)
+    verdicts = [amended(*test, outcome.history, objecting) for test in tests]
+    return replace(outcome, claims=[*verdicts, *outcome.claims[len(verdicts) :], *objecting])
+
+
+def _of_other_claims(outcome: Outcome, expectations: Sequence[Any]) -> list[ClaimVerdict]:
     """Judges a run by `expectations`, the target's claims and the default claims. Returns those that object.
 
     A violated claim objects, and so does a default claim that did not pass, because the system may not be working. A
@@ -66,18 +74,18 @@ def amended(
 ) -> ClaimVerdict:
     """Makes the verdict on the claim that had failed inconclusive, if the run does not show that it now holds.
 
-    `subject` is the test command or the assertion that had failed, and `objecting` comes from `of_other_claims`. A hang
+    `subject` is the test command or the assertion that had failed, and `objecting` is from `_of_other_claims`. A hang
     counts as an outage, for which other runs cannot make up: another seed would only avoid the failure.
     """
     if history is None or claim.expect.negated or verdict.verdict not in (Verdict.PASS, Verdict.INCONCLUSIVE):
         return verdict
     checker = claim.expect.name
     outages = [_hang(history, subject) if checker == EXIT_CODES else ""]
-    outages += [f"{other.id}: {other.why}" for other in objecting if other.coverage.get("outage")]
+    outages += [f"{other.id}: {other.why}" for other in objecting if other.is_outage]
     served = measuring.of_run(history, (), Planned())  # a claim such as `no-crash` also passes without service
     outages += [served.missing() if served.is_outage else ""]
     if why := next(filter(None, outages), ""):
-        return replace(verdict, verdict=Verdict.INCONCLUSIVE, why=why, coverage={**verdict.coverage, "outage": True})
+        return replace(verdict, verdict=Verdict.INCONCLUSIVE, why=why, is_outage=True)
     gaps = [_unproven(history, checker, subject), *(f"{other.id}: {other.why}" for other in objecting)]
     gaps += ["" if served.ok_ops else served.missing()]
     if verdict.verdict is Verdict.PASS and (why := next(filter(None, gaps), "")):
