@@ -16,11 +16,37 @@ from tests.verdicts.tables import AWKWARD, BROKEN, LOADS, PYTHON, crossed
 
 pytestmark = needs_supervisor
 
-COMMANDS = ("run", "gate", "campaign", "verify")
+BATCH_COMMANDS = ("gate", "campaign", "verify")
+
+SAMPLE = (
+    ("dead", "class"),
+    ("only-errors", "template"),
+    ("only-401", "program"),
+    ("refuses-writes", "http"),
+    ("read-only", "http"),
+    ("hangs", "repeated"),
+    ("crash-loop", "once"),
+    ("skips-tests", "once"),
+    ("healthy", "once"),
+    ("healthy", "template"),
+    ("slow-start", "repeated"),
+    ("one-database", "http"),
+    ("contended", "class"),
+    ("eventually-consistent", "program"),
+)
+"""The pairs for the batch commands: each system, and each load with a broken and with an awkward system.
+
+`run` judges every pair, and test_tally.py shows that the commands agree on what runs showed. They still need a sample,
+because they make their own plans.
+"""
 
 
 def cases(systems: tuple[str, ...]) -> list[tuple[str, str, str]]:
-    return [(system, load, command) for system, load in crossed(systems) for command in COMMANDS]
+    sample = [(system, load) for system, load in SAMPLE if system in systems]
+    assert {system for system, _ in sample} == set(systems), "SAMPLE lacks a system"
+    assert {load for _, load in sample} == set(LOADS), "SAMPLE lacks a load"
+    runs = [(system, load, "run") for system, load in crossed(systems)]
+    return runs + [(system, load, command) for system, load in sample for command in BATCH_COMMANDS]
 
 
 class Project:
