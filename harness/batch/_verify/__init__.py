@@ -2,8 +2,8 @@
 
 evidence.py     how many passing runs are enough
 failure_rate.py the stored rate of the old build
-_new_build.py   the target to test, with the options of the failed run
-_older_rates.py what a rate of an earlier release lacks
+new_build.py    the target to test, with the options of the failed run
+older_rates.py  what a rate of an earlier release lacks
 verification.py the runs of both builds, and the conclusion
 regression.py   a claim that keeps testing the fix
 """
