@@ -21,9 +21,6 @@ if TYPE_CHECKING:
     from splitbrain.harness.batch.scorecard import Scorecard
 
 
-_POSITIVE = click.IntRange(1)
-
-
 @click.command("selftest")
 @click.argument("targets", nargs=-1, metavar="[TARGET...]", shell_complete=names("targets"))
 @click.option(

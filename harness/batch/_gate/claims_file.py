@@ -27,7 +27,7 @@ from pydantic import BeforeValidator, Field, ValidationError, create_model, fiel
 
 from splitbrain.harness.batch._gate import older_regressions
 from splitbrain.harness.batch._gate.confidence import CONFIDENCE, RATE, runs_for
-from splitbrain.harness.contracts._validation import Strict
+from splitbrain.harness.contracts._validation import Strict, as_list
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.scalars import json_text
@@ -54,10 +54,6 @@ _OWN = ("id", "expect", "target", "nemeses", "seeds", "confidence", "rate", "see
 _OF_A_REGRESSION = {"id", "expect", "target", "plan", "subject", "seeds", "confidence", "rate"}
 
 
-def _listed(raw: object) -> object:
-    return raw if isinstance(raw, list) else [raw]
-
-
 def _regimes(raw: object) -> object:
     if isinstance(raw, list) and any(isinstance(item, list) for item in raw):
         return raw
@@ -77,7 +73,7 @@ else:
 class Settings(_PlanFields):
     """The fields of a claim that can be inherited from `defaults`: those of a plan, and the number of runs."""
 
-    target: Annotated[list[Annotated[NamedPart, TARGET]], BeforeValidator(_listed)] = Field([], min_length=1)
+    target: Annotated[list[Annotated[NamedPart, TARGET]], BeforeValidator(as_list)] = Field([], min_length=1)
     nemeses: Annotated[list[list[Annotated[NamedPart, NEMESIS]]], BeforeValidator(_regimes)] = Field([[]], min_length=1)
     seed: int = Field(0, ge=0, lt=1 << 62)
     seeds: int = Field(SEEDS, ge=1, le=100_000)
