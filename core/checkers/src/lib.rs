@@ -19,3 +19,7 @@ pub mod search;
 pub mod sessions;
 mod sorting;
 pub mod txn;
+
+#[cfg(test)]
+#[path = "../tests/mod.rs"]
+mod tests;

@@ -3,12 +3,12 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::common::{Plain, Random};
-use splitbrain_checkers::budget_sharing::{share_budget, Turn};
-use splitbrain_checkers::limits::Limits;
-use splitbrain_checkers::model::NEVER;
-use splitbrain_checkers::register::{decide, Action, Decision, RegisterHistory, RegisterOp, Value};
-use splitbrain_checkers::search::Resource;
+use crate::budget_sharing::{share_budget, Turn};
+use crate::limits::Limits;
+use crate::model::NEVER;
+use crate::register::{decide, Action, Decision, RegisterHistory, RegisterOp, Value};
+use crate::search::Resource;
+use crate::tests::common::{Plain, Random};
 
 /// One write after the other, then sixty writes at one time that all crashed or all are open together, and reads that
 /// could be of any: too many ways for anybody.

@@ -1,8 +1,8 @@
 //! Tests the counter checker against brute force, and the unique-ID and bank checkers against their definitions.
 
-use crate::collections::{found, proof, table, Draft, Source};
-use crate::common::{scaled, Random};
-use splitbrain_checkers::collections::{check_bank, check_counter, check_unique_ids, Bank};
+use crate::collections::{check_bank, check_counter, check_unique_ids, Bank};
+use crate::tests::collections::{found, proof, table, Draft, Source};
+use crate::tests::common::{scaled, Random};
 
 fn random_counter(random: &mut Random, initial: i64) -> (Vec<Draft>, bool) {
     let mut source = Source::new(random);
@@ -67,7 +67,8 @@ fn counters_agree_with_all_orders() {
         assert!(!clean || report.findings.is_empty(), "case {case}: {:?}", report.findings);
         for finding in &report.findings {
             let alone = proof(&drafts, &table, &finding.ops);
-            let again = check_counter(&crate::collections::table(&alone, None), initial).expect("it is a counter");
+            let again =
+                check_counter(&crate::tests::collections::table(&alone, None), initial).expect("it is a counter");
             assert!(found(&again, finding.kind) == 1, "case {case}: {finding:?} in {drafts:?}");
         }
         seen[0] += usize::from(below > 0);

@@ -1,8 +1,8 @@
 //! Tests the long fork, causal reverse and G2 checkers against their definitions.
 
-use crate::collections::{found, list, proof, table, Draft, Source};
-use crate::common::{scaled, scaled_by, Random};
-use splitbrain_checkers::collections::{check_adya_g2, check_causal_reverse, check_long_fork};
+use crate::collections::{check_adya_g2, check_causal_reverse, check_long_fork};
+use crate::tests::collections::{found, list, proof, table, Draft, Source};
+use crate::tests::common::{scaled, scaled_by, Random};
 
 fn steps(text: &str) -> Vec<(bool, u64, Option<u64>)> {
     let inside = text.trim_start_matches("[[").trim_end_matches("]]");
@@ -86,7 +86,8 @@ fn forks_agree_with_the_definition() {
         for finding in report.findings.iter().filter(|finding| finding.kind == "long-fork") {
             let alone = proof(&drafts, &table, &finding.ops);
             assert_eq!(alone.len(), 2);
-            let again = check_long_fork(&crate::collections::table(&alone, None)).expect("they are transactions");
+            let again =
+                check_long_fork(&crate::tests::collections::table(&alone, None)).expect("they are transactions");
             assert!(found(&again, "long-fork") > 0, "case {case}: {finding:?}");
         }
         forked += usize::from(forks > 0);
@@ -151,7 +152,7 @@ fn causal_reverse_agrees_with_the_definition() {
         for finding in report.findings.iter().filter(|finding| finding.kind == "causal-reverse") {
             let alone = proof(&drafts, &table, &finding.ops);
             assert_eq!(alone.len(), 3);
-            let again = check_causal_reverse(&crate::collections::table(&alone, None)).expect("it is a set");
+            let again = check_causal_reverse(&crate::tests::collections::table(&alone, None)).expect("it is a set");
             assert!(found(&again, "causal-reverse") > 0, "case {case}: {finding:?}");
         }
         reversed += usize::from(wrong > 0);

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use crate::collections::{counted, found, proof, table, Draft, Source};
-use crate::common::{scaled_by, Random};
-use splitbrain_checkers::collections::check_log;
-use splitbrain_checkers::events::Kind;
+use crate::collections::check_log;
+use crate::events::Kind;
+use crate::tests::collections::{counted, found, proof, table, Draft, Source};
+use crate::tests::common::{scaled_by, Random};
 
 /// One thing done: key, offset and value.
 type At = (u64, Option<i64>, u64);
@@ -75,7 +75,8 @@ fn random_log(random: &mut Random) -> (Vec<Draft>, Vec<Effects>, bool) {
             answer.push(format!("[\"poll\",{{\"{key}\":[{}]}}]", pairs.join(",")));
             done.polled.extend(got.iter().map(|&(offset, value)| (key, Some(offset), value)));
         }
-        (draft.asked, draft.answer) = (crate::collections::list(&asked), crate::collections::list(&answer));
+        (draft.asked, draft.answer) =
+            (crate::tests::collections::list(&asked), crate::tests::collections::list(&answer));
         if draft.kind != Kind::Ok {
             done.polled.clear();
             done.sent.iter_mut().for_each(|sent| sent.1 = None);
@@ -233,7 +234,7 @@ fn agrees_with_the_definitions() {
         }
         for finding in &report.findings {
             let alone = proof(&drafts, &table, &finding.ops);
-            let again = check_log(&crate::collections::table(&alone, None), false).expect("they are logs");
+            let again = check_log(&crate::tests::collections::table(&alone, None), false).expect("they are logs");
             assert!(found(&again, finding.kind) > 0, "case {case}: {finding:?} in {drafts:?}");
         }
         let bools = [expected.at_two_offsets, expected.at_one_offset].map(usize::from);

@@ -1,9 +1,9 @@
 //! Tests the queue checker against an oracle that tries every outcome of the indeterminate operations.
 
-use crate::collections::{counted, found, proof, table, Draft, Source, NEVER};
-use crate::common::{scaled, Random};
-use splitbrain_checkers::collections::check_total_queue;
-use splitbrain_checkers::events::Kind;
+use crate::collections::check_total_queue;
+use crate::events::Kind;
+use crate::tests::collections::{counted, found, proof, table, Draft, Source, NEVER};
+use crate::tests::common::{scaled, Random};
 
 fn random_queue(random: &mut Random) -> (Vec<Draft>, bool) {
     let mut source = Source::new(random);
@@ -39,7 +39,7 @@ fn random_queue(random: &mut Random) -> (Vec<Draft>, bool) {
             _ => {
                 let mut draft = source.next("drain", "null", process);
                 if source.happens(draft.kind) {
-                    draft.answer = crate::collections::list(&std::mem::take(&mut state));
+                    draft.answer = crate::tests::collections::list(&std::mem::take(&mut state));
                 }
                 drafts.push(draft);
             }
@@ -158,7 +158,7 @@ fn agrees_with_every_choice() {
         let acknowledged = drafts.iter().any(|draft| draft.f == "enqueue" && draft.is_ok());
         assert_eq!(report.unproven.is_empty(), drafts.is_empty() || acknowledged && !unsure, "case {case}: {drafts:?}");
         for finding in report.findings.iter().filter(|_| !drained) {
-            let alone = crate::collections::table(&proof(&drafts, &table, &finding.ops), None);
+            let alone = crate::tests::collections::table(&proof(&drafts, &table, &finding.ops), None);
             let again = check_total_queue(&alone, false).expect("it is a queue");
             assert!(found(&again, finding.kind) > 0, "case {case}: {finding:?} {drafts:?}");
         }

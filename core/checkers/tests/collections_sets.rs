@@ -1,8 +1,8 @@
 //! Tests the set checkers against their definitions.
 
-use crate::collections::{counted, found, list, proof, sample, table, Draft, Source, NEVER};
-use crate::common::{scaled, scaled_by, Random};
-use splitbrain_checkers::collections::{check_set, check_set_full};
+use crate::collections::{check_set, check_set_full};
+use crate::tests::collections::{counted, found, list, proof, sample, table, Draft, Source, NEVER};
+use crate::tests::common::{scaled, scaled_by, Random};
 
 const NEVER_ADDED: u64 = 9;
 
@@ -96,7 +96,7 @@ fn final_reads_agree_with_the_definition() {
         }
         if mark.is_none() {
             for finding in &report.findings {
-                let alone = crate::collections::table(&proof(&drafts, &table, &finding.ops), None);
+                let alone = crate::tests::collections::table(&proof(&drafts, &table, &finding.ops), None);
                 assert!(found(&check_set(&alone).expect("it is a set"), finding.kind) > 0, "case {case}: {finding:?}");
             }
         }
@@ -104,13 +104,13 @@ fn final_reads_agree_with_the_definition() {
     assert!(seen.iter().all(|&count| count > scaled(3_000)), "{seen:?}");
 }
 
-fn row(table: &crate::common::table::Table, read: &Draft) -> usize {
-    let is = |row: &crate::common::table::Row| row.process == read.process;
+fn row(table: &crate::tests::common::table::Table, read: &Draft) -> usize {
+    let is = |row: &crate::tests::common::table::Row| row.process == read.process;
     table.rows.iter().position(is).expect("it was invoked")
 }
 
 /// Whether a read that was invoked when the mark was set comes behind it.
-fn is_behind(table: &crate::common::table::Table, read: &Draft) -> bool {
+fn is_behind(table: &crate::tests::common::table::Table, read: &Draft) -> bool {
     table.rows.iter().position(|row| row.process < 0).expect("it was set") < row(table, read)
 }
 
@@ -171,7 +171,7 @@ fn all_reads_agree_with_the_definition() {
             if finding.kind == "lost" && alone.iter().all(|draft| draft.f == "read") {
                 continue; // seen by one and missed by a later one: who added it does not matter
             }
-            let alone = crate::collections::table(&alone, None);
+            let alone = crate::tests::collections::table(&alone, None);
             let again = check_set_full(&alone, true).expect("it is a set");
             assert!(found(&again, finding.kind) > 0, "case {case}: {finding:?}");
         }

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use crate::common::{scaled, Plain, Random};
-use splitbrain_checkers::limits::Limits;
-use splitbrain_checkers::model::NEVER;
-use splitbrain_checkers::register::{decide, Action, Decision, RegisterHistory, RegisterOp, Value};
+use crate::limits::Limits;
+use crate::model::NEVER;
+use crate::register::{decide, Action, Decision, RegisterHistory, RegisterOp, Value};
+use crate::tests::common::{scaled, Plain, Random};
 
 const VALUES: u64 = 4;
 

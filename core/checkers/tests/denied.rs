@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use crate::common::table::Table;
-use splitbrain_checkers::events::Kind;
-use splitbrain_checkers::limits::Limits;
-use splitbrain_checkers::models::{Call, Model, Readable, Unreadable};
-use splitbrain_checkers::monitors::Monitored;
-use splitbrain_checkers::objects::{check, read, Finding};
+use crate::events::Kind;
+use crate::limits::Limits;
+use crate::models::{Call, Model, Readable, Unreadable};
+use crate::monitors::Monitored;
+use crate::objects::{check, read, Finding};
+use crate::tests::common::table::Table;
 
 /// A counter that misleads searches: it says that two crashed additions in a row never help.
 #[derive(Clone)]

@@ -5,14 +5,14 @@
 
 use std::time::Duration;
 
-use crate::common::table::Table;
-use crate::common::{scaled, Random};
-use splitbrain_checkers::events::Kind;
-use splitbrain_checkers::limits::Limits;
-use splitbrain_checkers::models::{Counter, Kv, Permits, PriorityQueue, Queue, Set, Stack};
-use splitbrain_checkers::monitors::Monitored;
-use splitbrain_checkers::objects::{self, Finding};
-use splitbrain_checkers::register::{Decision, FailedCas, Reading, Registers};
+use crate::events::Kind;
+use crate::limits::Limits;
+use crate::models::{Counter, Kv, Permits, PriorityQueue, Queue, Set, Stack};
+use crate::monitors::Monitored;
+use crate::objects::{self, Finding};
+use crate::register::{Decision, FailedCas, Reading, Registers};
+use crate::tests::common::table::Table;
+use crate::tests::common::{scaled, Random};
 
 const CASES: u32 = 10_000;
 

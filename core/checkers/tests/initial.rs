@@ -2,17 +2,17 @@
 
 use std::time::Duration;
 
-use crate::collections::{table, Draft, Source};
-use crate::common::objects::is_linearizable;
-use crate::common::{scaled, Random};
-use splitbrain_checkers::events::Kind;
-use splitbrain_checkers::fast_verdict::FastVerdict;
-use splitbrain_checkers::initial::Initial;
-use splitbrain_checkers::limits::Limits;
-use splitbrain_checkers::model::BEFORE;
-use splitbrain_checkers::models::{Counter, Kv, MultiRegister, Permits, PriorityQueue, Queue, Set, Stack};
-use splitbrain_checkers::monitors::Monitored;
-use splitbrain_checkers::objects::{check, fast_verdict, read, read_after, Finding};
+use crate::events::Kind;
+use crate::fast_verdict::FastVerdict;
+use crate::initial::Initial;
+use crate::limits::Limits;
+use crate::model::BEFORE;
+use crate::models::{Counter, Kv, MultiRegister, Permits, PriorityQueue, Queue, Set, Stack};
+use crate::monitors::Monitored;
+use crate::objects::{check, fast_verdict, read, read_after, Finding};
+use crate::tests::collections::{table, Draft, Source};
+use crate::tests::common::objects::is_linearizable;
+use crate::tests::common::{scaled, Random};
 
 const LIMITS: fn() -> Limits = || Limits::within(Duration::from_secs(60), 1 << 30);
 

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use crate::common::{scaled, Random};
-use splitbrain_checkers::limits::Limits;
-use splitbrain_checkers::model::Timed;
-use splitbrain_checkers::model::NEVER;
-use splitbrain_checkers::models::{Call, PriorityQueue, Queue, Readable, Stack};
-use splitbrain_checkers::objects::Object;
-use splitbrain_checkers::search::Answer;
+use crate::limits::Limits;
+use crate::model::Timed;
+use crate::model::NEVER;
+use crate::models::{Call, PriorityQueue, Queue, Readable, Stack};
+use crate::objects::Object;
+use crate::search::Answer;
+use crate::tests::common::{scaled, Random};
 
 const CLIENTS: usize = 8;
 const VALUES: u64 = 5;

@@ -2,17 +2,17 @@
 
 use std::time::Duration;
 
-use crate::common::objects::{is_linearizable, random_object, Asked};
-use crate::common::{scaled, Random};
-use splitbrain_checkers::fast_verdict::FastVerdict;
-use splitbrain_checkers::limits::Limits;
-use splitbrain_checkers::models::{
+use crate::fast_verdict::FastVerdict;
+use crate::limits::Limits;
+use crate::models::{
     Counter, CounterOp, Kv, Micro, Model, MultiRegister, PermitOp, Permits, PriorityQueue, PriorityQueueOp, Queue,
     QueueOp, Set, SetOp, Stack, StackHeld as Held, StackOp,
 };
-use splitbrain_checkers::monitors::Monitored;
-use splitbrain_checkers::objects::fast_verdict;
-use splitbrain_checkers::search::Answer;
+use crate::monitors::Monitored;
+use crate::objects::fast_verdict;
+use crate::search::Answer;
+use crate::tests::common::objects::{is_linearizable, random_object, Asked};
+use crate::tests::common::{scaled, Random};
 
 /// Histories of one type: a request, the answer in a state, and the operation that the two make.
 fn differ<M: Monitored + Clone + Send>(

@@ -2,15 +2,13 @@
 
 use std::cell::Cell;
 
-use crate::common::objects::{is_linearizable, random_object, random_object_of, Asked};
-use crate::common::{scaled, scaled_by, Random};
-use splitbrain_checkers::brute;
-use splitbrain_checkers::model::Timed;
-use splitbrain_checkers::model::{Interval, NEVER};
-use splitbrain_checkers::models::{
-    Counter, Interned, PermitOp, Permits, PriorityQueue, PriorityQueueOp, Queue, Set, Stack, StackOp,
-};
-use splitbrain_checkers::monitors::{Judgement, Monitored};
+use crate::brute;
+use crate::model::Timed;
+use crate::model::{Interval, NEVER};
+use crate::models::{Counter, Interned, PermitOp, Permits, PriorityQueue, PriorityQueueOp, Queue, Set, Stack, StackOp};
+use crate::monitors::{Judgement, Monitored};
+use crate::tests::common::objects::{is_linearizable, random_object, random_object_of, Asked};
+use crate::tests::common::{scaled, scaled_by, Random};
 
 /// Compares 200,000 verdicts, and puts every forbidden pattern before brute force.
 fn differ<M: Monitored + Clone + Send>(

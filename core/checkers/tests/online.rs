@@ -1,11 +1,11 @@
 //! Tests the online register checker against the offline checker and brute force.
 
-use crate::common::{is_linearizable, random_history, scaled, Random, Shape};
-use splitbrain_checkers::events::{Events, Kind};
-use splitbrain_checkers::model::NEVER;
-use splitbrain_checkers::register::{
+use crate::events::{Events, Kind};
+use crate::model::NEVER;
+use crate::register::{
     judge, Action, FailedCas, OnlineRegisters, Outcome, Reading, RegisterHistory, RegisterOp, Standing,
 };
+use crate::tests::common::{is_linearizable, random_history, scaled, Random, Shape};
 
 const READING: Reading = Reading { initial: "0", failed_cas: FailedCas::Drop, has_cas: true };
 

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use crate::common::table::Table;
-use splitbrain_checkers::events::{milliseconds, moment, Kind};
-use splitbrain_checkers::limits::Limits;
-use splitbrain_checkers::model::NEVER;
-use splitbrain_checkers::register::{Action, Decision, FailedCas, Method, Reading, RegisterOp, Registers, Staleness};
+use crate::events::{milliseconds, moment, Kind};
+use crate::limits::Limits;
+use crate::model::NEVER;
+use crate::register::{Action, Decision, FailedCas, Method, Reading, RegisterOp, Registers, Staleness};
+use crate::tests::common::table::Table;
 
 const READING: Reading<'_> = Reading { initial: "null", failed_cas: FailedCas::Drop, has_cas: true };
 

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use crate::common::{is_linearizable, random_history, scaled, Plain, Random, Shape};
-use splitbrain_checkers::fast_verdict::FastVerdict;
-use splitbrain_checkers::limits::Limits;
-use splitbrain_checkers::register::{decide, numbered, reduce, Decision, Reduced};
-use splitbrain_checkers::search::{fast_verdict, is_span_impossible, search, Answer};
+use crate::fast_verdict::FastVerdict;
+use crate::limits::Limits;
+use crate::register::{decide, numbered, reduce, Decision, Reduced};
+use crate::search::{fast_verdict, is_span_impossible, search, Answer};
+use crate::tests::common::{is_linearizable, random_history, scaled, Plain, Random, Shape};
 
 fn limits() -> Limits {
     Limits::within(Duration::from_secs(60), 1 << 30)

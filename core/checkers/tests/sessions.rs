@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use crate::common::{scaled, Random};
-use splitbrain_checkers::limits::Limits;
-use splitbrain_checkers::model::NEVER;
-use splitbrain_checkers::register::{Action, RegisterHistory, RegisterOp, INITIAL};
-use splitbrain_checkers::sessions::{self, judge, prove, Event, Guarantee, Outcome, Proof, SessionHistory};
+use crate::limits::Limits;
+use crate::model::NEVER;
+use crate::register::{Action, RegisterHistory, RegisterOp, INITIAL};
+use crate::sessions::{self, judge, prove, Event, Guarantee, Outcome, Proof, SessionHistory};
+use crate::tests::common::{scaled, Random};
 
 const INITIAL_WRITE: u32 = u32::MAX;
 

@@ -3,15 +3,15 @@
 use std::fmt::Debug;
 use std::time::Duration;
 
-use crate::common::{is_long, scaled, Random};
-use splitbrain_checkers::brute;
-use splitbrain_checkers::limits::Limits;
-use splitbrain_checkers::model::Timed;
-use splitbrain_checkers::model::NEVER;
-use splitbrain_checkers::models::{Call, Interned, Model, PriorityQueue, Queue, Stack};
-use splitbrain_checkers::monitors::{Judgement, Monitored};
-use splitbrain_checkers::objects::Object;
-use splitbrain_checkers::search::{search, Answer};
+use crate::brute;
+use crate::limits::Limits;
+use crate::model::Timed;
+use crate::model::NEVER;
+use crate::models::{Call, Interned, Model, PriorityQueue, Queue, Stack};
+use crate::monitors::{Judgement, Monitored};
+use crate::objects::Object;
+use crate::search::{search, Answer};
+use crate::tests::common::{is_long, scaled, Random};
 
 /// A collection after whose use some operations are of unknown result, against brute force.
 fn crashed_takes<M: Monitored<Op: Debug> + Clone>(seed: u64, fresh: &M, [put, take]: [&'static str; 2], cases: usize) {

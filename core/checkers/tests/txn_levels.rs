@@ -1,12 +1,12 @@
 //! Tests read committed, snapshot isolation and serializability against oracles that try every order.
 
-use crate::common::scaled;
-use crate::txn::{
+use crate::events::Kind;
+use crate::tests::common::scaled;
+use crate::tests::txn::{
     breaks, is_read_committed, is_serializable, is_snapshot_isolated, lists, old_snapshots, random_txns, registers,
     show, Demand, Mop, Random, Txn, DEMANDS,
 };
-use splitbrain_checkers::events::Kind;
-use splitbrain_checkers::txn::{Assumptions, Family, Isolation, Level, Order, Report};
+use crate::txn::{Assumptions, Family, Isolation, Level, Order, Report};
 
 const NOTHING: Assumptions =
     Assumptions { writes_follow_reads: false, sequential_keys: false, linearizable_keys: false };

@@ -1,8 +1,8 @@
 //! Tests the list-append checker against oracles that try every order.
 
-use crate::common::scaled;
-use crate::txn::{breaks, is_serializable, lists, random_txns, show, Demand, Mop, Random, Txn, DEMANDS};
-use splitbrain_checkers::events::Kind;
+use crate::events::Kind;
+use crate::tests::common::scaled;
+use crate::tests::txn::{breaks, is_serializable, lists, random_txns, show, Demand, Mop, Random, Txn, DEMANDS};
 
 #[test]
 fn larger_histories_too() {
@@ -57,6 +57,6 @@ fn mutate(random: &mut Random, txns: &mut [Txn]) {
         (2, Mop::Read(_, seen)) if seen.len() > 1 => seen.swap(0, 1),
         (3, Mop::Read(_, seen)) => seen.push(1 + random.below(8) as u32),
         (_, Mop::Read(_, seen)) => drop(seen.pop()),
-        (_, Mop::Write(key, _)) => *key = (*key + 1) % crate::txn::KEYS,
+        (_, Mop::Write(key, _)) => *key = (*key + 1) % crate::tests::txn::KEYS,
     }
 }

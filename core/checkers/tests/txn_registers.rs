@@ -1,12 +1,12 @@
 //! Tests the checker of transactions on registers against oracles that try every order.
 
-use crate::common::scaled;
-use crate::txn::{
+use crate::events::Kind;
+use crate::tests::common::scaled;
+use crate::tests::txn::{
     breaks, is_serializable, is_snapshot_isolated, lists, old_snapshots, random_txns, registers, show, Demand, Mop,
     Random, Txn, DEMANDS,
 };
-use splitbrain_checkers::events::Kind;
-use splitbrain_checkers::txn::{Assumptions, Family, Level, Order, Report, Weak};
+use crate::txn::{Assumptions, Family, Level, Order, Report, Weak};
 
 const NOTHING: Assumptions =
     Assumptions { writes_follow_reads: false, sequential_keys: false, linearizable_keys: false };
@@ -67,7 +67,7 @@ fn holds(txns: &[Txn], level: Weak, demand: Demand, is_lists: bool) -> bool {
     let mut direct = vec![vec![false; count]; count];
     for (b, reads) in reads.iter().enumerate() {
         for a in 0..count {
-            direct[a][b] = a != b && crate::txn::precedes(nodes[a], nodes[b], demand)
+            direct[a][b] = a != b && crate::tests::txn::precedes(nodes[a], nodes[b], demand)
                 || reads.iter().any(|&(_, from)| from == Some(a) && a != b);
         }
     }
@@ -147,7 +147,7 @@ fn read_from(nodes: &[&Txn], txn: &Txn) -> Vec<(usize, Option<usize>)> {
 
 /// Lists show in which order they were written; what nobody saw was appended last.
 fn shown(nodes: &[&Txn], before: &mut [Vec<bool>]) {
-    for key in 0..crate::txn::KEYS_MAX {
+    for key in 0..crate::tests::txn::KEYS_MAX {
         let lists =
             nodes.iter().filter(|txn| txn.kind == Kind::Ok).flat_map(|txn| &txn.mops).filter_map(|mop| match mop {
                 Mop::Read(of, seen) if *of == key => Some(seen),

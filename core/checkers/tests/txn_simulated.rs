@@ -1,9 +1,9 @@
 //! Tests long histories of simulated databases whose isolation level is known by construction.
 
-use crate::common::scaled;
-use crate::txn::{breaks, lists, registers, Demand, Mop, Random, Txn};
-use splitbrain_checkers::events::Kind;
-use splitbrain_checkers::txn::{Assumptions, Family, Level, Order, Report, Weak};
+use crate::events::Kind;
+use crate::tests::common::scaled;
+use crate::tests::txn::{breaks, lists, registers, Demand, Mop, Random, Txn};
+use crate::txn::{Assumptions, Family, Level, Order, Report, Weak};
 
 const CLIENTS: usize = 10;
 const NOTHING: Assumptions =

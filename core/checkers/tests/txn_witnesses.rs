@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::common::scaled_by;
-use crate::txn::{bounds, random_txns, show, History, Mop, Random, Txn};
-use splitbrain_checkers::events::Kind;
-use splitbrain_checkers::txn::{check_appends, check_registers, Anomaly, Assumptions};
+use crate::events::Kind;
+use crate::tests::common::scaled_by;
+use crate::tests::txn::{bounds, random_txns, show, History, Mop, Random, Txn};
+use crate::txn::{check_appends, check_registers, Anomaly, Assumptions};
 
 const ALL: Assumptions = Assumptions { writes_follow_reads: true, sequential_keys: true, linearizable_keys: true };
 

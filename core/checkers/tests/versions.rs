@@ -1,8 +1,8 @@
 //! Tests the bounds on k-atomicity against the exact k that brute force finds.
 
-use crate::common::{random_history, scaled, Random, Shape};
-use splitbrain_checkers::model::NEVER;
-use splitbrain_checkers::register::{versions, Action, RegisterHistory, RegisterOp, Versions};
+use crate::model::NEVER;
+use crate::register::{versions, Action, RegisterHistory, RegisterOp, Versions};
+use crate::tests::common::{random_history, scaled, Random, Shape};
 
 /// Whether some order gives every read one of the last `k` values.
 fn is_atomic(ops: &[RegisterOp], left: u32, written: &mut Vec<u32>, k: usize) -> bool {

@@ -1,11 +1,11 @@
 //! Tests the zone algorithm against the exhaustive oracle, and checks every proof with both.
 
-use crate::common::{is_linearizable, random_history, scaled, Plain, Random, Shape};
-use splitbrain_checkers::brute;
-use splitbrain_checkers::model::{Interval, NEVER};
-use splitbrain_checkers::register::{
+use crate::brute;
+use crate::model::{Interval, NEVER};
+use crate::register::{
     explain, judge, prove, Action, Conflict, Outcome, RegisterHistory, RegisterMachine, RegisterOp, Witness,
 };
+use crate::tests::common::{is_linearizable, random_history, scaled, Plain, Random, Shape};
 
 const UNIQUE: Shape = Shape { ops_max: 8, values: 0, negations: false };
 

@@ -35,3 +35,7 @@ pub use pairing::Problem;
 pub use recorder::{RecordError, Recorder};
 pub use repair::Repaired;
 pub use timeline::{Reordered, Timeline, JITTER_NS_MAX};
+
+#[cfg(test)]
+#[path = "../tests/mod.rs"]
+mod tests;

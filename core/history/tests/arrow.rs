@@ -2,9 +2,9 @@
 
 use std::fs::{self, File};
 
-use crate::common::{bytes, dump, parse, put, sample, Put, NOTHING, SESSIONS};
-use splitbrain_history::read::Format;
-use splitbrain_history::{History, Kind, RecordError, Recorder};
+use crate::read::Format;
+use crate::tests::common::{bytes, dump, parse, put, sample, Put, NOTHING, SESSIONS};
+use crate::{History, Kind, RecordError, Recorder};
 
 const SAMPLE: &[u8] = include_bytes!("data/sample.arrow");
 const TIMELESS: &[u8] = include_bytes!("data/timeless.arrow");

@@ -3,9 +3,9 @@
 use std::fs;
 use std::path::PathBuf;
 
-use crate::common::{self, bytes, dump, sample, ACCESSES, TXT};
-use splitbrain_history::read::{open, read, sniff, Format};
-use splitbrain_history::{History, Kind};
+use crate::read::{open, read, sniff, Format};
+use crate::tests::common::{self, bytes, dump, sample, ACCESSES, TXT};
+use crate::{History, Kind};
 
 /// Reads what a file's content speaks for.
 fn detected(text: &[u8], format: Format) -> History {
@@ -236,7 +236,7 @@ fn vectors_of_early_knossos() {
     let expected = common::dump(&common::parse(maps.as_bytes(), Format::Edn).unwrap());
     let vectors = "[70  :invoke :cas [1 2]]\n[:nemesis :info :start nil]\n[70\t:info :cas [1 2] :timeout]\n";
     for text in [vectors.to_owned(), format!("[{vectors}]"), format!("({vectors})")] {
-        assert_eq!(common::dump(&splitbrain_history::read::read(text.as_bytes(), None).unwrap()), expected, "{text}");
+        assert_eq!(common::dump(&crate::read::read(text.as_bytes(), None).unwrap()), expected, "{text}");
     }
     assert!(common::parse(b"[0 :ok :read 1 :why :more]", Format::Edn).is_err());
 }

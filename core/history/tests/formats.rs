@@ -1,8 +1,8 @@
 //! Tests the parsing of each format, and round trips through each format.
 
-use crate::common::{bytes, dump, parse, sample, LOG, SESSIONS};
-use splitbrain_history::read::{sniff, Format};
-use splitbrain_history::{Error, History, Kind};
+use crate::read::{sniff, Format};
+use crate::tests::common::{bytes, dump, parse, sample, LOG, SESSIONS};
+use crate::{Error, History, Kind};
 
 fn edn(text: &str) -> History {
     parse(text.as_bytes(), Format::Edn).unwrap()

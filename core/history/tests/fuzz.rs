@@ -1,9 +1,9 @@
 //! Tests that no input makes a reader panic, and that accepted input yields a valid history.
 
-use crate::common::{self, bytes, dump, parse, sample, Random};
-use splitbrain_history::read::{read, Format};
-use splitbrain_history::write::{render, TextFormat};
-use splitbrain_history::History;
+use crate::read::{read, Format};
+use crate::tests::common::{self, bytes, dump, parse, sample, Random};
+use crate::write::{render, TextFormat};
+use crate::History;
 
 const FORMATS: [Format; 9] = [
     Format::Arrow,

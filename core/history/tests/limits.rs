@@ -2,8 +2,8 @@
 
 use std::io::{repeat, Read};
 
-use crate::common::{self, parse};
-use splitbrain_history::read::{read, Format};
+use crate::read::{read, Format};
+use crate::tests::common::{self, parse};
 
 fn refusal(text: &str, format: Format) -> String {
     parse(text.as_bytes(), format).err().map(|error| error.to_string()).unwrap_or_default()

@@ -3,9 +3,9 @@
 use std::fs::{self, File};
 use std::path::PathBuf;
 
-use crate::common::{self, dump, parse, sample, NOTHING};
-use splitbrain_history::read::Format;
-use splitbrain_history::{Kind, RecordError, Recorder};
+use crate::read::Format;
+use crate::tests::common::{self, dump, parse, sample, NOTHING};
+use crate::{Kind, RecordError, Recorder};
 
 fn path(name: &str) -> PathBuf {
     std::env::temp_dir().join(format!("splitbrain-history-{}-{name}", std::process::id()))

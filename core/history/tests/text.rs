@@ -1,9 +1,9 @@
 //! Tests that spreadsheets, terminals and CI logs do not interpret the text of a history.
 
-use crate::common::{dump, parse};
-use splitbrain_history::read::Format;
-use splitbrain_history::write::{write_text, TextFormat};
-use splitbrain_history::History;
+use crate::read::Format;
+use crate::tests::common::{dump, parse};
+use crate::write::{write_text, TextFormat};
+use crate::History;
 
 /// One event that has this JSON string in every column of text.
 fn with(text: &str) -> History {

@@ -1,8 +1,8 @@
 //! Tests the ordering of events whose timestamps do not ascend.
 
-use crate::common::{cases, parse, Random, SESSIONS};
-use splitbrain_history::read::Format;
-use splitbrain_history::{History, Timeline, JITTER_NS_MAX};
+use crate::read::Format;
+use crate::tests::common::{cases, parse, Random, SESSIONS};
+use crate::{History, Timeline, JITTER_NS_MAX};
 
 /// Process, whether it is an invocation, and time.
 type Event = (i64, bool, i64);
@@ -96,7 +96,7 @@ fn sessions_have_no_order_between_them() {
     let all = parse(SESSIONS.as_bytes(), Format::Sessions).unwrap();
     assert_eq!((places(&all), note(&all)), (vec![0, 3, 1, 4, 2, 5], "none"));
     let mut arrow = Vec::new();
-    splitbrain_history::write::write_arrow(&all, &mut arrow).unwrap();
+    crate::write::write_arrow(&all, &mut arrow).unwrap();
     assert_eq!(places(&parse(&arrow, Format::Arrow).unwrap()), [0, 3, 1, 4, 2, 5]);
 }
 

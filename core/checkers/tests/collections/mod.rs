@@ -1,11 +1,11 @@
 //! Random histories of collections, for differential tests.
 #![allow(dead_code)] // every test file uses a part of it
 
-use splitbrain_checkers::collections::Report;
-use splitbrain_checkers::events::Kind;
+use crate::collections::Report;
+use crate::events::Kind;
 
-use crate::common::table::Table;
-use crate::common::Random;
+use crate::tests::common::table::Table;
+use crate::tests::common::Random;
 
 pub const NEVER: i64 = i64::MAX;
 

@@ -7,8 +7,8 @@ pub mod table;
 use std::ops::Div;
 use std::sync::LazyLock;
 
-use splitbrain_checkers::model::NEVER;
-use splitbrain_checkers::register::{Action, Labels, RegisterHistory, RegisterOp, Value};
+use crate::model::NEVER;
+use crate::register::{Action, Labels, RegisterHistory, RegisterOp, Value};
 
 /// By default a randomized test runs one in this many of its cases.
 const QUICK_DIVISOR: u8 = 200;

@@ -1,8 +1,8 @@
 //! Random histories of objects of any type, and an exhaustive oracle for them.
-use splitbrain_checkers::model::Timed;
-use splitbrain_checkers::model::NEVER;
-use splitbrain_checkers::models::{Call, Model, Readable};
-use splitbrain_checkers::objects::Object;
+use crate::model::Timed;
+use crate::model::NEVER;
+use crate::models::{Call, Model, Readable};
+use crate::objects::Object;
 
 use super::Random;
 

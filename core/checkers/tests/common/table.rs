@@ -1,5 +1,5 @@
 //! A history written by hand.
-use splitbrain_checkers::events::{Events, Kind};
+use crate::events::{Events, Kind};
 
 pub struct Row {
     pub time: i64,

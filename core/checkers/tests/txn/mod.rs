@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
-use splitbrain_checkers::events::{Events, Kind};
-use splitbrain_checkers::txn::{check_appends, check_registers, Assumptions, Bounds, Level, Report};
+use crate::events::{Events, Kind};
+use crate::txn::{check_appends, check_registers, Assumptions, Bounds, Level, Report};
 
-pub use crate::common::Random;
+pub use crate::tests::common::Random;
 
 /// One micro-operation; values count from 1. What an append leaves behind is a list, what a write does is its last.
 #[derive(Clone, Debug, PartialEq, Eq)]

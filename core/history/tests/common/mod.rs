@@ -2,9 +2,9 @@
 
 pub mod jepsen;
 
-use splitbrain_history::read::{read, Format};
-use splitbrain_history::write::{write_arrow, write_text, TextFormat};
-use splitbrain_history::{History, Kind, RecordError, Recorder, Result};
+use crate::read::{read, Format};
+use crate::write::{write_arrow, write_text, TextFormat};
+use crate::{History, Kind, RecordError, Recorder, Result};
 
 pub type Put = fn(&mut Vec<u8>) -> std::result::Result<bool, RecordError>;
 

@@ -1,4 +1,4 @@
-//! The integration tests form one program, which builds faster than one program for each file.
+//! Tests of the public interface. They are a module of the crate, so that `cargo test` compiles the crate only once.
 #![allow(clippy::unwrap_used)] // a test that cannot continue has failed
 mod arrow;
 mod common;

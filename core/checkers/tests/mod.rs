@@ -1,4 +1,4 @@
-//! The integration tests form one binary, so that the generic checkers are compiled only once.
+//! Tests of the public interface. They are a module of the crate, so that `cargo test` compiles the crate only once.
 //!
 //! Randomized tests run a fraction of their cases unless `SPLITBRAIN_TEST_LONG=1` is set; see `common::scaled`.
 //! Set `CARGO_PROFILE_DEV_OPT_LEVEL=1` for such a run; for the default run, optimization costs more than it saves.
