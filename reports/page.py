@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from base64 import b64encode
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import cache
 from hashlib import sha256
@@ -15,8 +16,10 @@ from pathlib import Path
 from typing import Any
 
 from jinja2 import Environment, PackageLoader, StrictUndefined
+from jinja2.bccache import Bucket, BytecodeCache, FileSystemBytecodeCache
 from markupsafe import Markup
 
+from splitbrain.harness.contracts import files
 from splitbrain.harness.contracts.files import write as write
 from splitbrain.reports.charts import is_tall
 from splitbrain.reports.sentences import plain
@@ -43,11 +46,33 @@ _BARE = re.compile(r"^[ \t]*//.*\n|^[ \t]+|^\n", re.MULTILINE)
 _NOT_PLAIN = re.compile(r"[^A-Za-z0-9 ._:/-]")
 
 
+class _CompiledTemplates(BytecodeCache):
+    """Keeps compiled templates between commands, because compiling them takes longer than the rest of a report.
+
+    A page is also rendered if the cache is read-only or full, or if the user has no home directory (`RuntimeError`).
+    """
+
+    def load_bytecode(self, bucket: Bucket) -> None:
+        with suppress(OSError, RuntimeError):
+            self._files().load_bytecode(bucket)
+
+    def dump_bytecode(self, bucket: Bucket) -> None:
+        with suppress(OSError, RuntimeError):
+            self._files().dump_bytecode(bucket)
+
+    def _files(self) -> BytecodeCache:
+        # Jinja2 notices a changed template, but the code also depends on the options in this file.
+        directory = files.cache() / "templates" / sha256(Path(__file__).read_bytes()).hexdigest()
+        directory.mkdir(parents=True, exist_ok=True)
+        return FileSystemBytecodeCache(str(directory))
+
+
 @cache
 def environment() -> Environment:
     """Returns the Jinja2 environment, which cleans and escapes every expression."""
     made = Environment(
         loader=PackageLoader("splitbrain.reports"),
+        bytecode_cache=_CompiledTemplates(),
         autoescape=True,
         undefined=StrictUndefined,
         finalize=_finalize,
