@@ -22,7 +22,6 @@ from splitbrain.harness.judging import flows, lenient
 from splitbrain.harness.judging._models import models
 from splitbrain.harness.judging._models.models import checker_for, independent
 from splitbrain.harness.judging.lenient import Concessions
-from splitbrain.harness.running._launch.run import conclude
 from splitbrain.harness.running.planning import plan as plans
 from splitbrain.harness.running.planning._resolving.experiment import resolve, secrets_of
 from splitbrain.harness.running.planning._secrets import unmasked
@@ -46,6 +45,8 @@ def require_run(path: Path, given: dict[str, Any]) -> None:
 
 def check_run(path: Path, as_json: bool) -> int:
     """Rechecks the claims in a saved run's plan, and returns the exit code."""
+    from splitbrain.harness.running._launch.run import conclude  # slow to import, and needed only for runs
+
     folder = RunFolder.find(path)
     outcome = conclude(resolve(plans.load(folder.plan)), folder)
     if as_json:

@@ -20,8 +20,6 @@ from splitbrain.harness.contracts.observations import NO_CRASH, Property
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._failures.crashes import crashes
 from splitbrain.harness.judging.witness import quoted_log
-from splitbrain.harness.running._timeline.diagnosis.selection import Diagnosis
-from splitbrain.harness.running.advice import faults_to_try
 
 if TYPE_CHECKING:
     from splitbrain.harness.running._launch.run import Outcome
@@ -79,6 +77,8 @@ def outcome(result: Outcome) -> None:
 
 
 def _outcome(result: Outcome) -> None:
+    from splitbrain.harness.running.advice import faults_to_try  # slow to import, and needed only for runs
+
     out = console()
     plan = result.experiment.plan
     counted = "1 node" if plan.nodes == 1 else f"{plan.nodes} nodes"
@@ -121,6 +121,8 @@ def _outcome(result: Outcome) -> None:
 
 def _facts(result: Outcome) -> dict[str, list[str]]:
     """Returns the sentences about waits and lost data, by the claim under which to print them. None is repeated."""
+    from splitbrain.harness.running._timeline.diagnosis.selection import Diagnosis
+
     if result.history is None or result.verdict is Verdict.PASS:
         return {}
     diagnosis = Diagnosis(result.folder, result.history)
