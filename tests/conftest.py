@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import fcntl
 import gc
 import signal
 from collections.abc import Iterator
+from contextlib import suppress
 
 import hypothesis
 import pytest
 
 from splitbrain.harness.running.execution.gc_tuning import collect_rarely
+from tests import forking
+from tests.tiers import tier_of
 
 # No deadline: on a busy machine, any example may stall for longer than the default 200 ms.
 hypothesis.settings.register_profile(
@@ -29,6 +33,33 @@ def _private_secret_store(tmp_path_factory: pytest.TempPathFactory) -> Iterator[
         yield
 
 
+@pytest.fixture(autouse=True, scope="session")
+def _fork_server() -> Iterator[None]:
+    with forking.server():
+        yield
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_protocol(item: pytest.Item) -> Iterator[None]:
+    """Forks the workers of quick tests. The slower tiers and the tests of the pool start them as users do."""
+    is_quick = item.config.pluginmanager.has_plugin("tests.tiers") and tier_of(item) == "quick"
+    if not is_quick or item.get_closest_marker("spawned_workers"):
+        return (yield)
+    with forking.forked_workers():
+        return (yield)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_make_collect_report(collector: pytest.Collector) -> Iterator[None]:
+    """Lets one xdist worker at a time import a test file, so that only the first has to rewrite its assertions."""
+    if not isinstance(collector, pytest.Module):
+        return (yield)
+    with collector.path.open("rb") as file:
+        with suppress(OSError):  # NFS locks only files that are open for writing
+            fcntl.flock(file, fcntl.LOCK_EX)
+        return (yield)
+
+
 def pytest_configure(config: pytest.Config) -> None:
     """Restores the default handler of SIGINT, and tunes the garbage collector as the command line does.
 
@@ -36,6 +67,7 @@ def pytest_configure(config: pytest.Config) -> None:
     """
     signal.signal(signal.SIGINT, signal.default_int_handler)
     collect_rarely()
+    config.addinivalue_line("markers", "spawned_workers: needs workers that are new interpreters, not forked ones")
     # From Python 3.14, Hypothesis takes its own generator for garbage if only frozen objects refer to it.
     config.addinivalue_line("filterwarnings", "ignore:It looks like `register_random` was passed")
 

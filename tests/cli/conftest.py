@@ -15,7 +15,7 @@ from typing import Any
 
 import pytest
 
-from tests.cli import forked
+from tests import forking
 
 ROOT = Path(__file__).parents[2]
 TIMEOUT_S = 600
@@ -44,18 +44,9 @@ class Splitbrain:
         return {**os.environ, "PYTHONPATH": str(ROOT), **more}
 
     def __call__(self, *words: str, **environment: str) -> subprocess.CompletedProcess[str]:
-        """Runs a command to its end. Python reads some variables only at startup, so others mean a new Python."""
-        if environment.keys() <= {"PYTHONPATH", "TMPDIR"}:
-            return forked.run(words, cwd=self.folder, env=self.environment(**environment), timeout_s=TIMEOUT_S)
-        return subprocess.run(
-            self.command(*words),
-            cwd=self.folder,
-            env=self.environment(**environment),
-            capture_output=True,
-            text=True,
-            timeout=TIMEOUT_S,
-            check=False,
-        )
+        """Runs a command to its end."""
+        given = self.environment(**environment)
+        return forking.run("splitbrain", *words, cwd=self.folder, env=given, timeout_s=TIMEOUT_S)
 
     @contextmanager
     def started(

@@ -12,6 +12,8 @@ from typing import Any
 
 import pytest
 
+from tests import forking
+
 ROOT = Path(__file__).parents[2]
 PACKAGES = {"today": ROOT / "examples" / "plugin", "released": ROOT / "tests" / "released" / "tiny"}
 
@@ -37,8 +39,7 @@ def installed(package: Path, site: Path) -> Splitbrain:
     environment = {**os.environ, "PYTHONPATH": str(site), "DOCKER_HOST": f"unix://{site}/none.sock"}
 
     def run(*words: str) -> subprocess.CompletedProcess[str]:
-        command = [sys.executable, "-m", "splitbrain", *words]
-        return subprocess.run(command, env=environment, cwd=site, capture_output=True, text=True, timeout=600)
+        return forking.run("splitbrain", *words, env=environment, cwd=site)
 
     return run
 

@@ -209,24 +209,11 @@ class _Worker:
             # The path is not passed in PYTHONPATH, which the programs under test would inherit in a worker only.
             path = [entry or os.curdir for entry in sys.path]
             prelude = f"import sys; sys.path[:] = {path!a}; " if shares_path else ""
-            # The worker's stdout goes to stderr, so that it cannot mix with the command's output.
-            self._process = subprocess.Popen(
-                [
-                    sys.executable,
-                    "-P",
-                    "-c",
-                    f"{prelude}from {__name__} import serve; serve{number, folder, cleanup_s}",
-                ],
-                stdin=subprocess.DEVNULL,
-                stdout=2,
-                pass_fds=[number],
-                start_new_session=True,
-                env={
-                    **os.environ,
-                    **({"TMPDIR": folder} if folder else {}),
-                    "PYTHONHASHSEED": "0",
-                },
-            )
+            code = f"{prelude}from {__name__} import serve; serve{number, folder, cleanup_s}"
+            env = {**os.environ, "PYTHONHASHSEED": "0"}
+            if folder:
+                env["TMPDIR"] = folder
+            self._process = _start_python(code, number, env)
         self.connection = Connection(ours.detach())
         self.busy = False
         self.tag: Any = None
@@ -257,6 +244,14 @@ class _Worker:
         except subprocess.TimeoutExpired:
             self._process.kill()
             self._process.wait()
+
+
+def _start_python(code: str, descriptor: int, env: dict[str, str]) -> subprocess.Popen[bytes]:
+    """Starts a worker's process. Its stdout goes to stderr, so that it cannot mix with the command's output."""
+    command = [sys.executable, "-P", "-c", code]
+    return subprocess.Popen(
+        command, stdin=subprocess.DEVNULL, stdout=2, pass_fds=[descriptor], start_new_session=True, env=env
+    )
 
 
 def _remove(folder: str | None) -> None:

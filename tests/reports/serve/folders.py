@@ -6,15 +6,16 @@ import http.client
 import json
 import os
 import signal
-import subprocess
-import sys
 from collections.abc import Mapping
+from contextlib import ExitStack
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from types import TracebackType
 from typing import Any, Self
 from urllib.parse import urlsplit
 
 from splitbrain.harness.running.planning.plan import Plan
+from tests import forking
 from tests.reports.markup import Element, parse
 from tests.reports.synthetic import failing, passing
 
@@ -97,14 +98,16 @@ class Server:
     """`splitbrain serve` as a process, on a free port of loopback."""
 
     def __init__(self, root: Path, *words: str) -> None:
-        command = [sys.executable, "-m", "splitbrain", "serve", "--runs", str(root), "--port", "0", *words]
-        environment = {**os.environ, "PYTHONPATH": str(ROOT)}
-        pipe = subprocess.PIPE
-        self.process = subprocess.Popen(command, env=environment, stdout=pipe, stderr=pipe, text=True)
-        assert self.process.stdout
-        self.line = self.process.stdout.readline()
+        command = ["-m", "splitbrain", "serve", "--runs", str(root), "--port", "0", *words]
+        self._files = ExitStack()
+        self._errors = Path(self._files.enter_context(TemporaryDirectory()), "stderr")
+        reader, writer = os.pipe()
+        with os.fdopen(writer, "w") as stdout, self._errors.open("w") as stderr:
+            self.process = forking.Process(command, ROOT, os.environ, {1: stdout.fileno(), 2: stderr.fileno()})
+        self._files.callback(self.process.kill)
+        self.line = self._files.enter_context(os.fdopen(reader)).readline()
         address = next((word for word in self.line.split() if word.startswith("http://")), None)
-        assert address, self.process.communicate(timeout=TIMEOUT_S)
+        assert address, self.end(signal.SIGKILL)
         self.host = urlsplit(address).netloc
 
     def __enter__(self) -> Self:
@@ -113,7 +116,7 @@ class Server:
     def __exit__(
         self, kind: type[BaseException] | None, value: BaseException | None, trace: TracebackType | None
     ) -> None:
-        if self.process.poll() is None:
+        if self.process.returncode is None:
             code, errors = self.end(signal.SIGTERM)
             assert code == 0, errors
             assert "Traceback" not in errors, errors
@@ -121,8 +124,8 @@ class Server:
     def end(self, how: signal.Signals) -> tuple[int, str]:
         """Ends it; its exit code and what it wrote on standard error."""
         self.process.send_signal(how)
-        _, errors = self.process.communicate(timeout=TIMEOUT_S)
-        return self.process.returncode, errors
+        with self._files:
+            return self.process.wait(TIMEOUT_S), self._errors.read_text()
 
     def ask(self, method: str, path: str, headers: Mapping[str, str] | None = None) -> Answer:
         """One request on a connection of its own."""

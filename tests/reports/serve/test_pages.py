@@ -4,11 +4,8 @@ from __future__ import annotations
 
 import io
 import json
-import os
 import signal
 import socket
-import subprocess
-import sys
 import time
 import zipfile
 from collections.abc import Iterator
@@ -18,7 +15,8 @@ import pytest
 from process_tree import children
 
 from splitbrain.harness.contracts.history import History
-from tests.reports.serve.folders import ROOT, Answer, Server, judged, whole
+from tests import forking
+from tests.reports.serve.folders import Answer, Server, judged, whole
 
 RAFT, LEADERS = "20260102T030405-7", "20260103T030405-7"
 RUN = f"/runs/raft/{RAFT}"
@@ -233,11 +231,7 @@ def test_two_servers_over_one_folder_and_an_end_by_ctrl_c(root: Path) -> None:
 def test_what_cannot_be_served_is_one_message(server: Server, tmp_path: Path, words: list[str], told: str) -> None:
     (tmp_path / "runs").mkdir()
     words = [word.replace("taken", server.host.partition(":")[2]) for word in words]
-    command = [sys.executable, "-m", "splitbrain", "serve", *words]
-    environment = {**os.environ, "PYTHONPATH": str(ROOT)}
-    done = subprocess.run(
-        command, cwd=tmp_path, env=environment, capture_output=True, text=True, timeout=60, check=False
-    )
+    done = forking.run("splitbrain", "serve", *words, cwd=tmp_path)
     assert (done.returncode, done.stdout, told in done.stderr) == (2, "", True), done.stderr
     assert len(done.stderr.splitlines()) == 1
 
@@ -254,6 +248,7 @@ def test_an_end_does_not_wait_for_who_does_not_read(tmp_path: Path) -> None:
             assert (code, "Traceback" in errors) == (0, False), errors
 
 
+@pytest.mark.spawned_workers
 def test_a_worker_ends_with_the_server(root: Path) -> None:
     with Server(root) as server:
         server.post(f"{RUN}/check")

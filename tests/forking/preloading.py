@@ -1,0 +1,38 @@
+"""The work that the fork server does once for all its processes."""
+
+from __future__ import annotations
+
+import gc
+import pkgutil
+import tempfile
+from functools import cache
+from importlib import import_module
+
+from splitbrain.harness.contracts import plugins
+
+_PACKAGES = ("harness.cli", "harness.batch", "harness.running", "targets.bundled")
+
+
+@cache
+def preload() -> None:
+    """Imports the commands and the plugins, and fills the caches that depend only on the code."""
+    from splitbrain.harness.cli import ticker
+    from splitbrain.harness.running._launch import run
+    from splitbrain.harness.running.supervised import _cached_code
+    from splitbrain.reports.page import environment
+
+    for name in _PACKAGES:
+        package = import_module(f"splitbrain.{name}")
+        for module in pkgutil.walk_packages(package.__path__, f"{package.__name__}."):
+            if not module.name.endswith("__main__"):
+                import_module(module.name)
+    for kind in (*plugins.KINDS, "definitions"):
+        for name in plugins.names(kind):
+            plugins.load(kind, name)
+    for name in environment().list_templates(extensions=["j2"]):
+        environment().get_template(name)
+    with tempfile.TemporaryDirectory() as folder:
+        _cached_code.write(folder)
+    # What a command prints must not depend on how busy the machine is.
+    ticker.PLAIN_EVERY_S = run.REPEATING_S_MIN = 3600.0
+    gc.freeze()
