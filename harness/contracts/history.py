@@ -79,7 +79,7 @@ class History:
     reader made.
     """
 
-    __slots__ = ("core",)
+    __slots__ = ("__weakref__", "core")
 
     def __init__(self, core: _core.History) -> None:
         self.core = core

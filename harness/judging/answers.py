@@ -13,6 +13,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from itertools import compress
 from typing import TYPE_CHECKING, Any
+from weakref import WeakKeyDictionary
 
 from splitbrain.harness.contracts.operation import Type
 
@@ -90,7 +91,17 @@ class Answers:
         return range(bisect_left(self.invoked_ns, start_ns), stop)
 
 
+_known: WeakKeyDictionary[History, Answers] = WeakKeyDictionary()
+
+
 def client_answers(history: History) -> Answers:
+    """Returns the client operations of a history. Checkers and reports share the result, and must not change it."""
+    if history not in _known:
+        _known[history] = _answers(history)
+    return _known[history]
+
+
+def _answers(history: History) -> Answers:
     kinds, processes, times = history.types(), history.column("process"), history.column("time")
     rows = array("q", (row for row, kind in enumerate(kinds) if not kind and processes[row] >= 0))
     completions = array("q", map(history.column("completion").__getitem__, rows))

@@ -6,11 +6,12 @@ that all use the default conditions never meet it (Groce et al., "Swarm Testing"
 
 from __future__ import annotations
 
-import inspect
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from random import Random
 from typing import Any
+
+from splitbrain.harness.contracts.option_signatures import options_of
 
 Options = Mapping[str, Any]
 
@@ -44,7 +45,7 @@ def cluster_options(cluster: type, random: Random, *, slow: bool, prefers: Seque
 
     Slow values are used only if `slow` is true. The conditions in `prefers` are then always slow.
     """
-    known = inspect.signature(cluster).parameters.keys()
+    known = {option.name for option in options_of(cluster)}
     values = [
         (one.slow if one in prefers else [*one.ordinary, *one.slow]) if slow else one.ordinary for one in CONDITIONS
     ]
