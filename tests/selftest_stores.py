@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 import time
 from pathlib import Path
 from typing import Any
@@ -23,7 +24,8 @@ def install(folder: Path) -> Path:
     info = folder / "selftest_stores-1.dist-info"
     info.mkdir(parents=True)
     (info / "METADATA").write_text("Metadata-Version: 2.1\nName: selftest-stores\nVersion: 1\n")
-    lines = [f"{name} = tests.selftest_stores:{name}" for name in NAMES]
+    shutil.copy(__file__, folder)  # a run hashes the whole package of its target, which must not be `tests`
+    lines = [f"{name} = {HERE}:{name}" for name in NAMES]
     (info / "entry_points.txt").write_text("[splitbrain.targets]\n" + "\n".join(lines) + "\n")
     return folder
 
@@ -92,7 +94,7 @@ def _toy(
     )
 
 
-HERE = "tests.selftest_stores"
+HERE = "selftest_stores"
 HONEST = f"{HERE}:Registers"
 
 

@@ -171,6 +171,11 @@ def test_what_is_no_history_is_refused() -> None:
         Linearizable().decide(history, budget=BUDGET)
 
 
+FUNCTIONS = st.sampled_from(["read", "read", "write", "cas"])
+FOUND = st.one_of(st.none(), st.integers(1, 3))
+OUTCOMES = st.sampled_from(["ok", "ok", "ok", "fail", "info", None])
+
+
 @st.composite
 def histories(draw: st.DrawFn) -> list[Op]:
     """Any operations on few values: mostly wrong, so violations and near misses abound."""
@@ -178,11 +183,11 @@ def histories(draw: st.DrawFn) -> list[Op]:
     ops = []
     for index in range(draw(st.integers(1, 6))):
         call, length = draw(st.integers(0, 12)), draw(st.integers(0, 6))
-        f = draw(st.sampled_from(["read", "read", "write", "cas"]))
+        f = draw(FUNCTIONS)
         new = index + 1 if unique else draw(st.integers(1, 2))
-        found = draw(st.one_of(st.none(), st.integers(1, 3)))
+        found = draw(FOUND)
         value: Any = found if f == "read" else new if f == "write" else [found, new]
-        ops.append(Op(f, value, call, call + length, draw(st.sampled_from(["ok", "ok", "ok", "fail", "info", None]))))
+        ops.append(Op(f, value, call, call + length, draw(OUTCOMES)))
     return ops
 
 

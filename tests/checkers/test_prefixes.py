@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import random
 from collections.abc import Callable, Iterator
-from functools import partial
+from functools import cache, partial
 from typing import Any
 
 import pytest
@@ -127,6 +127,7 @@ READS = {asked_element: "elements", asked_counter: "value", asked_bank: "balance
 """What a read without a value returns."""
 
 
+@cache
 def history(ask: Ask, seed: int, ops: int = 40) -> History:
     """Operations of a few processes that overlap; some fail, some are never heard of again."""
     chance = random.Random(seed)
@@ -201,7 +202,8 @@ def test_what_a_beginning_shows_the_whole_shows(
         for beginning in beginnings(whole):
             batch = whole.select(range(len(seen[-1]), len(beginning)))
             seen.append(beginning)
-            told = told or stream.feed(batch)
+            if told := stream.feed(batch):
+                break
         seen.append(whole)
         result = make().check(whole, budget=BUDGET)
         assert stream.finish(budget=BUDGET).verdict is result.verdict

@@ -110,7 +110,7 @@ def test_a_text_whose_end_is_torn_is_read_up_to_its_last_whole_event(
 
 
 def test_a_history_whose_end_is_torn_is_read_up_to_its_last_whole_batch(splitbrain: Splitbrain, tmp_path: Path) -> None:
-    run = splitbrain.json("run", "raft", "--time", "2s", "--seed", "3")["run"]
+    run = splitbrain.json("run", "raft", "--time", "2s", "--settle", "0s", "--seed", "3")["run"]
     whole = tmp_path / run / "history.arrow"
     (tmp_path / "torn.arrow").write_bytes(whole.read_bytes()[:-100])
     told = splitbrain.json("check", "torn.arrow", "--model", "cas-register")

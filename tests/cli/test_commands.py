@@ -122,7 +122,7 @@ def test_clean_on_a_clean_machine_says_so(splitbrain: Splitbrain) -> None:
 
 
 def test_a_report_is_written_again_from_the_folder(splitbrain: Splitbrain, tmp_path: Path) -> None:
-    run = splitbrain.json("run", "raft", "--time", "3s", "--seed", "1")["run"]
+    run = splitbrain.json("run", "raft", "--time", "3s", "--settle", "0s", "--seed", "1")["run"]
     report = tmp_path / run / "report.html"
     before = report.read_text()
     report.unlink()
@@ -194,7 +194,7 @@ def test_colour_and_progress_are_for_terminals_that_want_them(splitbrain: Splitb
 
 
 def test_a_report_is_asked_for_by_the_name_of_one_that_is_made_of_a_run(splitbrain: Splitbrain) -> None:
-    splitbrain("run", "raft", "--time", "2s", "--seed", "1")
+    splitbrain("run", "raft", "--time", "2s", "--settle", "0s", "--seed", "1")
     [run] = (splitbrain.folder / "runs" / "raft").iterdir()
     assert splitbrain("report", str(run)).returncode == 0
     done = splitbrain("report", str(run), "--kind", "compare")

@@ -82,7 +82,7 @@ def test_equal_seeds_print_equal_bytes_whatever_the_hash_seed(splitbrain: Splitb
 
 
 def test_another_seed_is_another_history(splitbrain: Splitbrain) -> None:
-    words = ("run", "raft", "--time", "2s", "--json")
+    words = ("run", "raft", "--time", "2s", "--settle", "0s", "--json")
     runs = [json.loads(splitbrain(*words, "--seed", seed).stdout)["run"] for seed in ("1", "2")]
     assert splitbrain("history", runs[0]).stdout != splitbrain("history", runs[1]).stdout
 
@@ -105,7 +105,7 @@ def test_multi_leader_keeps_its_own_claims(splitbrain: Splitbrain) -> None:
 
 
 def test_a_target_gets_the_workload_that_it_names_first(splitbrain: Splitbrain) -> None:
-    done = splitbrain("run", "quorum", "--time", "1s", "--seed", "1")
+    done = splitbrain("run", "quorum", "--time", "1s", "--settle", "0s", "--seed", "1")
     assert "quorum · read-write · " in done.stdout, done.stderr
 
 
@@ -121,13 +121,13 @@ def test_a_load_too_short_for_its_faults_is_reported_before_it_starts(splitbrain
 
 
 def test_a_run_without_faults_says_how_to_inject_some(splitbrain: Splitbrain) -> None:
-    done = splitbrain("run", "raft", "--time", "1s", "--seed", "1")
+    done = splitbrain("run", "raft", "--time", "1s", "--settle", "0s", "--seed", "1")
     assert done.returncode == 0
     assert "faults: none injected; add --nemesis partition,kill,pause to test under faults" in done.stdout
 
 
 def test_a_planted_bug_is_named_with_its_target(splitbrain: Splitbrain) -> None:
-    done = splitbrain("run", "raft", "--bug", "stale-leader-reads", "--time", "1s", "--seed", "1")
+    done = splitbrain("run", "raft", "--bug", "stale-leader-reads", "--time", "1s", "--settle", "0s", "--seed", "1")
     assert "raft with the planted bug stale-leader-reads · " in done.stdout.splitlines()[0]
 
 

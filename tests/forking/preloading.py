@@ -18,6 +18,7 @@ def preload() -> None:
     """Imports the commands and the plugins, and fills the caches that depend only on the code."""
     from splitbrain.harness.cli import ticker
     from splitbrain.harness.running._launch import run
+    from splitbrain.harness.running.planning.inputs import Inputs
     from splitbrain.harness.running.supervised import _cached_code
     from splitbrain.reports.page import environment
 
@@ -31,6 +32,7 @@ def preload() -> None:
             plugins.load(kind, name)
     for name in environment().list_templates(extensions=["j2"]):
         environment().get_template(name)
+    Inputs.model_rebuild()
     with tempfile.TemporaryDirectory() as folder:
         _cached_code.write(folder)
     # What a command prints must not depend on how busy the machine is.

@@ -267,10 +267,10 @@ STALE = (
 
 
 @cache
-def failing() -> RunData:
+def failing(rate: float = 200.0) -> RunData:
     """A run of a store that answers everybody, held to linearizability: a stale read during a partition."""
     faults = schedule(("partition",))
-    events = load(available(faults))
+    events = load(available(faults), rate=rate)
     start = faults[1].start_ns
     proof = [
         (100_001, "n1", "write", 41, 41, Type.OK, start - 900_000_000, 2_100_000),
@@ -311,6 +311,11 @@ def failing() -> RunData:
         ),
     ]
     return run_data("multi-leader", [], faults, claims, history=made)
+
+
+def sparse_failing() -> RunData:
+    """The same run with a tenth of the load, for tests that render many pages."""
+    return failing(rate=20)
 
 
 @cache

@@ -19,7 +19,7 @@ from splitbrain.reports.data import ClaimRecord, FaultRecord, NodeEvidence, RunD
 from splitbrain.reports.html import report, save, write_report
 from splitbrain.reports.series import BUCKETS_MAX
 from tests.reports.markup import Element, parse
-from tests.reports.synthetic import covered, failing, fault, history, passing, run_data, write_run
+from tests.reports.synthetic import covered, failing, fault, history, passing, run_data, sparse_failing, write_run
 
 HOSTILE = (
     "</script><script>document.title='taken'</script>",
@@ -150,7 +150,7 @@ def test_tables_and_figures_can_be_read_aloud(passed: Element) -> None:
 
 
 def test_the_script_is_small_and_makes_no_code() -> None:
-    [script] = [one.text for one in parse(report(failing())).all("script") if not one.attributes]
+    [script] = [one.text for one in parse(report(sparse_failing())).all("script") if not one.attributes]
     assert len(script.encode()) < 60 * 1024
     assert not re.search(
         r"\beval\b|new Function|innerHTML|outerHTML|insertAdjacentHTML|document\.write|setAttribute\(.on", script
@@ -159,7 +159,7 @@ def test_the_script_is_small_and_makes_no_code() -> None:
 
 
 def test_nothing_is_loaded_from_anywhere() -> None:
-    page = report(failing())
+    page = report(sparse_failing())
     tree = parse(page)
     assert not [one for one in tree if one.name in ("img", "iframe", "object", "embed", "form", "base")]
     assert [one.attributes["href"] for one in tree.all("link")] == ["data:,"]
@@ -265,29 +265,29 @@ def test_each_verdict_has_a_sentence_and_a_shape_of_its_own(verdict: Verdict, se
 
 
 def test_a_planted_bug_is_named_where_its_run_is_judged() -> None:
-    page = parse(report(dataclasses.replace(failing(), bug="forgets-writes")))
+    page = parse(report(dataclasses.replace(sparse_failing(), bug="forgets-writes")))
     assert page.one("h1").text == "multi-leader with the planted bug forgets-writes violated 1 of 3 claims"
     assert "not about multi-leader itself" in " ".join(page.one("section", id="verdict").text.split())
 
 
 def test_the_bug_of_a_run_is_read_from_its_plan(tmp_path: Path) -> None:
-    write_run(tmp_path / "run", failing())
+    write_run(tmp_path / "run", sparse_failing())
     plan = tmp_path / "run" / "plan.yaml"
     plan.write_text(plan.read_text().replace("target: multi-leader", "target: {name: multi-leader, bug: forgets}"))
     assert RunData.load(tmp_path / "run").subject == "multi-leader with the planted bug forgets"
 
 
 def test_corrections_and_warnings_are_shown(tmp_path: Path) -> None:
-    write_run(tmp_path / "run", failing())
+    write_run(tmp_path / "run", sparse_failing())
     verdict = tmp_path / "run" / "verdict.json"
     verdict.write_text(json.dumps(json.loads(verdict.read_text()) | {"notes": ["<b>3</b> events are out of order"]}))
     notes = parse(report(RunData.load(tmp_path / "run"))).one("div", class_="notes")
     assert [one.text for one in notes.all("li")] == ["<b>3</b> events are out of order"]
-    assert not parse(report(failing())).all("div", class_="notes")
+    assert not parse(report(sparse_failing())).all("div", class_="notes")
 
 
 def test_a_known_limit_is_told_from_a_broken_promise() -> None:
-    run = failing()
+    run = sparse_failing()
     [(_, anomaly)] = run.anomalies
     claim = ClaimRecord("lww-loses", {"not": "linearizable"}, Verdict.PASS, "found", None, (anomaly,))
     page = parse(report(dataclasses.replace(run, claims=[claim], verdict=Verdict.PASS, exit_code=0)))
@@ -297,7 +297,7 @@ def test_a_known_limit_is_told_from_a_broken_promise() -> None:
 
 
 def test_the_first_violation_is_open_and_the_others_are_folded() -> None:
-    run = failing()
+    run = sparse_failing()
     [(claim, anomaly)] = run.anomalies
     many = tuple(dataclasses.replace(anomaly, key=f"k{number}") for number in range(12))
     page = parse(report(dataclasses.replace(run, claims=[dataclasses.replace(claim, anomalies=many)])))
@@ -311,7 +311,7 @@ def test_the_first_violation_is_open_and_the_others_are_folded() -> None:
 
 
 def test_the_same_violation_under_two_claims_is_drawn_once() -> None:
-    run = failing()
+    run = sparse_failing()
     [(claim, _)] = run.anomalies
     page = parse(report(dataclasses.replace(run, claims=[claim, dataclasses.replace(claim, id="again")])))
     assert len(page.all("article", class_="violation")) == 1
@@ -319,7 +319,7 @@ def test_the_same_violation_under_two_claims_is_drawn_once() -> None:
 
 def test_a_report_is_made_from_the_files_of_a_run(tmp_path: Path) -> None:
     folder = tmp_path / "run"
-    run = failing()
+    run = sparse_failing()
     write_run(folder, run)
     assert write_report(folder) == folder / "report.html"
     assert not [one.name for one in folder.iterdir() if one.name.endswith(".part")]

@@ -14,7 +14,7 @@ from splitbrain.harness.judging.messages import MESSAGES_MAX, Conversation, Fate
 from splitbrain.reports.data import RunData
 from splitbrain.reports.html import report
 from tests.reports.markup import Element, parse
-from tests.reports.synthetic import failing, write_run
+from tests.reports.synthetic import sparse_failing, write_run
 
 MS = 1_000_000
 HOSTILE = "</script><script>alert(1)</script>\x00\x07\u202e" + "x" * 100
@@ -36,7 +36,7 @@ def heard(run: RunData, *messages: Message, left_out: int = 0) -> RunData:
 
 @pytest.fixture(scope="module")
 def run() -> RunData:
-    return failing()
+    return sparse_failing()
 
 
 def begin_ns(run: RunData) -> int:
@@ -146,7 +146,7 @@ SCENE = {"scene": 0, "type": "stale-read", "key": "k3", "ops": [1], "start_ns": 
     ],
 )
 def test_a_file_of_messages_is_read_or_it_is_said_why_not(tmp_path: Path, objects: list[Any], why: str) -> None:
-    write_run(tmp_path / "run", failing())
+    write_run(tmp_path / "run", sparse_failing())
     text = "".join(json.dumps(one) + "\n" for one in objects)
     (tmp_path / "run" / "messages.jsonl").write_text(text, encoding="utf-8")
     found = RunData.load(tmp_path / "run").messages

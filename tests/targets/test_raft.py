@@ -426,6 +426,6 @@ def test_clusters_of_other_sizes_work(nodes: int) -> None:
 
 def test_equal_seeds_give_equal_histories() -> None:
     nemeses = [Partition(interval=3), Kill(interval=3), Clock(interval=3)]
-    first, second = (play(raft(), nemeses, seed=9, time_s=8).history for _ in range(2))
+    first, second = (play(raft(), nemeses, seed=9, time_s=8, settle_s=1).history for _ in range(2))
     assert [*first] == [*second]
     assert len(Counter(op.f for op in first)) > 8

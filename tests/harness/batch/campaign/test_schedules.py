@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Mapping
 from dataclasses import replace
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -43,6 +44,11 @@ def plans(offered: SearchSpace) -> list[Plan]:
     return plans_of(offered, ROUNDS)
 
 
+@cache
+def usual_plans() -> list[Plan]:
+    return plans(space())
+
+
 def has(plan: Plan, family: str, **options: str) -> bool:
     return any(all(value in own.get(name, ()) for name, value in options.items()) for own in options_of(plan, family))
 
@@ -66,7 +72,7 @@ STRONG: dict[str, Callable[[Plan], bool]] = {
 
 
 def test_a_store_without_trials_gets_every_strong_schedule() -> None:
-    drawn = plans(space())
+    drawn = usual_plans()
     assert [name for name, matches in STRONG.items() if not any(map(matches, drawn))] == []
     changing = [plan for plan in drawn if has(plan, "membership")]
     assert any(has(plan, "partition", grudges="halves") for plan in changing)
@@ -92,7 +98,7 @@ def test_a_target_file_gets_them_too(tmp_path: Path) -> None:
 @pytest.mark.parametrize("faults", ["partition", "kill", "clock", "pause packet", "partition power", ""])
 @pytest.mark.parametrize("nodes", [None, 2])
 def test_only_claimed_faults_are_drawn_and_every_plan_can_run(faults: str, nodes: int | None) -> None:
-    drawn = plans(space(Bounds(nodes=nodes), faults=faults))[:20]
+    drawn = plans_of(space(Bounds(nodes=nodes), faults=faults), ROUNDS[:20])
     families = {family for plan in drawn for family in plan.families}
     assert families >= set(faults.split()) and all(covers(faults.split(), family) for family in families)
     for plan in drawn:
@@ -111,7 +117,7 @@ def test_test_commands_keep_their_own_rate_and_are_not_waited_for() -> None:
 
 
 def test_workloads_take_turns() -> None:
-    drawn = [plan.workload.name for plan in plans(space())]
+    drawn = [plan.workload.name for plan in usual_plans()]
     assert len(set(drawn[:6])) == 3 and min(Counter(drawn).values()) >= len(drawn) / 5
 
 
@@ -124,7 +130,7 @@ def test_a_deck_deals_each_card_once_before_it_is_shuffled_again(size: int) -> N
 
 
 def test_conditions_vary_and_are_stored_in_the_plan(tmp_path: Path) -> None:
-    drawn = plans(space())
+    drawn = usual_plans()
     for option in ("latency_ms_max", "sync_ms_max"):
         assert len({plan.cluster.options.get(option) for plan in drawn}) == 4
     for plan in drawn[:5]:
@@ -169,7 +175,7 @@ def test_only_a_standalone_target_is_tested_on_a_single_node() -> None:
     single = [plan for plan in plans(menu(PluginSpec(name="hashicorp-raft"), Bounds())) if plan.nodes == 1]
     assert single and all(set(plan.families) <= {"kill", "power"} for plan in single)
     assert all("replicas" not in claim.id for claim in resolve(single[0]).claims)
-    assert min(plan.nodes for plan in plans(space())) == 3
+    assert min(plan.nodes for plan in usual_plans()) == 3
 
 
 def with_mixed_claims() -> Toy:
