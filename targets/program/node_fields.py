@@ -171,7 +171,9 @@ def nodes_of(fields: Fields, names: Sequence[str] | None = None) -> list[Member]
     if not fields.roles:
         names = names or [f"n{number}" for number in range(1, (fields.count or NODES_MAX) + 1)]
         port = {"port": fields.port} if fields.command and not fields.one_shot else {}
-        return [Member(name, "", _merged(port, fields, fields.overrides.get(name), variant), ()) for name in names]
+        usual = _merged(port, fields, variant)
+        overridden = {name: _merged(port, fields, own, variant) for name, own in fields.overrides.items()}
+        return [Member(name, "", overridden.get(name, usual), ()) for name in names]
     return [
         Member(name, role, _merged({}, fields, one, one.overrides.get(name), variant), ("roles", role))
         for role, one in fields.roles.items()

@@ -125,7 +125,7 @@ class _Shrinking:
         # Plans that were started ahead of this one do not count, so the result is the same on any number of cores.
         for ahead in takewhile(self._plan.__ne__, reversed(list(islice(started, self._limits.made - made)))):
             self._limits.made -= 1
-            self._tried.discard(ahead.to_yaml())
+            self._tried.discard(repr(ahead.model_dump()))
         return True
 
     def _with_other_loads(self, plan: Plan, loads: int) -> Iterator[Plan]:
@@ -135,7 +135,7 @@ class _Shrinking:
         """
         for other in (plan.load_seed, *range(loads - 1)):
             tried = within_load(plan.model_copy(update={"load_seed": other}))
-            text = tried.to_yaml()
+            text = repr(tried.model_dump())
             if text in self._tried:
                 continue
             self._tried.add(text)
