@@ -52,6 +52,10 @@ def history_with(ops: Sequence[Did], *, final_at: float | None = None) -> Histor
     return record(events)
 
 
+_DURATIONS = st.sampled_from([3, 14, 25])
+_MOSTLY_OK = st.sampled_from([Type.OK, Type.OK, *OUTCOMES])
+
+
 @st.composite
 def feeds(draw: st.DrawFn, add: str) -> list[Did]:
     """Entries of two feeds by three people, who read them as they are, or with something missing, moved or doubled."""
@@ -62,7 +66,7 @@ def feeds(draw: st.DrawFn, add: str) -> list[Did]:
         who, key, start = draw(st.integers(0, 2)), draw(st.integers(0, 1)), 10 * id
         if free_at[who] > start:
             continue
-        took, outcome = draw(st.sampled_from([3, 14, 25])), draw(st.sampled_from([Type.OK, Type.OK, *OUTCOMES]))
+        took, outcome = draw(_DURATIONS), draw(_MOSTLY_OK)
         node = f"n{who + 1}"
         if draw(st.booleans()):
             ops.append(Did(start, took, add, key, id, id, outcome, node, people[who]))
