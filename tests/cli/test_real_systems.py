@@ -53,14 +53,15 @@ def test_etcd_passes_when_a_node_is_killed(splitbrain: Splitbrain, cluster: str)
 
 @pytest.mark.parametrize("cluster", clusters("etcd"))
 def test_etcd_passes_while_its_leaders_are_cut_off(splitbrain: Splitbrain, cluster: str) -> None:
-    families = ("partition", "pause", "clock", "kill")
+    """The partition is last: a member that returns from it with an old log and a high term can block elections."""
+    families = ("pause", "clock", "kill", "partition")
     verdict = run(
         splitbrain,
         target="etcd",
         cluster=cluster,
         nemeses=[{"name": family, "targets": "primaries"} for family in families],
-        fault_times={f"{family}-1": {"at": 2 + 12 * place, "lasts": 10} for place, family in enumerate(families)},
-        time=50,
+        fault_times={f"{family}-1": {"at": 2 + 16 * place, "lasts": 10} for place, family in enumerate(families)},
+        time=62,
     )
     assert verdict["verdict"] == "pass", (verdict.get("problem"), verdict["claims"])
     assert any(map(isolated, verdict["faults"])), verdict["faults"]

@@ -1,6 +1,6 @@
 """A worker that books numbered orders in a ledger over TLS. Each order must be booked exactly once.
 
-Usage: order_service.py ledger|worker|check DATA BUG. `BUG` names one mistake, or is `none`.
+Usage: order_service.py ledger|worker|watch|check DATA BUG. `BUG` names one mistake, or is `none`.
 """
 
 import os
@@ -9,18 +9,40 @@ import ssl
 import sys
 import threading
 import time
+from contextlib import suppress
 from pathlib import Path
 
 ROLE, DATA, BUG = sys.argv[1], Path(sys.argv[2]), sys.argv[3]
 BOOK = DATA / "book"
 PORT, TIMEOUT_S, LEASE_S, WORK_S = 7000, 1.0, 0.3, 0.1
+STATUS_PORT, PAUSE_S = 7001, 0.01
+if BUG == "serves-one-at-a-time":  # the ledger must be waiting for a request: a reply would reveal a vanished caller
+    WORK_S, PAUSE_S = 0, 0.4
 
 
 def booked():
     return [line.split() for line in BOOK.read_text().splitlines()] if BOOK.exists() else []
 
 
+def serve_status():
+    listener = socket.create_server(("", STATUS_PORT))
+    while True:
+        with suppress(OSError), listener.accept()[0] as connection:
+            connection.recv(100)
+            connection.sendall(b"up\n")
+
+
+def watch():
+    """The load. A run passes only if its test commands were served during the faults, and afterwards."""
+    for _ in range(20):
+        with suppress(OSError), socket.create_connection(("ledger1", STATUS_PORT), TIMEOUT_S) as connection:
+            connection.sendall(b"status\n")
+            connection.recv(100)
+        time.sleep(0.25)
+
+
 def ledger():
+    threading.Thread(target=serve_status).start()
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(Path(__file__).with_name("ledger.pem"))
     keys, lock = [key for key, _ in booked()], threading.Lock()
@@ -66,7 +88,7 @@ class Worker:
         with done.open("ab", buffering=0) as file:
             for order in range(done.stat().st_size, 100_000):
                 self.book(order)
-                time.sleep(0.01)
+                time.sleep(PAUSE_S)
                 file.write(b".")
                 if order % 10 == 9:
                     self.disconnect()
@@ -115,4 +137,4 @@ def check():
     assert orders == list(range(len(orders))), "an order was lost"
 
 
-{"ledger": ledger, "worker": lambda: Worker().run(), "check": check}[ROLE]()
+{"ledger": ledger, "worker": lambda: Worker().run(), "watch": watch, "check": check}[ROLE]()

@@ -71,7 +71,10 @@ def orders(program: Path, runs: Path, bug: str, fault: str, faults: int = 0) -> 
         "tester": {"idle": True},
     }
     roles["worker"]["after"] = ["ledger"]
-    test = [{"command": "sleep 1", "node": "tester"}, {"command": command("check"), "node": "ledger", "when": "final"}]
+    test = [
+        {"command": command("watch"), "node": "tester"},
+        {"command": command("check"), "node": "ledger", "when": "final"},
+    ]
     file = runs / f"{bug}.yaml"
     file.write_text(json.dumps({"roles": roles, "spare": ["tester"], "test": test}))
     nemesis = FAULTS[fault]
