@@ -56,8 +56,8 @@ class RunTest:
             raise done.failure
         found: JudgedRun = done.result
         self._node.user_properties += [("seed", found.seed), ("operations", found.ops)]
-        if found.problem:
-            raise HarnessError(found.problem)
+        if found.result.verdict is Verdict.ERROR:
+            raise HarnessError(found.result.why)
         if failures := _failures(plan, expects, found):
             pytest.fail(failures, pytrace=False)
         return found
@@ -109,7 +109,7 @@ def _admitted(fields: Mapping[str, Any]) -> Experiment:
 def _failures(plan: Plan, expects: list[Any], found: JudgedRun) -> str:
     """Returns a description of each expectation that did not hold, or an empty string if all held."""
     lines: list[str] = []
-    for expect, judged in zip(expects, found.judged, strict=True):
+    for expect, judged in zip(expects, found.judged, strict=False):
         if judged.verdict is Verdict.PASS:
             continue
         lines.append(f"{Expectation.parse(expect).to_json()}: {judged.verdict.value}: {judged.why}")

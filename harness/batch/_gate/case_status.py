@@ -16,6 +16,7 @@ A regression test also fails if a run violates another claim (`_known_failures.o
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date
@@ -26,7 +27,6 @@ from splitbrain.harness.batch._gate.confidence import bound, percent, sentence
 from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun, Violation
 from splitbrain.harness.contracts._load.learning import tell_once
 from splitbrain.harness.contracts.observations import ASSERTIONS, COMMAND, EXIT_CODES, Properties, Property
-from splitbrain.harness.contracts.renamed import renamed_attributes
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule.tally import Tally
 from splitbrain.harness.running.planning import command_line
@@ -45,13 +45,6 @@ class Counterexample:
     folder: str
 
 
-@renamed_attributes(
-    clean="tally.passes",
-    tried="tally.runs",
-    unsure="tally.inconclusive",
-    errors="tally.errors",
-    outages="tally.outages",
-)
 @dataclass(slots=True)
 class CaseStatus:
     """The progress of one gate case. The state changes only when `note` records the result of a run."""
@@ -59,23 +52,35 @@ class CaseStatus:
     case: Case
     accepted: Sequence[Accepted]
     today: date
-    tally: Tally[tuple[int, str]] = field(default_factory=Tally)
-    """The runs, each as its seed and its reason."""
+    clean: int = 0
+    tried: int = 0
     ops: int = 0
     wall_s: float = 0.0
+    unsure: list[tuple[int, str]] = field(default_factory=list)
+    errors: list[tuple[int, str]] = field(default_factory=list)
     shown: Counterexample | None = None
     known: dict[Accepted, Counterexample] = field(default_factory=dict)
     given_up: str = ""
     properties: Properties = field(default_factory=Properties)
+    outages: list[tuple[int, str]] = field(default_factory=list)
+
+    @property
+    def tally(self) -> Tally[tuple[int, str]]:
+        """The runs, each as its seed and its reason. The tally shares its lists with the fields above."""
+        count = Counter({Verdict.PASS: self.clean, Verdict.ERROR: len(self.errors)})
+        if self.shown and not self.case.expect.negated:
+            count[Verdict.FAIL] = 1
+        count[Verdict.INCONCLUSIVE] = self.tried - count.total()
+        return Tally(count, self.errors, self.unsure, self.outages)
 
     @property
     def wants(self) -> int:
         """The number of further runs that this gate case needs to reach a verdict."""
-        if self.shown or len(self.tally.errors) >= ERRORS_MAX:
+        if self.shown or len(self.errors) >= ERRORS_MAX:
             return 0
         if self.case.expect.negated:
-            return max(0, self.case.wanted - self.tally.runs)
-        return min(max(self.case.wanted - self.tally.passes, bool(self.missed)), 2 * self.case.wanted - self.tally.runs)
+            return max(0, self.case.wanted - self.tried)
+        return min(max(self.case.wanted - self.clean, bool(self.missed)), 2 * self.case.wanted - self.tried)
 
     @property
     def missed(self) -> list[Property]:
@@ -88,6 +93,7 @@ class CaseStatus:
     def note(self, trial: JudgedRun, judged: Judged | None) -> None:
         """Records a finished run. `judged` is the result of checking this case's claim, or None if no check ran."""
         tell_once(judged.outdated if judged else "")
+        tally = self.tally
         self.ops += trial.ops
         self.wall_s += trial.wall_s
         self.properties.add(*trial.properties)
@@ -96,7 +102,8 @@ class CaseStatus:
         if judged.verdict is Verdict.FAIL and not self._note_violations(trial, judged):
             judged = replace(judged, verdict=Verdict.PASS)
         result = trial.result_for([judged])
-        self.tally.add((trial.seed, result.why), result)
+        tally.add((trial.seed, result.why), result)
+        self.clean, self.tried = tally.passes, tally.runs
         if self.case.expect.negated and result.verdict is Verdict.PASS:
             self.shown = self._example(trial, self._sightings(judged)[0])
 
@@ -132,7 +139,7 @@ class CaseStatus:
     def verdict(self) -> Verdict:
         if self.case.expect.negated:
             return Verdict.PASS if self.shown else self.tally.verdict(is_enough=False)
-        has_passes = self.tally.passes >= self.case.wanted
+        has_passes = self.clean >= self.case.wanted
         return self.tally.verdict(is_enough=has_passes and not self.missed and not self.case.obstacle)
 
     @property
@@ -162,7 +169,7 @@ class CaseStatus:
         return f"{tally.passes} of {self.case.wanted} clean runs; {reason}; {sure}"
 
     def _why_limit(self) -> str:
-        name, runs = self.case.expect.name, self.tally.runs
+        name, runs = self.case.expect.name, self.tried
         if self.shown:
             return f"{name} was violated, as expected: seed {self.shown.seed}: {self.shown.sighting.message}"
         if not runs:

@@ -21,7 +21,6 @@ from splitbrain.harness.batch._workers.spending import Spending
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import spans
 from splitbrain.harness.contracts.history import History
-from splitbrain.harness.contracts.renamed import renamed_attributes
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule.tally import Tally
 from splitbrain.harness.running.execution._starting.admission import check_nodes
@@ -46,7 +45,6 @@ _RECURRENCE = 0.99
 _CONCLUSIONS = {Verdict.PASS: "fixed", Verdict.FAIL: "still failing"}
 
 
-@renamed_attributes(tried="new.runs", passed="new.passes")
 @dataclass(slots=True)
 class Verification:
     """The state of a verification. `build` has the new target, and `new` counts its runs.
@@ -61,12 +59,15 @@ class Verification:
     confidence: float
     stage: str = "starting"
     old: FailureRate | None = None
-    new: Tally[Attempt] = field(default_factory=Tally)
+    tried: int = 0
+    passed: int = 0
     failing: Plan | None = None
     why_undecided: str = ""
+    undecided: int = 0
     violation: str = ""
     obstacle: str = ""
     notes: list[str] = field(default_factory=list)
+    new: Tally[Attempt] = field(default_factory=Tally, init=False)
 
     def run(self, pool: Attempts, budget_s: float, cpu_budget_s: float = math.inf) -> None:
         """Measures until there is a conclusion or a budget is spent. The state stays valid after an interrupt."""
@@ -87,7 +88,7 @@ class Verification:
         self.stage = "new build"
         for attempt in pool.of(takewhile(lambda _: spending.within(), self.old.variations(self.build))):
             self._note_new(attempt)
-            is_hopeless = is_futile(self.new.passes, self.new.runs) or self._doubtful >= FAILURES_ENOUGH
+            is_hopeless = is_futile(self.passed, self.tried) or self._doubtful >= FAILURES_ENOUGH
             if self.verdict is Verdict.PASS or self.new.veto or is_hopeless:
                 break
         if self.verdict is Verdict.PASS:
@@ -111,12 +112,14 @@ class Verification:
 
     def _note_new(self, attempt: Attempt) -> None:
         self.new.add(attempt, attempt)
+        self.tried, self.passed = self.new.runs, self.new.passes
         if attempt.failed:
             self.failing = attempt.plan
         elif attempt.violated is not None:
             self.failing = attempt.plan.model_copy(update={"expect": [attempt.violated]})
             self.violation = attempt.why
         elif not attempt.passed:
+            self.undecided += 1
             self.why_undecided = attempt.why
             if self.new.veto:
                 self.obstacle = "the failure may only have changed its form, so further passes would prove nothing"
@@ -188,13 +191,9 @@ class Verification:
         return shrink.shrink(plan, partial(first_failing, pool), limits, keep=partial(keep_shrunk, self.folder))
 
     @property
-    def undecided(self) -> int:
-        return len(self.new.inconclusive) + len(self.new.errors)
-
-    @property
     def _doubtful(self) -> int:
         """The undecided runs of the new build beyond the old build's share. Each may hide the failure."""
-        usual = self.new.runs * (1 - self.old.runs / self.old.tried) if self.old and self.old.tried else 0
+        usual = self.tried * (1 - self.old.runs / self.old.tried) if self.old and self.old.tried else 0
         return max(self.undecided - round(usual), 0)
 
     @property
@@ -206,7 +205,7 @@ class Verification:
     def verdict(self) -> Verdict:
         if self.failing:
             return Verdict.FAIL
-        has_enough = self.new.passes >= (self.needed or math.inf)
+        has_enough = self.passed >= (self.needed or math.inf)
         return self.new.verdict(is_enough=has_enough and not self.obstacle)
 
     @property
@@ -221,7 +220,7 @@ class Verification:
 
     def _measurements(self) -> Iterator[str]:
         failed, runs = (self.old.failed, self.old.runs) if self.old else (0, 0)
-        tried, undecided = self.new.runs, self.undecided
+        tried, undecided = self.tried, self.undecided
         if failed:
             yield f"{'old' if tried or not self.failing else 'this'} build: {failed} of {runs} variations failed"
         else:
@@ -230,7 +229,7 @@ class Verification:
         if self.violation:
             yield f"new build: variation {tried} violated {self.violation}"
         elif decided := tried - self.undecided:
-            yield f"new build: {decided - self.new.passes} of {decided} variations failed"
+            yield f"new build: {decided - self.passed} of {decided} variations failed"
         if undecided:
             which = f"new build: {undecided} of {tried} variations" if tried else f"{undecided} more"
             yield f"{which} neither passed nor failed; the last: {self.why_undecided}"
@@ -240,7 +239,7 @@ class Verification:
         if self.verdict is Verdict.PASS:
             yield f"at {confidence}, the failure is gone, or at least {RARER} times rarer"
         elif self.failing:
-            if not self.new.runs:
+            if not self.tried:
                 yield "the rate is stored; change the system, and run this command again"
         elif self.obstacle:
             yield self.obstacle
@@ -262,6 +261,6 @@ class Verification:
             "claim": self.failure.claim,
             "confidence": self.confidence,
             "old": {"failed": self.old.failed if self.old else 0, "runs": self.old.runs if self.old else 0},
-            "new": {"tried": self.new.runs, "passed": self.new.passes, "needed": self.needed},
+            "new": {"tried": self.tried, "passed": self.passed, "needed": self.needed},
             "lines": list(self.lines()),
         }

@@ -51,7 +51,6 @@ from splitbrain.harness.batch.campaign._results.unchecked import unchecked
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.faults.description import Effect, installed_description
 from splitbrain.harness.contracts.observations import CRASH, FAILED_RESTART, NO_CRASH, NO_RECOVERY
-from splitbrain.harness.contracts.renamed import renamed_attributes
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule.tally import RunResult, Tally
 
@@ -194,20 +193,23 @@ def _kind(family: str) -> str:
     return next((kind for kind, effects in _KINDS.items() if description.has(*effects)), family)
 
 
-@renamed_attributes(here="tally.count")
 @dataclass(slots=True)
 class ClaimSummary:
     """The number of runs with each verdict, for one claim of one target.
 
-    `count` covers the whole campaign, and `tally` covers one invocation of the command.
+    `count` covers the whole campaign, and `here` and `tally` cover one invocation of the command.
     """
 
     target: str
     claim: str
     count: Counter[Verdict] = field(default_factory=Counter)
-    tally: Tally[Run] = field(default_factory=Tally)
+    here: Counter[Verdict] = field(default_factory=Counter)
     excused: int = 0
     """The number of passing runs that may hide a data loss (see `Run.excused`). These runs add no confidence."""
+    tally: Tally[Run] = field(init=False)
+
+    def __post_init__(self) -> None:
+        self.tally = Tally(self.here)
 
     @property
     def verdict(self) -> Verdict:
