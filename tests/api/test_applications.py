@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.batch._workers.spending import process_cpu_s
-from splitbrain.harness.running._launch import learning
+from splitbrain.harness.running._launch import run as launcher
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run_directory import RunFolder
@@ -40,15 +40,15 @@ def installed(name: str, folder: Path) -> None:
 
 def learn(file: Path, monkeypatch: pytest.MonkeyPatch) -> float:
     """Learns the API of a target file, and returns the CPU time that this took."""
-    play, nodes_s = learning.play, []
+    play, nodes_s = launcher.play, []
 
     def measured(experiment: Experiment, folder: RunFolder, *rest: Any) -> None:
         play(experiment, folder, *rest)
         nodes_s.append(folder.simulated_cpu_s())
 
-    monkeypatch.setattr(learning, "play", measured)
+    monkeypatch.setattr(launcher, "play", measured)
     before_s = process_cpu_s()
-    learning.informed(resolve(Plan.build({"target": str(file)})), file.parent / "runs")
+    launcher.prepare(resolve(Plan.build({"target": str(file)})), file.parent / "runs")
     return process_cpu_s() - before_s + sum(nodes_s)
 
 

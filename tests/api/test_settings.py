@@ -10,7 +10,8 @@ import pytest
 import yaml
 
 from splitbrain.harness.contracts.errors import NodeError, UsageError
-from splitbrain.harness.running._launch import learning
+from splitbrain.harness.running._launch.run import prepare
+from splitbrain.harness.running.execution._loads import api as api_load
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.targets.program._api import tokens
@@ -27,16 +28,16 @@ class Shop:
     def __init__(self, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         self.folder, self.file = folder, folder / "shop.learned.yaml"
         self.result, self.times_learned = as_data(LEARNED), 0
-        monkeypatch.setattr(learning, "_learn", self._learn)
+        monkeypatch.setattr(api_load, "_learn", self._learn)
 
-    def _learn(self, _plan: Plan, _runs: Path) -> str:
+    def _learn(self, _plan: Plan, _rehearse: Any) -> str:
         self.times_learned += 1
         return json.dumps(self.result)
 
     def experiment(self, fields: Any = None, **api: Any) -> Experiment:
         described = {"command": "sleep 9", "api": {"openapi": "/openapi.json"} | api} | (fields or {})
         (self.folder / "shop.yaml").write_text(yaml.safe_dump(described))
-        return learning.informed(resolve(Plan.build({"target": str(self.folder / "shop.yaml")})), self.folder)
+        return prepare(resolve(Plan.build({"target": str(self.folder / "shop.yaml")})), self.folder)
 
     def edit(self, old: str, new: str) -> None:
         assert old in self.file.read_text()
@@ -61,7 +62,7 @@ def test_an_api_is_learned_once_and_its_plan_needs_no_file(shop: Shop) -> None:
     assert experiment.plan.nodes == 1
     shop.file.unlink()
     stored = resolve(Plan.model_validate(yaml.safe_load(experiment.plan.to_yaml())))
-    assert learning.informed(stored, shop.folder).workload.resources == ["/boards", CARDS]
+    assert prepare(stored, shop.folder).workload.resources == ["/boards", CARDS]
     assert shop.times_learned == 1
 
 
