@@ -56,8 +56,8 @@ def command(
     the new build often enough to conclude. TARGET defaults to the run's target as it is now, but an edited target file
     must be named. If a change replaces the old build, run this command or `explain` once before the change.
 
-    The exit code is 0 for "fixed", 1 for "still failing" or "failing in another way", and 3 for "not enough
-    evidence".
+    The exit code is 0 for "fixed", 1 for "still failing" or "failing in another way", 3 for "not enough evidence",
+    and 4 if a run ends in an error.
 
     \b
     Examples:

@@ -121,7 +121,9 @@ class Verification:
         elif not attempt.passed:
             self.undecided += 1
             self.why_undecided = attempt.why
-            if self.new.veto:
+            if attempt.verdict is Verdict.ERROR:
+                self.obstacle = "a run ended in an error: remove its cause, and run this command again"
+            elif attempt.is_outage:
                 self.obstacle = "the failure may only have changed its form, so further passes would prove nothing"
 
     def _old_runs(self, pool: Attempts, spending: Spending) -> Iterator[Attempt]:

@@ -49,6 +49,7 @@ from splitbrain.harness.batch.campaign._results.log_notes import log_notes
 from splitbrain.harness.batch.campaign._results.reached import never_hit
 from splitbrain.harness.batch.campaign._results.unchecked import unchecked
 from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts._load.traits import FORMER_NAMES
 from splitbrain.harness.contracts.faults.description import Effect, installed_description
 from splitbrain.harness.contracts.observations import CRASH, FAILED_RESTART, NO_CRASH, NO_RECOVERY
 from splitbrain.harness.contracts.verdict import Verdict
@@ -165,7 +166,8 @@ def _symptoms(run: Run) -> Iterable[Failure]:
 
 def _identity(run: Run, failure: Failure) -> Hashable:
     identity = Identity.of(failure.anomaly, failure.subject, failure.cause)
-    return run.target, failure.claim, identity, "" if identity.is_named else run.workload
+    workload = FORMER_NAMES.get(run.workload, run.workload)
+    return run.target, failure.claim, identity, "" if identity.is_named else workload
 
 
 def _without_consequences(found: Sequence[Finding]) -> list[Finding]:

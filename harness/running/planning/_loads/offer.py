@@ -74,6 +74,6 @@ def _claims_of_scenario(target: Target) -> list[Claim]:
         target.meet(plugins.load("workloads", SCENARIO)())
     promises = [claim for claim in target.claims if not claim.expect.negated]
     tolerated = {family for claim in promises for family in claim.nemeses}
-    claims = [Claim.of(EXIT_CODES, EXIT_CODES, workload=SCENARIO, nemeses=tolerated)]
-    others = [claim for claim in target.claims if claim.workload == WORKLOAD and claim.expect.name != EXIT_CODES]
-    return claims + [replace(claim, workload=SCENARIO) for claim in others]
+    stated = [claim for claim in target.claims if claim.workload in (SCENARIO, WORKLOAD)]
+    others = [replace(claim, workload=SCENARIO) for claim in stated if claim.expect.name != EXIT_CODES]
+    return [Claim.of(EXIT_CODES, EXIT_CODES, workload=SCENARIO, nemeses=tolerated), *others]
