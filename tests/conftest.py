@@ -13,16 +13,13 @@ import pytest
 
 from splitbrain.harness.running.execution.gc_tuning import collect_rarely
 from tests import forking
-from tests.tiers import tier_of
+from tests.tiers import CLUSTERS, tier_of
 
 # No deadline: on a busy machine, any example may stall for longer than the default 200 ms.
 hypothesis.settings.register_profile(
     "seeded", derandomize=True, deadline=None, suppress_health_check=[hypothesis.HealthCheck.too_slow]
 )
 hypothesis.settings.load_profile("seeded")
-
-CLUSTERS = ("docker", "process", "ssh")
-"""The markers of tests on real nodes."""
 
 
 @pytest.fixture(autouse=True, scope="session")

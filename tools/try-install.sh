@@ -29,6 +29,8 @@ CLAIMS
 splitbrain gate store.claims.yaml
 pytest -q store.claims.yaml
 python -c 'from splitbrain import Node; import harness.node; assert harness.node.Node is Node'
+splitbrain docs gate >gate.md
+grep -q "The gate" gate.md
 [ "${3:-}" = --without-readme ] || python -B "$checkout/tests/docs/readme_examples.py"
 
 # A scenario, in a project outside the checkout. root runs it as another user, if that user may run this Python.

@@ -12,7 +12,9 @@ from splitbrain.workloads.idle import Idle
 
 
 class Scenario(Idle):
-    """A pytest function that uses the `system` fixture. It is the workload whenever the target is `FILE.py::TEST`.
+    """A pytest function that drives the system itself, and may inject faults.
+
+    The function uses the `system` fixture. It is the workload whenever the target is `FILE.py::TEST`.
 
     Args:
         rate: has no effect, because the test keeps its own pace.

@@ -147,4 +147,4 @@ def test_a_program_and_a_module_are_targets(folder: Path) -> None:
 
 def test_the_operations_of_every_workload_are_listed() -> None:
     assert OPERATIONS.keys() >= CLIENTS.keys()
-    assert OPERATIONS.keys() == set(plugins.names("workloads")) - {"api", "commands", "echo", "idle"}
+    assert OPERATIONS.keys() == set(plugins.names("workloads")) - {"api", "commands", "echo", "idle", "scenario"}

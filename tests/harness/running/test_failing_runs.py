@@ -56,7 +56,7 @@ VIOLATED = {
 
 WITHOUT_A_BUNDLED_STORE = {"echo", "exclusive-inserts", "fenced-lock", "watch"}
 
-WITH_REQUESTS = [name for name in plugins.names("workloads") if name not in ("idle", "commands", "api")]
+WITH_REQUESTS = [name for name in plugins.names("workloads") if name not in ("idle", "commands", "scenario", "api")]
 
 
 def store_plan(workload: str, **fields: Any) -> Plan:

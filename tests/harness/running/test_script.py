@@ -128,7 +128,10 @@ def test_the_script_of_a_run_repeats_its_faults_with_any_seed(family: str) -> No
         spans = [span for span in try_plan(plan).faults if span["status"] != "skipped"]
         return [(span["id"], span["resolved"], round(span["start_ns"] / 1e9, 1)) for span in spans]
 
-    seeded = plan_of(nemeses=[{"name": family, "interval": "300ms"}])
+    nemesis = {"name": family, "interval": "300ms"}
+    if family == "dependency":  # Python stores have no connections, which the other behaviours need
+        nemesis["behaviours"] = ["delay", "stall"]
+    seeded = plan_of(nemeses=[nemesis])
     scripted = timed(seeded, try_plan(seeded).faults)
     assert (scripted.nemeses, scripted.faults, scripted.fault_times) == ([], [], {})
     assert len(scripted.script) > 3
