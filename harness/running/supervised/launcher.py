@@ -165,6 +165,7 @@ def _prerequisites(experiment: Experiment) -> list[str]:
 def _configuration(experiment: Experiment, home: Path, *arguments: str) -> Mapping[str, Any]:
     plan = experiment.plan
     recovery_s = 2 * plan.recovery + bound_s(experiment)  # the final reads, the health checks and the probes
+    overtime_s = _commands_s(experiment) + load_class(experiment.workload).overtime_s(experiment)
     cluster = experiment.cluster(inner_harness.RUN.name)
     assert isinstance(cluster, SupervisedCluster), "only supervised clusters are simulated this way"
     _cached_code.write(home)
@@ -173,7 +174,7 @@ def _configuration(experiment: Experiment, home: Path, *arguments: str) -> Mappi
         experiment.target,
         [sys.executable, "-P", "-m", _cached_code.__name__, *arguments],
         seed=experiment.load_streams.seed,
-        limit_s=plan.time + plan.extend + plan.settle + recovery_s + _commands_s(experiment) + SPARE_S,
+        limit_s=plan.time + plan.extend + plan.settle + recovery_s + overtime_s + SPARE_S,
         needs=experiment.needs,
         variables=experiment.confidential.variables,
     )

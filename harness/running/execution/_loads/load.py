@@ -80,6 +80,11 @@ class Load(LoadTraits):
         return plan
 
     @classmethod
+    def overtime_s(cls, experiment: Experiment) -> float:
+        """Returns the virtual time that the load may take beyond the plan's. A simulation does not end before that."""
+        return 0.0
+
+    @classmethod
     def libraries(cls) -> Mapping[str, str]:
         """Returns the versions of the libraries on which the history depends. They explain a replay that diverges."""
         return {}

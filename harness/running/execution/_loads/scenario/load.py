@@ -72,6 +72,11 @@ class ScenarioLoad(Load):
         )
 
     @classmethod
+    def overtime_s(cls, experiment: Experiment) -> float:
+        """Allows the test's limit for each of its setup, its body and its teardown."""
+        return 3 * _scenario_of(experiment).limit_s(is_simulated=True)
+
+    @classmethod
     def libraries(cls) -> Mapping[str, str]:
         """Returns every installed distribution. The names of their directories suffice, and are cheap to read."""
         records = (record for folder in site.getsitepackages() for record in Path(folder).glob("*-*.dist-info"))
