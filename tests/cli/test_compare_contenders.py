@@ -110,5 +110,9 @@ def test_a_weak_setting_reads_nearby_and_a_strong_one_pays_for_the_distance(
 ) -> None:
     targets = splitbrain.json("compare", strong, weak, "--plan", str(EXAMPLES / "databases.yaml"))["targets"]
     reads_ms = {label: of["regions"]["hyderabad"]["latency_ms"]["read"]["p50"] for label, of in targets.items()}
-    assert reads_ms[weak] < 60 and reads_ms[strong] >= 120
+    round_trip_ms = 120
+    # A Galera read waits for the messages that are already under way, and seldom needs a round trip of its own.
+    round_trips = 0.5 if strong == "Galera sync wait" else 1
+    assert reads_ms[weak] < round_trip_ms / 4
+    assert reads_ms[strong] >= round_trips * round_trip_ms
     assert targets[weak]["stale_reads"]["stale"] > 0
