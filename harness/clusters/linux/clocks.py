@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from functools import partial
 
@@ -68,10 +68,13 @@ class PatchedClocks:
         _end_drift(state)
         before = await self._offset(node, state, state.wanted_ns)
         began = time.monotonic()
-        state.drifting = asyncio.create_task(self._drift(node, state, ppm), name=f"drift of {node}")
+        step = partial(self._step, node, state, ppm, state.wanted_ns, time.monotonic_ns())
+        state.drifting = asyncio.create_task(_repeatedly(step), name=f"drift of {node}")
         if before.status is not Status.APPLIED:
             return before
         await asyncio.sleep(PROVING_S)
+        if state.drifting:  # on a busy machine, the task may not have made a step yet
+            await step()
         after_ms = await to_its_end(partial(self._read_patched_ms, node))
         if after_ms is None:
             return Evidence(Status.SKIPPED, why="the node went down; its clock will restart with the accumulated drift")
@@ -81,12 +84,9 @@ class PatchedClocks:
             return Evidence(Status.INDETERMINATE, measured, "no drift was measured")
         return Evidence(Status.APPLIED, measured)
 
-    async def _drift(self, node: str, state: _State, ppm: int) -> None:
-        from_ns, began_ns = state.wanted_ns, time.monotonic_ns()
-        while True:
-            await asyncio.sleep(STEP_S)
-            # The result is ignored, because a node that is down gets the offset at its next start.
-            await self._offset(node, state, from_ns + (time.monotonic_ns() - began_ns) * ppm // 1_000_000)
+    async def _step(self, node: str, state: _State, ppm: int, from_ns: int, began_ns: int) -> None:
+        # The result is ignored, because a node that is down gets the offset at its next start.
+        await self._offset(node, state, from_ns + (time.monotonic_ns() - began_ns) * ppm // 1_000_000)
 
     async def _offset(self, node: str, state: _State, offset_ns: int) -> Evidence:
         state.wanted_ns = offset_ns
@@ -186,6 +186,12 @@ class PatchedClocks:
             return self._states[node]
         except KeyError:
             raise UsageError(f"there is no node {node!r}; nodes are {', '.join(self._nodes)}") from None
+
+
+async def _repeatedly(step: Callable[[], Awaitable[None]]) -> None:
+    while True:
+        await asyncio.sleep(STEP_S)
+        await step()
 
 
 def _set(clock: vdso.Clock, offset_ns: int) -> int:
