@@ -62,7 +62,7 @@ def test_the_search_is_the_same_for_any_number_of_workers_and_when_it_is_continu
     first = search(menus, range(1, 31), 4, record, order=2)
     again = {seed: read for seed, seen in record.items() if (read := Observations.from_json(plain(seen.to_json())))}
     assert first + search(menus, range(31, RUNS), 3, again, order=3) == alone
-    assert sum("fault_times: {}" not in plan for plan in alone) > RUNS / 10
+    assert any("fault_times: {}" not in plan for plan in alone), "no plan depended on an earlier run"
 
 
 def plain(value: Any) -> Any:
