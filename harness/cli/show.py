@@ -61,13 +61,21 @@ def plain(text: object) -> str:
     return escape(bare(text))
 
 
+def paragraph(text: str) -> str:
+    """Like `plain`, for text that may quote a log. Later lines are indented, so that none passes for other output."""
+    return escape(printable(_truncated(text), keep="\n").replace("\n", "\n    "))
+
+
 def bare(text: object) -> str:
     """Escapes control characters, but not Rich markup, in untrusted text, and truncates the text to `SHOWN_MAX`."""
-    whole = str(text)
+    return printable(_truncated(str(text)))
+
+
+def _truncated(whole: str) -> str:
     if len(whole) > SHOWN_MAX:
         left_out = len(whole) - SHOWN_MAX
         whole = f"{whole[: SHOWN_MAX - TAIL]} ... {left_out:,} characters left out ... {whole[-TAIL:]}"
-    return printable(whole)
+    return whole
 
 
 def outcome(result: Outcome) -> None:

@@ -39,9 +39,8 @@ def show_answer(found: dict[str, Any], runs_root: Path) -> None:
     for failure in earlier[:EARLIER_MAX]:
         out.print(f"not seen this time: {_named(failure)}: {_times(failure['times'])} before")
     for problem in found["problems"]:
-        out.print(
-            f"the harness failed: {show.plain(problem['target'])}, seed {problem['seed']}: {show.plain(problem['why'])}"
-        )
+        run = f"{show.plain(problem['target'])}, seed {problem['seed']}"
+        out.print(f"the harness failed: {run}: {show.paragraph(problem['why'])}")
     if found["claims"]:
         _claims(out, found)
     _unchecked(out, found["unchecked"])

@@ -56,6 +56,7 @@ class Profile(_Stored):
         failover_s: The time from the leader's crash to the next successful write.
         restart_s: The time from a restart to the next successful write, or served request of the test commands.
         start_s: The time that the first start of the whole system took.
+        start_calls: At most how many calls one node made in a row during that start.
         load_s: The time after which the test commands end the load, if they ignore the plan's `time`.
         large_values: The workloads for which large values were seen to work.
     """
@@ -76,6 +77,7 @@ class Profile(_Stored):
     commands: _Names = ()
     costs: Costs | None = None
     start_s: _Seconds | None = None
+    start_calls: int = Field(default=0, ge=0)
 
     @property
     def expected_restart_s(self) -> float:

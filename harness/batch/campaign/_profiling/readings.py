@@ -39,6 +39,9 @@ _OUTLASTED = 1.5
 _RECURRENCES = 3
 """The number of times that a timer must occur to count as fixed. Random timers never recur."""
 
+_USUAL_ROUND_TRIP_S = 0.0022
+"""The mean round trip of the simulator's default network, which measuring runs use."""
+
 _TIMERS_MAX = 4
 _ITEMS_MAX = 200
 
@@ -213,6 +216,7 @@ def profile_of(readings: Sequence[Readings], first_seed: int) -> Profile:
             "services": services_of(system, has_clients=any(run.has_clients for run in readings))[:_ITEMS_MAX],
             "commands": readings[0].commands[:_ITEMS_MAX],
             "dependencies": outer[:_ITEMS_MAX],
+            "start_calls": _start_calls(readings[0], group_of),
             "groups": groups,
             "syncing": roles_that("syncs") if readings[0].disks else None,
             "renaming": roles_that("renames"),
@@ -221,6 +225,20 @@ def profile_of(readings: Sequence[Readings], first_seed: int) -> Profile:
             "costs": counting.costs_of([run.spent for run in readings if run.spent]),
         }
     )
+
+
+def _start_calls(run: Readings, grouped: Collection[str]) -> int:
+    """Returns an upper bound on the calls that a node makes in a row while it starts, as in a schema migration.
+
+    The count includes the short load, so it is limited to the calls that fit into the start. The members of a group
+    are left out: they call each other all the time, without waiting.
+    """
+    starting = {node.name for node in run.system.nodes if node.role not in grouped}
+    calls: Counter[str] = Counter()
+    for link in run.links or ():
+        if link["caller"] in starting:
+            calls[link["caller"]] += link.get("calls", 0)
+    return min(max(calls.values(), default=0), round(run.durations_s.get("start_s", 0) / _USUAL_ROUND_TRIP_S))
 
 
 def _groups(system: System, links: Collection[tuple[str, str]]) -> list[tuple[str, ...]]:

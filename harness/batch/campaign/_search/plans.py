@@ -125,6 +125,7 @@ def _unfitted_plan(space: SearchSpace, profile: Profile, draft: Draft, seed: int
     conditions = {}
     if space.cluster:
         conditions = swarm.cluster_options(space.cluster, random, slow=is_harsh, prefers=schedule.conditions.slow)
+        conditions = _fast_enough_to_start(conditions, space, profile)
     is_varied = space.variants and random.random() < schedule.conditions.variants
     variant = random.choice(space.variants) if is_varied else {}
     fields = {
@@ -145,6 +146,17 @@ def _unfitted_plan(space: SearchSpace, profile: Profile, draft: Draft, seed: int
         fields["value_size"] = size = Plan.build(fields | {"value_size": random.choice(LARGE_VALUES)}).value_size
         rate = min(rate, max(round(_LARGE_BYTES_MAX / size / time_s), _RATE_MIN))
     return Plan.build(fields | _load(space, draft, schedule.load, rate, is_crowded, random))
+
+
+def _fast_enough_to_start(conditions: dict[str, Any], space: SearchSpace, profile: Profile) -> dict[str, Any]:
+    """Lowers a latency with which the system would not become ready in time, at first or after a restart."""
+    ends = [name for name in ("latency_ms_min", "latency_ms_max") if name in conditions]
+    calls_s = profile.start_calls * sum(conditions[name] for name in ends) / 1000
+    spare_s = max(space.system_with(1).ready_timeout_s - (profile.start_s or 0), 1)
+    allowed_s = min(spare_s, default_recovery_s(space.recovery_s)) / 2  # slow syncs and stalls get the other half
+    if calls_s <= allowed_s:
+        return conditions
+    return conditions | {name: round(conditions[name] * allowed_s / calls_s, 3) for name in ends}
 
 
 def _time_and_rate(
