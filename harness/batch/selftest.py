@@ -123,27 +123,35 @@ def tasks(
     because their duration is unpredictable. The short tasks at the end then keep all workers busy. Raises the errors of
     `subjects`, and `UnknownName` for a bug that no target has.
     """
-    found = subjects(only)
-    every = {bug.name for target in found.values() for bug in OfTarget(target).bugs}
-    if strange := [name for name in only_bugs if name not in every]:
-        raise UnknownName(no_such("bug", strange[0], every))
     hunts = [
         Task(
             f"{name}: search for {bug.name} from seed {APART * repeat}",
             hunt,
             (name, bug, APART * repeat, seeds_max, nodes),
         )
-        for name, target in found.items()
-        for bug in OfTarget(target).bugs
-        if (not only_bugs or bug.name in only_bugs) and not _unreachable(bug, nodes)
+        for name, bug in planted(only, only_bugs, nodes)
         for repeat in range(repeats)
     ]
     return hunts + [
         Task(f"{name}: trial {place + 1} with seed {seed}", clean, (name, place, seed, nodes))
-        for name, target in found.items()
+        for name, target in subjects(only).items()
         for place, trial in enumerate(target.trials)
         for seed in range(clean_seeds)
         if trial.has(seed)
+    ]
+
+
+def planted(only: Sequence[str], only_bugs: Sequence[str], nodes: Mapping[str, Any]) -> list[tuple[str, Bug]]:
+    """Returns the selected bugs that can be reached, each with its target. Raises the errors of `tasks`."""
+    found = subjects(only)
+    every = {bug.name for target in found.values() for bug in OfTarget(target).bugs}
+    if strange := [name for name in only_bugs if name not in every]:
+        raise UnknownName(no_such("bug", strange[0], every))
+    return [
+        (name, bug)
+        for name, target in found.items()
+        for bug in OfTarget(target).bugs
+        if (not only_bugs or bug.name in only_bugs) and not _unreachable(bug, nodes)
     ]
 
 

@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import Any
 
 from splitbrain.harness.batch._gate import answer, baseline, claims_file, conclusion, gate_scheduler
-from splitbrain.harness.batch._gate.answer import broken_seeds
 from splitbrain.harness.batch._gate.baseline import Accepted
+from splitbrain.harness.batch._gate.case_status import CaseStatus
 from splitbrain.harness.batch._gate.claims_file import Case
 from splitbrain.harness.batch._workers import machines
 from splitbrain.harness.cli import gate_table
@@ -40,20 +40,25 @@ def run_gate(path: Path, budget: str | None, jobs: int | None, as_json: bool, **
         echo("splitbrain: --strict-baseline has no effect without --baseline FILE", err=True)
     budget_s = limit_s(budget)
     quotas = quotas_from(given)
-    in_file = claims_file.load(path)
+    if given.get("cluster") is not None:
+        plugins.load("clusters", given["cluster"])  # a wrong name is no mistake of the file
+    in_file = claims_file.load(path, cluster=given.get("cluster"), seed=given.get("seed"))
     cases = [replace(case, plan=case.plan.with_quotas(quotas)) for case in _admitted(in_file, given["only"])]
     cases = [replace(case, plan=prepared_plan(case.plan, given["runs_root"])) for case in cases]
     not_run = {case.name for case in in_file} - {case.name for case in cases}
     accepted = baseline.load(given["baseline"]) if given["baseline"] and _reads_baseline(given) else []
     memory = given["runs_root"] / "gates" / f"{path.stem}.json"
     workers, pool = machines.workers(given["ray"], jobs, [case.plan for case in cases])
+    failed_seeds, failed_choices = _remembered(memory)
     settings = gate_scheduler.Settings(
         runs_root=given["runs_root"],
         workers=workers,
         budget_s=budget_s,
         keeps_all=given["keep_all"],
         accepted=accepted,
-        remembered=_remembered(memory),
+        remembered=failed_seeds,
+        remembered_choices=failed_choices,
+        collects=given["update_baseline"],
         pool=pool,
         cpu_budget_s=limit_s(given.get("cpu_budget")),
     )
@@ -66,7 +71,7 @@ def run_gate(path: Path, budget: str | None, jobs: int | None, as_json: bool, **
     )
     if given["update_baseline"]:
         with saving():
-            _update(given["baseline"], found, accepted)
+            _update(given["baseline"], found, accepted, standings)
     written = _write(found, {"json": memory} | {name: given[name] for name in _OUTPUTS if given[name] is not None})
     if settled(found["exit_code"]) != found["exit_code"]:
         conclusion.note_lost_output(found)
@@ -97,23 +102,20 @@ def _admitted(cases: list[Case], only: tuple[str, ...]) -> list[Case]:
     return cases
 
 
-def _remembered(memory: Path) -> dict[str, int]:
-    """Reads the result file of the previous `splitbrain gate`, and returns the seeds that caused violations.
+def _remembered(memory: Path) -> tuple[dict[str, int], dict[str, dict[str, Any]]]:
+    """Returns the seeds and the search's choices of the runs that failed in the previous `splitbrain gate`.
 
-    The seeds are only a hint, so an unreadable file is ignored.
+    They are only a hint, so an unreadable file is ignored.
     """
     with suppress(OSError, ValueError, KeyError, TypeError, AttributeError):
-        return broken_seeds(json.loads(memory.read_text(encoding="utf-8")))
-    return {}
+        previous = json.loads(memory.read_text(encoding="utf-8"))
+        return answer.broken_seeds(previous), answer.broken_choices(previous)
+    return {}, {}
 
 
-def _update(path: Path, found: dict[str, Any], accepted: list[Accepted]) -> None:
-    shown = {case["name"]: case["shown"] for case in found["cases"] if case["verdict"] == "fail"}
-    broken = [
-        (name, violation["anomaly"], violation.get("subject", ""), cause)
-        for name, violation in shown.items()
-        for cause in violation.get("causes", [""])
-    ]
+def _update(path: Path, found: dict[str, Any], accepted: list[Accepted], standings: list[CaseStatus]) -> None:
+    broken = [(standing.case.name, *violation) for standing in standings for violation in standing.new]
+    severities = {standing.case.name: standing.severity for standing in standings if not standing.given_up}
     passed = {case["name"] for case in found["cases"] if case["verdict"] == "pass"}
     gone = []
     for entry, status in zip(accepted, found["baseline"], strict=True):
@@ -121,7 +123,7 @@ def _update(path: Path, found: dict[str, Any], accepted: list[Accepted]) -> None
         if has_lapsed or status["state"] in ("absent", "unknown"):
             gone.append(entry)
     text = documents.read_text(path) if path.exists() else ""
-    files.write(path, baseline.renewed(accepted, broken, gone, date.today(), text))
+    files.write(path, baseline.renewed(accepted, broken, gone, date.today(), text, severities))
 
 
 def _write(found: dict[str, Any], paths: dict[str, Path]) -> dict[str, Path]:

@@ -10,6 +10,7 @@ import click
 from splitbrain.harness.cli._manual.option_groups import GroupedCommand
 from splitbrain.harness.cli._options.batch_options import batch_options
 from splitbrain.harness.cli._options.options import json_option, quota_option, ray_option, runs_option
+from splitbrain.harness.cli.completion import names
 
 
 @click.command("gate", cls=GroupedCommand)
@@ -17,6 +18,15 @@ from splitbrain.harness.cli._options.options import json_option, quota_option, r
 @batch_options()
 @ray_option
 @quota_option
+@click.option(
+    "--cluster", metavar="NAME", shell_complete=names("clusters"), help="Run the claims on this cluster instead."
+)
+@click.option(
+    "--seed",
+    type=click.IntRange(0, (1 << 62) - 1),
+    metavar="N",
+    help="Begin with this seed instead, to try other runs.",
+)
 @click.option("--only", multiple=True, metavar="ID", help="Check only the claim with this id. Repeatable.")
 @click.option(
     "--baseline", type=click.Path(path_type=Path), help="File of known violations, which do not fail the gate."
@@ -48,13 +58,15 @@ from splitbrain.harness.cli._options.options import json_option, quota_option, r
 def command(claims_file: Path, budget: str | None, jobs: int | None, as_json: bool, **given: Any) -> int:
     """Check all claims in CLAIMS.yaml, each with several runs in parallel.
 
-    A claim fails at its first counterexample, and that run is saved. The exit code is 0 if all claims hold, 1 if one
-    was violated, 3 if one was inconclusive, and 4 if splitbrain or its environment failed.
+    The search of `campaign` chooses whatever a claim leaves open. A claim fails at its first counterexample, and that
+    run is saved. The exit code is 0 if all claims hold, 1 if one was violated,
+    3 if one was inconclusive, and 4 if splitbrain or its environment failed.
 
     \b
     Examples:
       splitbrain gate claims.yaml
       splitbrain gate claims.yaml --budget 10m --junit junit.xml
+      splitbrain gate claims.yaml --cluster docker --seed 5000
       splitbrain gate claims.yaml --baseline known.yaml --update-baseline
     """
     from splitbrain.harness.cli.gate import run_gate

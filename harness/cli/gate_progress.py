@@ -27,7 +27,7 @@ class GateProgress(Ticker):
         runs = sum(standing.tally.runs for standing in standings)
         left = sum(max(0, standing.wants) for standing in standings)
         running = ", ".join(dict.fromkeys(f"{plan.target.name} {plan.workload.name}" for plan in plans))
-        self._status = f"{settled or 'no claim decided yet'} · {runs} runs done, at most {left} left · {running}"
+        self._status = f"{settled or 'no claim decided yet'} · {runs} runs done, at least {left} left · {running}"
 
     def line(self) -> str:
         elapsed_s = time.monotonic() - self._began

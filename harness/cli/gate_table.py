@@ -23,10 +23,13 @@ def show_answer(found: dict[str, Any]) -> None:
         mark = show.verdict(case["verdict"]) + " " * (len(Verdict.INCONCLUSIVE) - len(case["verdict"]))
         name, under = f"{show.plain(case['name']):{width}}", ", ".join(case["nemeses"]) or "no faults"
         where = f"{show.plain(_where(case)):{place}}"
-        out.print(f"{mark}  {where}  {name}  ({show.plain(under)})  {show.plain(case['why'])}")
+        out.print(f"{mark}  {where}  {name}  ({show.plain(under)})  {show.paragraph(case['why'])}")
     for case in found["cases"]:
         if case["verdict"] == Verdict.FAIL.value and case["shown"]:
             _counterexample(out, case)
+    for case in found["cases"]:
+        for violation in case.get("unclaimed", ()):
+            _unclaimed(out, case, violation)
     for entry in found["baseline"]:
         where, what = f"{entry['file']}:{entry['line']}", f"{entry['claim']}, {entry['anomaly']}"
         out.print(f"{show.plain(where)}: {show.plain(what)}: {show.plain(entry['why'])}")
@@ -50,6 +53,13 @@ def _counterexample(out: Console, case: dict[str, Any]) -> None:
     out.print(f"  replay: {show.plain(shown['command'])}")
     if shown["run"]:
         out.print(f"  report: {show.plain(shown['run'])}/report.html")
+
+
+def _unclaimed(out: Console, case: dict[str, Any], violation: dict[str, Any]) -> None:
+    finding = f"{case['name']}: outside the claim, seed {violation['seed']}: {violation['message']}"
+    out.print(f"{show.plain(_where(case))}: {show.paragraph(finding)}")
+    if violation["run"]:
+        out.print(f"  report: {show.plain(violation['run'])}/report.html")
 
 
 def _where(case: dict[str, Any]) -> str:

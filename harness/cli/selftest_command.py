@@ -6,6 +6,7 @@ import json
 import time
 from contextlib import closing
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -37,9 +38,7 @@ if TYPE_CHECKING:
 @click.option(
     "--clean-seeds",
     type=click.IntRange(0),
-    default=10,
-    show_default=True,
-    help="Number of seeds for each correct store.",
+    help="Number of seeds for each correct store.  [default: 10, or 1 with --gate]",
 )
 @click.option(
     "--repeat",
@@ -50,6 +49,9 @@ if TYPE_CHECKING:
 )
 @click.option(
     "--programs", is_flag=True, help="Run the nodes as processes in the simulator, instead of as Python objects."
+)
+@click.option(
+    "--gate", is_flag=True, help="Give each store's claims to the default gate, instead of running its trials."
 )
 @batch_options(scope="A search for a bug that has begun is finished.")
 @click.option(
@@ -64,7 +66,7 @@ def command(
     targets: tuple[str, ...],
     bugs: tuple[str, ...],
     seeds_max: int,
-    clean_seeds: int,
+    clean_seeds: int | None,
     repeat: int,
     programs: bool,
     jobs: int | None,
@@ -72,6 +74,7 @@ def command(
     as_json: bool,
     budget: str | None = None,
     cpu_budget: str | None = None,
+    gate: bool = False,
 ) -> int:
     """Check that every planted bug is found and that correct stores pass.
 
@@ -86,6 +89,7 @@ def command(
       splitbrain selftest --repeat 20 --report results.md --report selftest.html
     """
     from splitbrain.harness.batch import selftest
+    from splitbrain.harness.batch._gate import selftest as gate_selftest
     from splitbrain.harness.batch._workers.parallel import processors
     from splitbrain.harness.batch._workers.spending import perform_within
     from splitbrain.harness.batch.scorecard import Scorecard
@@ -94,9 +98,10 @@ def command(
 
     began = time.monotonic()
     nodes = selftest.PROGRAMS if programs else selftest.OBJECTS
-    tasks = selftest.tasks(
-        targets, seeds_max=seeds_max, clean_seeds=clean_seeds, repeats=repeat, only_bugs=bugs, nodes=nodes
-    )
+    if clean_seeds is None:
+        clean_seeds = 1 if gate else 10  # one gate has many runs
+    make_tasks = gate_selftest.tasks if gate else partial(selftest.tasks, seeds_max=seeds_max)
+    tasks = make_tasks(targets, clean_seeds=clean_seeds, repeats=repeat, only_bugs=bugs, nodes=nodes)
     if repeat and (skipped := selftest.unreachable(targets, nodes)):
         echo(f"note: skipped {', '.join(skipped)}: TCP never duplicates messages", err=True)
     results = []

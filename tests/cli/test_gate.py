@@ -34,7 +34,7 @@ def claims(folder: Path, *each: str) -> str:
 def test_claims_that_hold_are_a_zero_and_leave_no_run(splitbrain: Any, folder: Path) -> None:
     done = splitbrain("gate", claims(folder, HOLDS, LIMIT))
     assert done.returncode == 0, done.stdout + done.stderr
-    assert "2 clean runs: under 78 % of runs violate it, at 95 % confidence" in done.stdout
+    assert "2 clean runs; tried " in done.stdout
     assert "linearizable was violated, as expected" in done.stdout
 
 
@@ -79,15 +79,13 @@ def test_the_answer_is_one_json_document_and_is_kept(splitbrain: Any, folder: Pa
 
 def test_a_baseline_accepts_what_is_known_and_tells_what_is_gone(splitbrain: Any, folder: Path) -> None:
     claims(folder, HOLDS, BROKEN.replace("seeds: 9", "seeds: 2"))
-    for _ in range(4):  # one kind of anomaly is accepted at a time
-        if splitbrain("gate", "claims.yaml", "--baseline", "known.yaml", "--update-baseline").returncode == 0:
-            break
+    assert splitbrain("gate", "claims.yaml", "--baseline", "known.yaml", "--update-baseline").returncode == 1
     done = splitbrain("gate", "claims.yaml", "--baseline", "known.yaml")
     assert done.returncode == 0, done.stdout
     assert "only known violations" in done.stdout
     (folder / "known.yaml").write_text(
-        (folder / "known.yaml").read_text() + "- {claim: holds, anomaly: diverged, reason: old}\n"
-        "- {claim: gone, anomaly: x, reason: y}\n"
+        (folder / "known.yaml").read_text() + "  - {claim: holds, anomaly: diverged, reason: old}\n"
+        "  - {claim: gone, anomaly: x, reason: y}\n"
     )
     done = splitbrain("gate", "claims.yaml", "--baseline", "known.yaml")
     assert done.returncode == 0

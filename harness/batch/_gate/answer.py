@@ -2,11 +2,15 @@
 
     verdict, exit_code, file, seconds, runs
     cases[]     name, claim, file, line, target, workload, cluster, nemeses, expect, verdict, why, wanted, runs, clean,
-                    inconclusive, errors, confidence, bound (upper bound on the fraction of violating runs; null if
-                    not applicable), operations, seconds, shown, known[]
+                    inconclusive, outages, errors, confidence, bound (upper bound on the fraction of violating runs;
+                    null if not applicable), operations, seconds, shown, known[]
+      tried, untried  the names of the search's schedules with and without a clean run; absent if there are none
+      severity  the figures of the violations (`severity`); present if some are accepted or new
+      unclaimed[] violations of default claims that the case does not expect, such as crashes: as `shown`
       tolerated present if the case is inconclusive, and `--inconclusive warn` applies
       shown     the violation that decided the case: seed, anomaly, message, witness (lines), command, run (a path),
-                fingerprint, and subject and causes if the evidence names them; null if there is none
+                fingerprint, and subject and causes if the evidence names them; null if there is none. `choice` is what
+                the search chose for the run, in a form that only the gate reads
       known[]   violations that the baseline accepts: as `shown`, plus reason, issue, expires, baseline (file:line)
     baseline[]  claim, anomaly, state (shown, unexplained, absent, expired, unknown, untried), why, file, line, and
                 subject and cause if the entry has them
@@ -26,7 +30,7 @@ from typing import Any
 
 from splitbrain.harness.batch._gate.baseline import Accepted
 from splitbrain.harness.batch._gate.case_status import CaseStatus, Counterexample
-from splitbrain.harness.batch._gate.confidence import bound, percent
+from splitbrain.harness.batch._gate.confidence import percent
 from splitbrain.harness.contracts._load.traits import FORMER_NAMES
 from splitbrain.harness.contracts.observations import Properties
 from splitbrain.harness.contracts.verdict import Verdict
@@ -50,7 +54,7 @@ def document(
         "exit_code": verdict.exit_code,
         "file": file,
         "seconds": round(seconds, 3),
-        "runs": sum(standing.tally.runs for standing in standings),
+        "runs": sum(standing.tried + standing.uncounted for standing in standings),
         "cases": [_case(standing) for standing in standings],
         "baseline": [_entry(entry, standings, today, not_run) for entry in accepted],
         "objections": [],
@@ -80,9 +84,15 @@ def broken_seeds(answer: Mapping[str, Any]) -> dict[str, int]:
     }
 
 
+def broken_choices(answer: Mapping[str, Any]) -> dict[str, dict[str, Any]]:
+    """Returns what the search chose for those of the `broken_seeds` that it planned."""
+    broken = broken_seeds(answer)
+    shown = {case["name"]: case["shown"] for case in answer.get("cases", ()) if case.get("name") in broken}
+    return {name: dict(violation["choice"]) for name, violation in shown.items() if "choice" in violation}
+
+
 def _case(standing: CaseStatus) -> dict[str, Any]:
     case, plan = standing.case, standing.case.plan
-    counted = not case.expect.negated and not standing.shown and standing.tally.passes > 0
     return {
         "name": case.name,
         "claim": case.claim,
@@ -99,9 +109,10 @@ def _case(standing: CaseStatus) -> dict[str, Any]:
         "runs": standing.tally.runs,
         "clean": 0 if case.expect.negated else standing.tally.passes,
         "inconclusive": len(standing.tally.inconclusive),
+        "outages": len(standing.tally.outages),
         "errors": len(standing.tally.errors),
         "confidence": case.confidence,
-        "bound": round(bound(standing.tally.passes, case.confidence), 6) if counted else None,
+        "bound": standing.bound and round(standing.bound, 6),
         "operations": standing.ops,
         "seconds": round(standing.wall_s, 3),
         "shown": _shown(standing, standing.shown) if standing.shown else None,
@@ -115,7 +126,12 @@ def _case(standing: CaseStatus) -> dict[str, Any]:
             }
             for entry, example in standing.known.items()
         ],
-    }
+    } | _named(
+        tried=standing.experiments.tried,
+        untried=standing.experiments.untried,
+        severity=standing.severity if standing.known or standing.new else None,
+        unclaimed=[_shown(standing, example) for example in standing.unclaimed.values()],
+    )
 
 
 def _shown(standing: CaseStatus, example: Counterexample) -> dict[str, Any]:
@@ -130,7 +146,7 @@ def _shown(standing: CaseStatus, example: Counterexample) -> dict[str, Any]:
         "fingerprint": fingerprint(
             case.plan.target.name, case.name, anomaly, case.plan.workload.name, case.plan.families
         ),
-    } | _named(subject=example.sighting.subject, causes=list(example.sighting.causes))
+    } | _named(subject=example.sighting.subject, causes=list(example.sighting.causes), choice=example.choice)
 
 
 def _named(**evidence: Any) -> dict[str, Any]:
@@ -162,8 +178,10 @@ def _state(entry: Accepted, standings: Sequence[CaseStatus], today: date) -> tup
         return "unexplained", "the violation is accepted without a reason: replace the placeholder"
     if entry in standing.known:
         return "shown", f"known: {entry.reason}"
-    if standing.verdict is not Verdict.PASS or standing.case.expect.negated:
+    if standing.given_up:
+        return "untried", "the budget ended, so it is unknown whether the violation still occurs"
+    has_all_runs = standing.collects and standing.clean >= standing.case.wanted
+    if not (standing.verdict is Verdict.PASS or has_all_runs) or standing.case.expect.negated:
         return "untried", "the case did not pass, so it is unknown whether the violation still occurs"
-    clean = standing.tally.passes
-    share = percent(bound(clean, standing.case.confidence))
-    return "absent", f"the violation did not occur in {clean} runs (rate under {share}): remove the entry"
+    rate = f" (rate under {percent(standing.bound)})" if standing.bound else ""
+    return "absent", f"the violation did not occur in {standing.clean} runs{rate}: remove the entry"

@@ -5,22 +5,24 @@
 
 An entry accepts one anomaly of one case until the expiry date. The field `claim` is the full name of the case.
 `subject` and `cause` narrow the entry to one failure (`harness.batch._known_failures.identity`). Every entry needs a
-reason. If the anomaly no longer occurs, the gate reports that the entry can be removed.
+reason. If the anomaly no longer occurs, the gate reports that the entry can be removed. `severity` has the
+figures of the case when the entry was written (`harness.batch._gate.severity`).
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from datetime import date, timedelta
 from pathlib import Path
-from typing import Any
+from typing import Annotated, Any
 
 import yaml
 from pydantic import BaseModel, ConfigDict, Field, ValidationError
 
 from splitbrain.harness.batch._gate import baseline_edit
+from splitbrain.harness.batch._gate.severity import Severity, worsened
 from splitbrain.harness.running.planning._reading import documents
 
 TERM = timedelta(days=90)
@@ -36,6 +38,7 @@ class _Entry(BaseModel):
     anomaly: str
     subject: str = ""
     cause: str = ""
+    severity: dict[str, Annotated[float, Field(ge=0, allow_inf_nan=False)]] = {}
     reason: str = Field(min_length=1)
     issue: str = ""
     expires: date | None = None
@@ -60,6 +63,7 @@ class Accepted:
     line: int = 0
     subject: str = ""
     cause: str = ""
+    severity: Severity = field(default_factory=dict, hash=False)
 
     def expired(self, today: date) -> bool:
         """Returns whether the entry has expired. An entry is still valid on its expiry date."""
@@ -98,30 +102,39 @@ def renewed(
     gone: Iterable[Accepted],
     today: date,
     text: str = "",
+    severities: Mapping[str, Severity] | None = None,
 ) -> str:
     """Returns the text of an updated baseline. `text` is that of the file with `standing`; its comments are kept.
 
     Removes the entries in `gone`. Each item of `found` has a case and an anomaly, and may add a subject and a cause.
     It is accepted for another `TERM`, unless a valid entry accepts it already. An expired entry keeps its reason, and
-    a new entry gets a placeholder.
+    a new entry gets a placeholder. `severities` has today's figures of each case.
     """
     dropped = set(gone)
+    severities = severities or {}
     violations = dict.fromkeys(found)
     updated: list[dict[str, Any] | None] = []
     for entry in standing:
         if entry in dropped:
             updated.append(None)
         elif entry.expired(today) and any(entry._names(*violation) for violation in violations):
-            updated.append(_plain(replace(entry, expires=today + TERM)))
+            updated.append(_plain(_measured(replace(entry, expires=today + TERM), severities)))
         else:
-            updated.append(_plain(entry))
+            updated.append(_plain(_measured(entry, severities)))
     kept = [entry for entry in standing if entry not in dropped]
     new = [violation for violation in violations if not any(entry._names(*violation) for entry in kept)]
-    added = [_plain(_placeholder(today, *violation)) for violation in new]
+    added = [_plain(_measured(_placeholder(today, *violation), severities)) for violation in new]
     if in_place := baseline_edit.edited(text, updated, added):
         return in_place
     entries = [entry for entry in [*updated, *added] if entry is not None]
     return yaml.safe_dump({"accepted": entries}, sort_keys=False, allow_unicode=True)
+
+
+def _measured(entry: Accepted, severities: Mapping[str, Severity]) -> Accepted:
+    """Returns the entry with today's figures, unless it has similar ones. Small changes thus cannot add up unseen."""
+    today = severities.get(entry.claim, {})
+    has_changed = worsened(entry.severity, today) or worsened(today, entry.severity)
+    return replace(entry, severity=dict(today)) if has_changed or today.keys() - entry.severity.keys() else entry
 
 
 def _placeholder(today: date, claim: str, anomaly: str, subject: str = "", cause: str = "") -> Accepted:

@@ -15,7 +15,8 @@ _Edit = tuple[int, int, str]
 def edited(text: str, standing: Sequence[Entry | None], added: Sequence[Entry]) -> str | None:
     """Returns `text` with other entries, or None if its layout is too unusual to edit.
 
-    `standing` has one item for each entry in the text: its new fields, or None to remove it. Only `expires` may differ.
+    `standing` has one item for each entry in the text: its new fields, or None to remove it. Only `expires` and
+    `severity` may differ.
     """
     text = text if text.endswith("\n") or not text else text + "\n"
     try:
@@ -32,7 +33,7 @@ def edited(text: str, standing: Sequence[Entry | None], added: Sequence[Entry]) 
 def _identities(entries: object) -> list[tuple[str, ...]] | None:
     if not isinstance(entries, list) or not all(isinstance(entry, Mapping) for entry in entries):
         return None
-    return [tuple(str(entry.get(name)) for name in ("claim", "anomaly", "expires")) for entry in entries]
+    return [tuple(str(entry.get(name)) for name in ("claim", "anomaly", "expires", "severity")) for entry in entries]
 
 
 def _edits(text: str, standing: Sequence[Entry | None], added: Sequence[Entry]) -> list[_Edit]:
@@ -49,7 +50,10 @@ def _edits(text: str, standing: Sequence[Entry | None], added: Sequence[Entry]) 
     for node, entry in zip(entries.value, standing, strict=True):
         if entry is None:
             edits.append((_line_start(text, node), _line_end(text, node), ""))
-        elif "expires" in entry:
+            continue
+        if "severity" in entry:
+            edits.append(_severity_edit(node, entry["severity"]))
+        if "expires" in entry:
             [expiry] = [value for name, value in node.value if name.value == "expires"]
             edits.append((expiry.start_mark.index, expiry.end_mark.index, str(entry["expires"])))
     end = _line_end(text, entries.value[-1])
@@ -59,13 +63,27 @@ def _edits(text: str, standing: Sequence[Entry | None], added: Sequence[Entry]) 
     return edits
 
 
+def _severity_edit(node: yaml.MappingNode, severity: Entry) -> _Edit:
+    """Replaces the severity of an entry, or inserts it before the reason."""
+    figures = _on_one_line(severity)
+    for name, value in node.value:
+        if name.value == "severity":
+            last = value if value.flow_style else value.value[-1][1]
+            return value.start_mark.index, last.end_mark.index, figures
+    [reason] = [name.start_mark for name, _ in node.value if name.value == "reason"]
+    separator = ", " if node.flow_style else "\n" + " " * reason.column
+    return reason.index, reason.index, f"severity: {figures}{separator}"
+
+
 def _line_start(text: str, node: yaml.Node) -> int:
     return text.rfind("\n", 0, node.start_mark.index) + 1
 
 
 def _line_end(text: str, node: yaml.MappingNode) -> int:
     """Returns the position after the entry's last line. A block mapping's own end lies after the following comments."""
-    last = node if node.flow_style else node.value[-1][1]
+    last: yaml.Node = node
+    while isinstance(last, yaml.MappingNode) and not last.flow_style:
+        last = last.value[-1][1]
     return text.index("\n", last.end_mark.index - 1) + 1
 
 

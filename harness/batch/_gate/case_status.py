@@ -2,11 +2,11 @@
 
 A case is one claim for one target under one list of nemeses. A case passes after the required number of clean runs. A
 clean run is a run that passed with sufficient coverage. An inconclusive run is counted, and then replaced by a run with
-another seed. In total, a case gets at most twice the required number of runs. A violation that the baseline does not
-accept fails the case immediately.
+another seed. A case gets at most twice the required number of runs, unless the search's default effort allows more.
+Each of its fault families must be in a clean run. A violation that the baseline does not accept fails the case
+immediately. Accepted violations fail it in the end if they have become clearly worse (`severity`).
 
-A known limit (`{not: X}`) passes at the first run that violates X. If no run violates X, the case is inconclusive and
-reports an upper bound on the fraction of violating runs.
+A known limit (`{not: X}`) passes at the first run that violates X. If no run violates X, the case is inconclusive.
 
 A case that expects `assertions` is inconclusive if a required assertion is never hit in any run. A case that expects
 `exit-codes` is inconclusive if a test command never exits with 0 in any run.
@@ -17,22 +17,38 @@ A regression test also fails if a run violates another claim (`_known_failures.o
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date
+from typing import Any
 
+from splitbrain.harness.batch._gate import severity
 from splitbrain.harness.batch._gate.baseline import Accepted
 from splitbrain.harness.batch._gate.claims_file import Case
-from splitbrain.harness.batch._gate.confidence import bound, percent, sentence
+from splitbrain.harness.batch._gate.confidence import bound, sentence
+from splitbrain.harness.batch._gate.experiments import Experiments
 from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun, Violation
+from splitbrain.harness.batch._gate.runs import PlannedRun, Purpose
+from splitbrain.harness.batch._gate.severity import Severity
+from splitbrain.harness.batch._known_failures.identity import OUTAGES
 from splitbrain.harness.contracts._load.learning import tell_once
-from splitbrain.harness.contracts.observations import ASSERTIONS, COMMAND, EXIT_CODES, Properties, Property
+from splitbrain.harness.contracts.observations import (
+    ASSERTIONS,
+    COMMAND,
+    CRASH,
+    EXIT_CODES,
+    FAILED_RESTART,
+    Properties,
+    Property,
+)
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.judging._pass_rule.tally import Tally
+from splitbrain.harness.judging._pass_rule.tally import RunResult, Tally
 from splitbrain.harness.running.planning import command_line
 
 ERRORS_MAX = 3
 """The number of harness failures after which a case is abandoned."""
+
+_CRASHES = (CRASH, FAILED_RESTART)
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,11 +59,13 @@ class Counterexample:
     sighting: Violation
     command: str
     folder: str
+    choice: Mapping[str, Any] | None = field(default=None, hash=False)
+    """See `PlannedRun.choice`."""
 
 
 @dataclass(slots=True)
 class CaseStatus:
-    """The progress of one gate case. The state changes only when `note` records the result of a run."""
+    """The progress of one gate case. `note` records the result of each run, and `conclude` follows the last."""
 
     case: Case
     accepted: Sequence[Accepted]
@@ -63,6 +81,17 @@ class CaseStatus:
     given_up: str = ""
     properties: Properties = field(default_factory=Properties)
     outages: list[tuple[int, str]] = field(default_factory=list)
+    collects: bool = False
+    """Whether the case has the runs that it would have if the baseline accepted all violations."""
+    new: dict[tuple[str, str, str], Counterexample] = field(default_factory=dict)
+    """The violations that the baseline does not accept, by anomaly, subject and cause."""
+    unclaimed: dict[object, Counterexample] = field(default_factory=dict)
+    """One example of each violation of a default claim, such as a crash."""
+    experiments: Experiments = field(default_factory=Experiments)
+    uncounted: int = 0
+    """The number of runs besides `tried`, such as measuring runs."""
+    severities: list[Severity] = field(default_factory=list)
+    virtual_s: float = 0.0
 
     @property
     def tally(self) -> Tally[tuple[int, str]]:
@@ -79,8 +108,36 @@ class CaseStatus:
         if self.shown or len(self.errors) >= ERRORS_MAX:
             return 0
         if self.case.expect.negated:
-            return max(0, self.case.wanted - self.tried)
-        return min(max(self.case.wanted - self.clean, bool(self.missed)), 2 * self.case.wanted - self.tried)
+            return max(self.case.wanted - self.tried, int(self.is_searching))
+        needed = max(self.case.wanted - self.clean, bool(self.missed or self._untested_families))
+        return max(min(needed, 2 * self.case.wanted - self.tried), int(self.is_searching))
+
+    @property
+    def is_searching(self) -> bool:
+        """Whether the case waits for the search to make its default effort."""
+        return self.case.has_default_effort and not (self.experiments.has_ended or self.experiments.unsearchable)
+
+    def counts(self, run: PlannedRun) -> bool:
+        """Returns whether a run can be one of the clean runs that the case needs."""
+        return run.purpose is Purpose.WRITTEN or (run.purpose is Purpose.SEARCHED and not self.case.is_sampled)
+
+    @property
+    def bound(self) -> float | None:
+        """The upper bound on the share of violating runs, if all clean runs are samples of one plan."""
+        is_supported = self.clean > 0 and (self.case.is_sampled or not self.experiments.searched)
+        if self.case.expect.negated or self.shown or self.known or not is_supported:
+            return None
+        return bound(self.clean, self.case.confidence)
+
+    @property
+    def severity(self) -> dict[str, float]:
+        return severity.mean(self.severities)
+
+    @property
+    def _untested_families(self) -> list[str]:
+        if not self.experiments.searched:  # every other run has all of them
+            return []
+        return [family for family in self.case.plan.families if family not in self.experiments.families]
 
     @property
     def missed(self) -> list[Property]:
@@ -90,33 +147,83 @@ class CaseStatus:
             return []
         return [one for one in self.properties.missed if (one.kind == COMMAND) == (expect.name == EXIT_CODES)]
 
-    def note(self, trial: JudgedRun, judged: Judged | None) -> None:
+    def note(self, trial: JudgedRun, judged: Judged | None, run: PlannedRun | None = None) -> None:
         """Records a finished run. `judged` is the result of checking this case's claim, or None if no check ran."""
-        tell_once(judged.outdated if judged else "")
-        tally = self.tally
+        run = run or PlannedRun(Purpose.WRITTEN, trial.seed, self.case.plan_of(trial.seed))
+        judged = judged or Judged(self.case.claim, False, Verdict.ERROR, "the run recorded nothing")
         self.ops += trial.ops
         self.wall_s += trial.wall_s
+        self.virtual_s += trial.virtual_s
+        self.experiments.has_ended |= run.ends_search
+        if run.purpose is Purpose.TRIAL:
+            self.uncounted += 1
+            return
+        tell_once(judged.outdated)
         self.properties.add(*trial.properties)
-        if judged is None:
-            judged = Judged(self.case.claim, False, Verdict.ERROR, "the run recorded nothing")
-        if judged.verdict is Verdict.FAIL and not self._note_violations(trial, judged):
-            judged = replace(judged, verdict=Verdict.PASS)
-        result = trial.result_for([judged])
+        for violation in trial.unclaimed:
+            identity = violation.anomaly, violation.subject, violation.causes
+            self.unclaimed.setdefault(identity, self._example(trial, run, violation))
+        if self.counts(run) and judged.verdict in (Verdict.PASS, Verdict.FAIL):
+            self.severities.append(judged.severity)
+        result = trial.result_for([self._without_accepted(trial, judged, run)])
+        if not self._matters(run, result):
+            self.uncounted += 1
+        else:
+            self._count(trial, judged, run, result)
+        if result.verdict is Verdict.PASS and not run.purpose.measures:
+            self.experiments.add_clean(run)
+
+    def _matters(self, run: PlannedRun, result: RunResult) -> bool:
+        """Returns whether a run enters the tally. One that does not count towards a pass can still decide the case."""
+        if self.counts(run) or result.verdict is Verdict.FAIL:
+            return True
+        shows_limit = self.case.expect.negated and result.verdict is Verdict.PASS
+        return not run.purpose.measures and (shows_limit or result.is_outage or result.verdict is Verdict.ERROR)
+
+    def _count(self, trial: JudgedRun, judged: Judged, run: PlannedRun, result: RunResult) -> None:
+        tally = self.tally
         tally.add((trial.seed, result.why), result)
         self.clean, self.tried = tally.passes, tally.runs
-        if self.case.expect.negated and result.verdict is Verdict.PASS:
-            self.shown = self._example(trial, self._sightings(judged)[0])
+        if result.verdict is Verdict.FAIL:
+            self.shown = next(iter(self.new.values()))
+        elif self.case.expect.negated and result.verdict is Verdict.PASS:
+            self.shown = self._example(trial, run, self._sightings(judged)[0])
 
-    def _note_violations(self, trial: JudgedRun, judged: Judged) -> bool:
-        """Records a run's violations, and returns whether there is one that the baseline does not accept."""
+    def _without_accepted(self, trial: JudgedRun, judged: Judged, run: PlannedRun) -> Judged:
+        """Records a run's violations. If all are accepted, returns the result that the run has without them."""
+        if judged.verdict is not Verdict.FAIL:
+            return judged
         for sighting in self._sightings(judged):
-            entries = {cause: self._accepting(sighting, cause) for cause in sighting.causes or ("",)}
-            for entry in filter(None, entries.values()):
-                self.known.setdefault(entry, self._example(trial, sighting))
-            if new := [cause for cause, entry in entries.items() if entry is None]:
-                self.shown = self._example(trial, replace(sighting, causes=tuple(filter(None, new))))
-                return True
-        return False
+            self._note_violation(self._example(trial, run, sighting))
+        if self.new and not self.collects:
+            return judged
+        lacking = judged.lacking
+        is_known_outage = any(sighting.anomaly in OUTAGES for sighting in judged.sightings)
+        if lacking is None or (lacking.is_outage and is_known_outage):
+            return replace(judged, verdict=Verdict.PASS)
+        return replace(judged, verdict=lacking.verdict, why=lacking.why, is_outage=lacking.is_outage)
+
+    def _note_violation(self, example: Counterexample) -> None:
+        sighting = example.sighting
+        entries = {cause: self._accepting(sighting, cause) for cause in sighting.causes or ("",)}
+        new_causes = [cause for cause, entry in entries.items() if entry is None]
+        new_example = replace(example, sighting=replace(sighting, causes=tuple(filter(None, new_causes))))
+        for cause in new_causes:
+            self.new.setdefault((sighting.anomaly, sighting.subject, cause), new_example)
+        for entry in filter(None, entries.values()):
+            self.known.setdefault(entry, example)
+
+    def conclude(self) -> None:
+        """Fails the case for a violation that was only collected, or for accepted ones that have become worse."""
+        self.shown = self.shown or next(iter(self.new.values()), None)
+        if self.shown or self.given_up:  # the mean of some of the runs cannot be compared with that of all
+            return
+        for entry, example in self.known.items():
+            if severity.worsened(entry.severity, self.severity):
+                change = f"{severity.text(self.severity)}, where the baseline has {severity.text(entry.severity)}"
+                message = f"a known violation has become worse ({change}): {example.sighting.message}"
+                self.shown = replace(example, sighting=replace(example.sighting, message=message))
+                return
 
     def _accepting(self, sighting: Violation, cause: str) -> Accepted | None:
         for entry in self.accepted:
@@ -131,23 +238,30 @@ class CaseStatus:
         """
         return judged.sightings or (Violation(self.case.expect.name, judged.why, ()),)
 
-    def _example(self, trial: JudgedRun, sighting: Violation) -> Counterexample:
-        again = self.case.plan_of(trial.seed).model_copy(update={"expect": [self.case.expect.to_json()]})
-        return Counterexample(trial.seed, sighting, command_line.command(again), trial.folder)
+    def _example(self, trial: JudgedRun, run: PlannedRun, sighting: Violation) -> Counterexample:
+        again = run.plan.model_copy(update={"expect": [self.case.expect.to_json()]})
+        return Counterexample(trial.seed, sighting, command_line.command(again, trial.folder), trial.folder, run.choice)
 
     @property
     def verdict(self) -> Verdict:
         if self.case.expect.negated:
             return Verdict.PASS if self.shown else self.tally.verdict(is_enough=False)
         has_passes = self.clean >= self.case.wanted
-        return self.tally.verdict(is_enough=has_passes and not self.missed and not self.case.obstacle)
+        has_gaps = self.missed or self._untested_families or self.case.obstacle
+        return self.tally.verdict(is_enough=has_passes and not has_gaps)
 
     @property
     def why(self) -> str:
         """The reason for the verdict, as one sentence."""
+        anomalies = dict.fromkeys(example.sighting.anomaly for example in self.unclaimed.values())
+        return self._reason() + (f"; also found, outside the claim: {', '.join(anomalies)}" if anomalies else "")
+
+    def _reason(self) -> str:
         tally = self.tally
         if self.verdict is Verdict.ERROR:
-            return f"the harness failed in {_runs(len(tally.errors))}: {_first(tally.errors)}"
+            crashed = {example.seed for example in self.unclaimed.values() if example.sighting.anomaly in _CRASHES}
+            culprit = "a node crashed" if tally.errors and tally.errors[0][0] in crashed else "the harness failed"
+            return f"{culprit} in {_runs(len(tally.errors))}: {_first(tally.errors)}"
         if self.case.expect.negated:
             return self._why_limit()
         if self.shown:
@@ -156,30 +270,40 @@ class CaseStatus:
             return f"the system did not work again in {_runs(len(tally.outages))}: {_first(tally.outages)}"
         if self.case.obstacle:
             return self.case.obstacle
-        sure = sentence(tally.passes, self.case.confidence)
-        if self.known:
-            known = ", ".join(sorted({entry.anomaly for entry in self.known}))
-            sure = f"only known violations ({known}) in {_runs(tally.passes)}"
-        if tally.passes >= self.case.wanted and (missed := self.missed):
-            return f"never hit: {missed[0]}" + (f" and {len(missed) - 1} more" if missed[1:] else "") + f"; {sure}"
+        evidence = self._evidence()
         unsure = f"{_runs(len(tally.inconclusive))} inconclusive"
-        if tally.passes >= self.case.wanted:
-            return f"{sure} ({unsure}, repeated with other seeds)" if tally.inconclusive else sure
         reason = self.given_up or f"{unsure}: {_first(tally.inconclusive)}"
-        return f"{tally.passes} of {self.case.wanted} clean runs; {reason}; {sure}"
+        if tally.passes < self.case.wanted:
+            return f"{tally.passes} of {self.case.wanted} clean runs; {reason}; {evidence}"
+        if missed := self.missed:
+            return f"never hit: {missed[0]}" + (f" and {len(missed) - 1} more" if missed[1:] else "") + f"; {evidence}"
+        if untested := self._untested_families:
+            return f"no clean run had {', '.join(untested)}; {reason}; {evidence}"
+        if self.given_up:
+            evidence += "; the budget ended the search early"
+        return f"{evidence} ({unsure}, repeated with other seeds)" if tally.inconclusive else evidence
+
+    def _evidence(self) -> str:
+        if self.known and self.clean:
+            known = ", ".join(sorted({entry.anomaly for entry in self.known}))
+            clauses = [f"only known violations ({known}) in {_runs(self.clean)}", severity.text(self.severity)]
+        elif self.clean and self.bound is None:
+            clauses = [_runs(self.clean, "clean run")]
+        else:
+            clauses = [sentence(self.clean, self.case.confidence)]
+        return "; ".join(filter(None, [*clauses, *self.experiments.clauses()]))
 
     def _why_limit(self) -> str:
-        name, runs = self.case.expect.name, self.tried
+        name = self.case.expect.name
         if self.shown:
             return f"{name} was violated, as expected: seed {self.shown.seed}: {self.shown.sighting.message}"
-        if not runs:
+        if not self.tried:
             return self.given_up or "the case was not run"
-        share = percent(bound(runs, self.case.confidence))
-        return f"expected a violation of {name}, but found none in {_runs(runs)}: under {share} of runs show one"
+        return f"expected a violation of {name}, but found none in {_runs(self.tried)}"
 
 
-def _runs(count: int) -> str:
-    return "1 run" if count == 1 else f"{count} runs"
+def _runs(count: int, noun: str = "run") -> str:
+    return f"1 {noun}" if count == 1 else f"{count} {noun}s"
 
 
 def _first(reasons: Sequence[tuple[int, str]]) -> str:

@@ -7,7 +7,7 @@
       - {id: lww-loses-updates, target: multi-leader, nemeses: [partition], expect: {not: linearizable}}
 
 A claim has an `id`, an `expect` (see `harness.contracts.claims`) and the fields of a plan. Omitted fields come from
-`defaults`, then from the plan's defaults. Several targets or several lists of nemeses produce one case per combination.
+`defaults`, or are left to the search. Several targets or several lists of nemeses produce one case per combination.
 `seeds` is the number of clean runs needed to pass. Alternatively, that number is computed from `confidence` and `rate`
 (`harness.batch._gate.confidence`). A claim with a `plan` is a regression test, which runs the variations of that file.
 Its `subject` names the test command or the assertion that failed.
@@ -27,6 +27,7 @@ from pydantic import BeforeValidator, Field, ValidationError, create_model, fiel
 
 from splitbrain.harness.batch._gate import older_regressions
 from splitbrain.harness.batch._gate.confidence import CONFIDENCE, RATE, runs_for
+from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts._validation import Strict, as_list
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.errors import PlanError, UsageError
@@ -38,7 +39,7 @@ from splitbrain.harness.running.planning._reading.plugin_types import EXPECTATIO
 from splitbrain.harness.running.planning._regions import regions
 from splitbrain.harness.running.planning._resolving.claims import claim_id
 from splitbrain.harness.running.planning._resolving.experiment import resolve
-from splitbrain.harness.running.planning._resolving.factories import needed_nodes
+from splitbrain.harness.running.planning._resolving.factories import first_workload, make, needed_nodes, offer_of
 from splitbrain.harness.running.planning._script import entries as script
 from splitbrain.harness.running.planning._targets import target_files
 from splitbrain.harness.running.planning.plan import NamedPart, Plan, PluginSpec
@@ -132,6 +133,10 @@ class Case:
     only in a regression test, whose runs must not violate them either. `wanted` is the number of clean runs needed to
     pass. `confidence` is the confidence level of the reported bound on the violation rate. `obstacle` is the reason why
     clean runs would prove nothing, if there is one.
+
+    `stated` names the fields of the plan that the search must keep; without it, the plan is only repeated. If the case
+    `is_sampled`, only runs of that plan count towards `wanted`. With `has_default_effort`, the search decides how many
+    further runs it makes.
     """
 
     name: str
@@ -145,6 +150,9 @@ class Case:
     is_regression: bool = False
     subject: str = ""
     obstacle: str = ""
+    stated: frozenset[str] | None = None
+    is_sampled: bool = False
+    has_default_effort: bool = False
 
     def plan_of(self, seed: int) -> Plan:
         """Returns the plan of one run. The seed of a regression test selects a variation, and keeps the faults."""
@@ -156,8 +164,11 @@ class Case:
         return f"{self.file}:{self.line}"
 
 
-def load(path: Path) -> list[Case]:
-    """Returns the cases of a claims file in order. Raises `PlanError` with one line per error."""
+def load(path: Path, *, cluster: str | None = None, seed: int | None = None) -> list[Case]:
+    """Returns the cases of a claims file in order. Raises `PlanError` with one line per error.
+
+    `cluster` and `seed` replace those of every claim, except in regression tests, which depend on their own.
+    """
     document = documents.read(path, _File)
     if not isinstance(document.value, dict):
         raise document.error("expected a mapping with a list of claims, such as {id: ..., target: raft, ...}")
@@ -169,7 +180,7 @@ def load(path: Path) -> list[Case]:
     cases: list[Case] = []
     for place, entry in enumerate(parsed.claims):
         try:
-            cases += _cases(_Claim(document, place, parsed.defaults, entry))
+            cases += _cases(_Claim(document, place, parsed.defaults, entry), cluster, seed)
         except PlanError as mistake:
             mistakes.append(mistake)
     mistakes += _doubled(document, parsed.claims)
@@ -234,7 +245,7 @@ class _Claim:
         return field in self.entry.model_fields_set or bool(self.defaults and field in self.defaults.model_fields_set)
 
 
-def _cases(claim: _Claim) -> Iterator[Case]:
+def _cases(claim: _Claim, cluster: str | None, seed: int | None) -> Iterator[Case]:
     targets: list[PluginSpec] = claim.value("target")
     regimes: list[list[PluginSpec]] = claim.value("nemeses")
     if not targets:
@@ -248,9 +259,12 @@ def _cases(claim: _Claim) -> Iterator[Case]:
     script.remember_lines(claim.value("script"), claim.document, claim.location("script"))
     regions.remember_lines(claim.value("regions"), claim.document, claim.location("regions"))
     passed_on = {name: claim.value(name) for name in Settings.model_fields if name not in _OWN and claim.is_set(name)}
+    if cluster not in (None, claim.value("cluster").name):
+        passed_on["cluster"] = cluster
+    passed_on["seed"] = claim.value("seed") if seed is None else seed
     for target, target_label in zip(targets, _labels(targets), strict=True):
         for regime, regime_label in zip(regimes, _regime_labels(regimes), strict=True):
-            fields = passed_on | {"target": target, "nemeses": regime, "seed": claim.value("seed")}
+            fields = passed_on | {"target": target, "nemeses": regime}
             words = [claim.entry.id]
             words += [target_label] if len(targets) > 1 else []
             words += [regime_label] if len(regimes) > 1 else []
@@ -268,7 +282,8 @@ def _regression(claim: _Claim, name: str, target: PluginSpec) -> Case:
     case = _case(claim, name, dict(plan) | {"nodes": needed_nodes(plan.target) or plan.nodes})
     checked = case.plan.model_copy(update={"expect": plan.expect})
     obstacle = older_regressions.obstacle(checked, plan.nodes, file)
-    return replace(case, plan=checked, is_regression=True, subject=claim.entry.subject, obstacle=obstacle)
+    unsearched = replace(case, stated=None, has_default_effort=False)
+    return replace(unsearched, plan=checked, is_regression=True, subject=claim.entry.subject, obstacle=obstacle)
 
 
 def _case(claim: _Claim, name: str, fields: Mapping[str, Any]) -> Case:
@@ -279,6 +294,9 @@ def _case(claim: _Claim, name: str, fields: Mapping[str, Any]) -> Case:
         field = str(error["loc"][0]) if error["loc"] else "id"
         raise claim.error(f"{field}: {error['msg'].removeprefix('Value error, ')}", field) from None
     expect = Expectation.parse(claim.entry.expect)
+    stated = frozenset(plan.model_fields_set - {"seed"})
+    if "workload" not in stated:
+        plan = plan.model_copy(update={"workload": _default_workload(plan, expect)})
     try:
         experiment = resolve(plan.model_copy(update={"expect": [claim.entry.expect, *plan.expect]}))
         if plan.script:
@@ -287,7 +305,8 @@ def _case(claim: _Claim, name: str, fields: Mapping[str, Any]) -> Case:
         if isinstance(problem, PlanError) and problem.file == claim.document.file:
             raise
         raise claim.error(str(problem), *(problem.fields or ("expect",))) from None
-    exact = not claim.is_set("confidence") or "seeds" in claim.entry.model_fields_set
+    is_sampled = claim.is_set("confidence") or claim.is_set("rate")
+    exact = not is_sampled or "seeds" in claim.entry.model_fields_set
     wanted = claim.value("seeds") if exact else runs_for(claim.value("confidence"), claim.value("rate"))
     return Case(
         name,
@@ -298,7 +317,27 @@ def _case(claim: _Claim, name: str, fields: Mapping[str, Any]) -> Case:
         expect,
         wanted,
         claim.value("confidence"),
+        stated=stated,
+        is_sampled=is_sampled,
+        has_default_effort=is_sampled or not claim.is_set("seeds"),
     )
+
+
+def _default_workload(plan: Plan, expect: Expectation) -> PluginSpec:
+    """Returns the target's first workload, as `run` does, unless only the plan's default one suits the expectation."""
+    try:
+        offer = offer_of(plan.target)
+        first = PluginSpec(name=first_workload(plan.target))
+        listed = [
+            make("workloads", workload, concurrency=plan.concurrency).expectations
+            for workload in (first, plan.workload)
+        ]
+    except UsageError:
+        return plan.workload  # `resolve` reports the error with its field
+    suits_first, suits_default = (plugins.spelled("checkers", expect.name) in names for names in listed)
+    if suits_default and not suits_first and offer.can_run(plan.workload.name):
+        return plan.workload
+    return first
 
 
 def _regime_labels(regimes: Sequence[Sequence[PluginSpec]]) -> list[str]:

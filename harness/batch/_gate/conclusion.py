@@ -21,7 +21,8 @@ def conclude(answer: dict[str, Any], *, is_baseline_strict: bool, tolerates_inco
     decided_something = len(undecided) < len(answer["cases"])
     if tolerates_inconclusive and decided_something:
         for case in undecided:
-            case["tolerated"] = True
+            if not case.get("outages"):  # a system that has stopped for good is more than a lack of evidence
+                case["tolerated"] = True
     if is_baseline_strict:
         answer["objections"] += [_against(entry) for entry in answer["baseline"] if entry["state"] in _NEEDS_AN_EDIT]
     _decide(answer)

@@ -10,6 +10,7 @@ from enum import StrEnum
 from pathlib import Path
 from typing import Any, Protocol
 
+from splitbrain.harness.batch._gate import severity, unclaimed
 from splitbrain.harness.batch._known_failures import objections
 from splitbrain.harness.batch._known_failures.known_failure import subject_of
 from splitbrain.harness.batch._workers.spending import process_cpu_s
@@ -90,6 +91,9 @@ class Judged:
     """True if data is missing, but the claim passed because indeterminate operations may explain the loss."""
     is_outage: bool = False
     outdated: str = ""
+    lacking: RunResult | None = None
+    """The result that the run would have without its violations, if it lacks the coverage for a pass."""
+    severity: Mapping[str, float] = field(default_factory=dict, hash=False)
 
     @property
     def result(self) -> RunResult:
@@ -122,6 +126,8 @@ class JudgedRun:
     logged: Mapping[str, str] = field(default_factory=dict)
     is_abandoned: bool = False
     """True if the run reached the caller's limit of CPU time, and says nothing about the target."""
+    unclaimed: tuple[Violation, ...] = ()
+    """The violations of default claims that were not among the expectations, such as crashes."""
 
     @classmethod
     def of_exception(cls, seed: int, done: Done) -> JudgedRun:
@@ -191,7 +197,9 @@ def run_and_judge(
         if violated:
             judged = tuple(_violating(violated, test, outcome) for test in judged)
         logged = study(outcome) if study else {}
-        if not is_abandoned and keeping.wants(outcome, judged):
+        others = _unclaimed(outcome) if subjects is None else ()
+        is_wanted = keeping.wants(outcome, judged) or (others and keeping is not Keep.NONE)
+        if is_wanted and not is_abandoned:
             outcome = _saved(run, outcome, replays=study is None)
     return JudgedRun(
         seed=plan.seed,
@@ -208,6 +216,7 @@ def run_and_judge(
         cpu_s=process_cpu_s() - began_cpu_s + nodes_cpu_s,
         logged=logged,
         is_abandoned=is_abandoned,
+        unclaimed=others,
     )
 
 
@@ -250,19 +259,44 @@ def _saved(run: Launch, outcome: Outcome, *, replays: bool) -> Outcome:
 
 
 def _judged(claim: ClaimVerdict, negated: bool, outcome: Outcome) -> Judged:
-    sightings = tuple(
-        Violation(
-            anomaly.type,
-            anomaly.message,
-            _witness(outcome, anomaly),
-            subject_of(anomaly.details),
-            causes_of(anomaly.details),
-        )
-        for anomaly in _retained(claim.anomalies)
-    )
+    sightings = tuple(_violation(anomaly, outcome) for anomaly in _retained(claim.anomalies))
     is_excused = claim.verdict is Verdict.PASS and bool(claim.stats.get(EXCUSED))
     outdated = claim.stats.get(OUTDATED, "")
-    return Judged(claim.id, negated, claim.verdict, claim.why, sightings, is_excused, claim.is_outage, outdated)
+    return Judged(
+        claim.id,
+        negated,
+        claim.verdict,
+        claim.why,
+        sightings,
+        is_excused,
+        claim.is_outage,
+        outdated,
+        lacking=_lacking(claim),
+        severity=severity.of_run(claim),
+    )
+
+
+def _unclaimed(outcome: Outcome) -> tuple[Violation, ...]:
+    """Returns one violation for each node and cause."""
+    distinct: dict[object, Violation] = {}
+    for anomaly in unclaimed.anomalies_of(outcome):
+        subject = subject_of(anomaly.details) or str(anomaly.details.get("node", ""))
+        causes = causes_of(anomaly.details)
+        violation = Violation(anomaly.type, anomaly.message, (), subject, causes)
+        distinct.setdefault((anomaly.type, subject, causes), violation)
+    return tuple(distinct.values())
+
+
+def _lacking(claim: ClaimVerdict) -> RunResult | None:
+    if claim.coverage.get("complete", True):
+        return None
+    why = f"too little was tested: {claim.coverage['why']}"
+    return RunResult(Verdict.INCONCLUSIVE, why, is_outage=bool(claim.coverage.get("outage")))
+
+
+def _violation(anomaly: Anomaly, outcome: Outcome) -> Violation:
+    details = anomaly.details
+    return Violation(anomaly.type, anomaly.message, _witness(outcome, anomaly), subject_of(details), causes_of(details))
 
 
 def _retained(anomalies: Sequence[Anomaly]) -> list[Anomaly]:

@@ -25,7 +25,7 @@ from splitbrain.harness.batch.campaign._results.log_notes import Examples
 from splitbrain.harness.batch.campaign._results.reached import Reached
 from splitbrain.harness.batch.campaign._search.aims import Aims
 from splitbrain.harness.batch.campaign._search.chooser import Chooser
-from splitbrain.harness.batch.campaign._search.deadline import default_recovery_s
+from splitbrain.harness.batch.campaign._search.deadline import with_deadline
 from splitbrain.harness.batch.campaign._search.effects import Effects, EffectsObserver
 from splitbrain.harness.batch.campaign._search.experiments import USUAL_LOAD
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
@@ -246,7 +246,7 @@ class Runner:
 
     def _recovery_s(self, plan: Plan) -> float:
         declared_s = max((one.recovery_s or 0 for one in self._menus if one.target.name == plan.target.name), default=0)
-        return plan.recovery or max(default_recovery_s(declared_s), 2 * plan.settle)
+        return with_deadline(plan, declared_s).recovery
 
     def _results(self, begin_next: Callable[[], bool]) -> Iterator[Done]:
         def waits() -> None:

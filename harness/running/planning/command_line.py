@@ -21,11 +21,16 @@ _WITH_FLAGS = {*_PLUGINS, *_SIMPLE, *_DURATIONS, *_SWITCHES, "value_size", "quot
 """The fields that the command line can express, or that follow from the target. Any other setting needs the file."""
 
 
-def command(plan: Plan) -> str:
-    """Returns the shortest command line that reproduces the plan. Uses `--plan` if flags cannot express the plan."""
-    words = list(_words(plan))
-    repeated = shlex.join(["splitbrain", "run", *words])
-    return repeated if _fits_in_flags(plan) else "splitbrain run --plan plan.yaml   # from this run's directory"
+def command(plan: Plan, folder: str = "") -> str:
+    """Returns the shortest command line that reproduces the plan.
+
+    If flags cannot express the plan, the command names the plan file in the run's directory, `folder`.
+    """
+    if _fits_in_flags(plan):
+        return shlex.join(["splitbrain", "run", *_words(plan)])
+    if folder:
+        return shlex.join(["splitbrain", "run", "--plan", f"{folder}/plan.yaml"])
+    return "splitbrain run --plan plan.yaml   # from this run's directory"
 
 
 def _words(plan: Plan) -> Iterator[str]:

@@ -63,7 +63,7 @@ _SUBJECTS = {
 
 def judge(experiment: Experiment, history: History, logs: Path) -> tuple[list[ClaimVerdict], list[str]]:
     """Returns the verdicts on the experiment's claims and the default claims, and the accompanying notes."""
-    defaults = _defaults(experiment, history)
+    defaults = applicable(experiment, history)
     verdicts = replace(experiment, claims=[*experiment.claims, *defaults]).judge(history, logs)
     target = experiment.target
     if advice := guessed_client.advice(target, history):
@@ -95,7 +95,8 @@ def _stayed_down(anomaly: Anomaly) -> bool:
     return anomaly.type == NO_RECOVERY and bool(anomaly.details.get("down"))
 
 
-def _defaults(experiment: Experiment, history: History) -> list[Claim]:
+def applicable(experiment: Experiment, history: History) -> list[Claim]:
+    """Returns the default claims about which a run has recorded something, and which no other claim replaces."""
     plan, target = experiment.plan, experiment.target
     recorded = {_SUBJECTS[op.f] for op in nemesis_ops(history) if op.f in _SUBJECTS}
     if not probes.bound_s(experiment):  # the probes only supplied evidence for the other claims

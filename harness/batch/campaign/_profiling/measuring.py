@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Generator, Sequence
 from dataclasses import replace
-from typing import Any
+from typing import Any, NamedTuple
 
 from splitbrain.harness.batch._gate.judged_run import Observe
 from splitbrain.harness.batch.campaign._costs.sizing import MEASURING_MAX, cost_s
@@ -36,30 +36,50 @@ _QUIET = RandomSchedule(
 )
 
 
-def measure(menu: SearchSpace, first_seed: int, execute: Execute, try_out: Execute | None = None) -> Profile:
-    """Runs workloads without faults, and then one probe with faults. Returns what these runs showed.
+class Batch(NamedTuple):
+    """Plans to run with `Instruments`. The failure of a trial is no finding: the target may not accept its requests."""
 
-    The first run shows what a run costs, and thereby which of the others the campaign can afford. `try_out` runs plans
-    whose failure is no finding, because the target may not accept their requests.
+    plans: Sequence[Plan]
+    is_trial: bool = False
+
+
+def measure(menu: SearchSpace, first_seed: int, execute: Execute, try_out: Execute | None = None) -> Profile:
+    """Executes the measuring runs, and returns what they showed. Without `try_out`, the trials are omitted."""
+    batches = measuring_runs(menu, first_seed)
+    batch = next(batches)
+    while True:
+        run = try_out if batch.is_trial else execute
+        seen = run(batch.plans, Instruments) if run else [None] * len(batch.plans)
+        try:
+            batch = batches.send(seen)
+        except StopIteration as end:
+            profile: Profile = end.value
+            return profile
+
+
+def measuring_runs(space: SearchSpace, first_seed: int) -> Generator[Batch, Sequence[Readings | None], Profile]:
+    """Yields workloads without faults, and then one probe with faults. The caller sends the readings of each batch.
+
+    The first run shows what a run costs, and thereby which of the others the search can afford.
     """
-    space = menu
     quiet = [_without_faults(space, workload, first_seed) for workload in _workloads(space)]
-    readings: list[Readings] = list(filter(None, execute(quiet[:1], Instruments)))
+    seen = yield Batch(quiet[:1])
+    readings = list(filter(None, seen))
     profile = profile_of(readings, first_seed)
     budget = _Budget(profile, spent=sum(run.spent.total for run in readings if run.spent))
     if not (readings and _are_workloads_alike(space, profile)):
         # Half of the budget is left for the probe, which shows more than another workload does.
-        others = budget.affordable(quiet[1:], share=0.5)
-        readings += filter(None, execute(others, Instruments))
+        seen = yield Batch(budget.affordable(quiet[1:], share=0.5))
+        readings += filter(None, seen)
         profile = profile_of(readings, first_seed)
     if not readings:
         return profile
-    probes = budget.affordable(_probes(space, profile, budget.left))
-    profile = profile_of([*readings, *filter(None, execute(probes, Instruments))], first_seed)
-    if try_out and space.runs_programs and not groups_of(space, profile):
+    seen = yield Batch(budget.affordable(_probes(space, profile, budget.left)))
+    profile = profile_of([*readings, *filter(None, seen)], first_seed)
+    if space.runs_programs and not groups_of(space, profile):
         large = budget.affordable([_with_large_values(plan) for plan in quiet if _has_large_values(space, plan)])
-        seen = zip(large, try_out(large, Instruments), strict=True)
-        working = tuple(plan.workload.name for plan, run in seen if run and run.is_flawless)
+        seen = yield Batch(large, is_trial=True)
+        working = tuple(plan.workload.name for plan, run in zip(large, seen, strict=True) if run and run.is_flawless)
         profile = profile.model_copy(update={"large_values": working})
     return profile
 

@@ -51,7 +51,7 @@ def summary(seed: int, plan: Plan, done: Done, runs_root: Path) -> Run:
         failures=tuple(islice(_failures(plan, found.judged), ITEMS_MAX)),
         problem=problem[:MESSAGE_CHARS_MAX] if done.result else problem[-MESSAGE_CHARS_MAX:],  # a traceback's end
         folder=Path(found.folder).relative_to(runs_root).as_posix() if found.folder else "",
-        command=_command(plan, found.folder) if found.folder else "",
+        command=command_line.command(plan, found.folder) if found.folder else "",
         ops=found.ops,
         wall_s=round(found.wall_s, 3),
         at_s=round(time.time(), 3),
@@ -90,12 +90,3 @@ def _as_one_outage(sightings: Sequence[Violation]) -> Sequence[Violation]:
         return sightings
     outage = next(sighting for sighting in sightings if sighting.anomaly in OUTAGES)
     return [replace(outage, causes=()), *(other for other in sightings if other.anomaly not in OUTAGES)]
-
-
-def _command(plan: Plan, folder: str) -> str:
-    """Returns the command that replays a run.
-
-    The command names the saved plan file if flags cannot express the plan.
-    """
-    command = command_line.command(plan)
-    return f"splitbrain run --plan {folder}/plan.yaml" if "--plan" in command else command

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from itertools import chain
 from typing import Any
 
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
@@ -144,6 +145,12 @@ class Chooser:
     def scopes(self) -> list[Scope]:
         """Returns what the search of each target can try."""
         return [scope_of(target.candidates) for target in self._targets]
+
+    def schedule_names(self) -> list[str]:
+        """Returns the names of the schedules that suit a target without losing their point."""
+        of_parts = (candidates for target in self._targets for candidates in target.candidates.first.values())
+        whole = (candidate for candidate in chain(*of_parts) if not candidate.draft.breaks_combination)
+        return list(dict.fromkeys(candidate.part[0] for candidate in whole))
 
     def needs(self, seed: int) -> int:
         """Returns a seed `n` such that every run with a seed below `n` must finish before `plan(seed)` is called."""

@@ -66,6 +66,11 @@ class Draft:
         return self.has_stand_in or bool(self.dropped)
 
     @property
+    def breaks_combination(self) -> bool:
+        """Whether one of several faults that were to act together is left out."""
+        return bool(self.dropped) and isinstance(self.schedule, RandomSchedule) and self.schedule.about is None
+
+    @property
     def can_be_harsh(self) -> bool:
         """Whether the run may have slow conditions and many clients, because none of its claims depends on timing."""
         return not any(map(is_timed, self.checked))

@@ -32,7 +32,9 @@ def loads(target: Target, workload: str) -> list[dict[str, Any]]:
     ]
     combined = (a | b | c for a, b, c in product(*([{}, *some] for some in candidates)))
     return [
-        options for options in combined if not options or _accepted(target, PluginSpec(name=workload, options=options))
+        options
+        for options in combined
+        if not options or is_accepted(target, PluginSpec(name=workload, options=options))
     ]
 
 
@@ -42,7 +44,7 @@ def revealing(target: Target, workload: str) -> list[dict[str, Any]]:
     A workload lists options there if its default load can hide a kind of defect.
     """
     listed = getattr(make("workloads", PluginSpec(name=workload), concurrency=CLIENTS), "revealing", ())
-    return [dict(one) for one in listed if _accepted(target, PluginSpec(name=workload, options=one))]
+    return [dict(one) for one in listed if is_accepted(target, PluginSpec(name=workload, options=one))]
 
 
 def detected(workload: str) -> tuple[str, ...]:
@@ -50,9 +52,10 @@ def detected(workload: str) -> tuple[str, ...]:
     return tuple(getattr(make("workloads", PluginSpec(name=workload), concurrency=CLIENTS), "detects", ()))
 
 
-def _accepted(target: Target, part: PluginSpec) -> bool:
+def is_accepted(target: Target, part: PluginSpec, clients: int = CLIENTS) -> bool:
+    """Returns whether both the workload and the target accept the workload's options."""
     try:
-        made = make("workloads", part, concurrency=CLIENTS)
+        made = make("workloads", part, concurrency=clients)
         if isinstance(target, MeetsWorkload):
             target.meet(made)
     except UsageError:

@@ -43,6 +43,8 @@ class Permitted:
 
     def injectable(self, fault: PluginSpec) -> PluginSpec | None:
         """Returns the fault in a form that the cluster and the target support, whatever the claim says, or None."""
+        if not self.space.admits(fault):
+            return None
         options = {name: value for name, value in fault.options.items() if value != []}
         any_size = {name: value for name, value in options.items() if name != "grudges"}  # the defaults fit any size
         forms = (PluginSpec(name=fault.name, options=form) for form in (options, any_size))

@@ -11,7 +11,7 @@ from typing import Literal, NamedTuple
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._schedules import groups_of
 from splitbrain.harness.batch.campaign._search.drafting import Draft
-from splitbrain.harness.batch.campaign._search.schedule import RandomSchedule, TrialSchedule
+from splitbrain.harness.batch.campaign._search.schedule import TrialSchedule
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.contracts._load.traits import traits_of
 
@@ -138,7 +138,6 @@ def likelihood(space: SearchSpace, kind: Kind, draft: Draft) -> float:
         value *= _OWN_LOAD
     if draft.has_stand_in:
         value *= _STAND_IN
-    is_combination = isinstance(schedule, RandomSchedule) and schedule.about is None
     for _ in draft.dropped:
-        value *= _DROPPED_OF_COMBINATION if is_combination else _DROPPED_OTHERWISE
+        value *= _DROPPED_OF_COMBINATION if draft.breaks_combination else _DROPPED_OTHERWISE
     return value

@@ -12,7 +12,7 @@ from splitbrain.harness.running.planning.plan import PluginSpec
 
 def fits(schedule: ScriptedSchedule, bounds: Bounds) -> bool:
     """Returns whether the user has left the times of faults open, and the load long enough for the script."""
-    if bounds.interval_s:
+    if bounds.interval_s or any(episode.fault.name in bounds.paced for episode in schedule.script):
         return False
     return bounds.time_s is None or all(episode.end_s <= bounds.time_s for episode in schedule.script)
 

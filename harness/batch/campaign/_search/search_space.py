@@ -40,7 +40,8 @@ class Bounds:
 
     A setting that is None is chosen at random. The workload is chosen at random if `workloads` is empty. `families`
     lists fault families or nemesis packages; an empty tuple disables faults. `time_s` is the load duration.
-    `interval_s` is the mean time between nemesis events. `regions` is the field of that name of every plan.
+    `interval_s` is the mean time between nemesis events. `regions` is the field of that name of every plan. `paced`
+    lists the fault families whose timing the caller sets in each plan.
     """
 
     cluster: str = "sim"
@@ -50,6 +51,7 @@ class Bounds:
     time_s: float | None = None
     interval_s: float | None = None
     regions: _regions.Regions = field(default_factory=dict, hash=False)
+    paced: tuple[str, ...] = ()
 
     def to_json(self) -> dict[str, Any]:
         """Returns the bounds as JSON for the campaign record. Omits settings that the campaign chooses at random."""
@@ -73,7 +75,8 @@ class SearchSpace:
     cluster, and `schedules` are those for replicated groups. `system` has the nodes and their roles, if the number of
     nodes is fixed. `detects` maps each workload to the symptoms that it detects well. `claims` are the claims that
     must hold, and `timed` has the fault families of those that depend on timing. `can_inject` tells whether a fault
-    is possible with a number of nodes, and `refusal` gives the reason if it is not.
+    is possible with a number of nodes, and `refusal` gives the reason if it is not. `admits` tells whether the
+    caller has left open what a fault's options choose.
     """
 
     target: PluginSpec
@@ -97,6 +100,7 @@ class SearchSpace:
     large_values: Sequence[str] = ()
     can_inject: Callable[[PluginSpec, int], bool] = field(default=lambda fault, nodes: True)
     refusal: Callable[[PluginSpec, int], str] = field(default=lambda fault, nodes: "")
+    admits: Callable[[PluginSpec], bool] = field(default=lambda fault: True)
 
     @property
     def runs_programs(self) -> bool:
@@ -126,13 +130,17 @@ def nodes_min(family: str) -> int:
     return max(description.nodes_min, 2 if description.has(Effect.PAUSES) else 1)
 
 
-def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
-    """Returns a target's search space.
+def menu(
+    asked: PluginSpec, bounds: Bounds, *, only: Claim | None = None, cluster: PluginSpec | None = None
+) -> SearchSpace:
+    """Returns a target's search space. `only` replaces its claims and trials, and `cluster` adds the cluster's options.
 
     Raises `UnknownName`, `Unsupported` or `UsageError` if nothing can be tested within the bounds.
     """
     target: Target = make("targets", asked)
-    offer = Offer.of(asked, target)
+    own_offer = Offer.of(asked, target)
+    offer = replace(own_offer, claims=[only], trials=()) if only else own_offer
+    cluster = cluster or PluginSpec(name=bounds.cluster)
     bounds = replace(bounds, workloads=tuple(map(offer.named, bounds.workloads)))
     if needed := offer.nodes_needed:
         bounds = replace(bounds, nodes=bounds.nodes or needed)
@@ -142,7 +150,7 @@ def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
     named = None if bounds.families is None else _expanded(bounds.families)
     for workload in bounds.workloads:
         offer.require(workload, asked.name)
-    missing = _missing(target, offer, bounds.cluster, named)
+    missing = _missing(target, offer, cluster, named)
     if named and (impossible := [name for name in named if name in missing]):
         raise Unsupported(f"cluster {bounds.cluster} cannot inject {impossible[0]}: {missing[impossible[0]]}")
     names = OfTarget(target).node_names or numbered(bounds.nodes or 0)
@@ -162,8 +170,8 @@ def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
     trials = offer.trials
     if bounds.nodes == 2:
         trials = tuple(map(_with_default_grudges, trials))
-    cluster = cluster_class(PluginSpec(name=bounds.cluster), target)
-    injectable = _Injectable(target, cluster.probe(), bounds.regions)
+    cluster_type = cluster_class(cluster, target)
+    injectable = _Injectable(target, cluster_type.probe(), bounds.regions)
     return SearchSpace(
         asked,
         bounds,
@@ -175,13 +183,13 @@ def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
         recovery_s=OfTarget(target).recovery_s or None,
         revealing={workload: revealing(target, workload) for workload in regimes},
         timed={name: [covered(one.nemeses, named or ()) for one in claims[name] if is_timed(one)] for name in regimes},
-        variants=[one for one in OfTarget(target).variants if _keeps_claims(offer, asked, one)],
-        cluster=cluster,
+        variants=[one for one in OfTarget(target).variants if _keeps_claims(own_offer, asked, one)],
+        cluster=cluster_type,
         system=system,
         detects={workload: detected(workload) for workload in regimes},
         claims=[claim for name in regimes for claim in claims[name]],
         is_standalone=bool(offer.standalone) and not bounds.nodes,
-        reuses_disks=OfTarget(target).reuse_disks and issubclass(cluster, SupervisedCluster),
+        reuses_disks=OfTarget(target).reuse_disks and issubclass(cluster_type, SupervisedCluster),
         large_values=[name for name in large_values.workloads_of(target) if name in regimes],
         can_inject=injectable,
         refusal=injectable.refusal,
@@ -294,14 +302,14 @@ def _regimes(
     return [()] if promised and not named else []
 
 
-def _missing(target: Target, offer: Offer, cluster: str, named: Collection[str] | None) -> dict[str, str]:
+def _missing(target: Target, offer: Offer, cluster: PluginSpec, named: Collection[str] | None) -> dict[str, str]:
     """Returns the reason why each unusable fault family cannot be injected.
 
     Only the families in the target's claims and in `named` are considered.
     """
-    capabilities = cluster_class(PluginSpec(name=cluster), target).probe()
+    capabilities = cluster_class(cluster, target).probe()
     if reason := capabilities.get("available"):
-        raise Unsupported(f"cluster {cluster} cannot be used here: {reason}")
+        raise Unsupported(f"cluster {cluster.name} cannot be used here: {reason}")
     found = {}
     for family in sorted(_claimed(offer) | set(named or ())):
         nemesis = make("nemeses", PluginSpec(name=family))

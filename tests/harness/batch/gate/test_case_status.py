@@ -99,7 +99,7 @@ def test_a_known_limit_passes_when_it_shows_and_is_never_failed_by_its_absence()
     assert case.shown is not None
     case = after(standing({"not": "linearizable"}), UNSURE, UNSURE, UNSURE)
     assert (case.verdict, case.wants) == (Verdict.INCONCLUSIVE, 0)
-    assert case.why == "expected a violation of linearizable, but found none in 3 runs: under 64 % of runs show one"
+    assert case.why == "expected a violation of linearizable, but found none in 3 runs"
 
 
 def test_a_budget_that_ran_out_is_told_with_what_is_known() -> None:

@@ -83,22 +83,19 @@ def test_an_accepted_violation_lets_the_other_seeds_be_tried(tmp_path: Path) -> 
 
 
 def test_the_heaviest_faults_come_first_and_every_regime_once_before_any_twice(tmp_path: Path) -> None:
-    order: list[tuple[str, int]] = []
+    order: list[str] = []
     claims = (
-        "  - {id: light, target: raft, expect: linearizable, nemeses: []}\n",
+        "  - {id: light, target: paxos, expect: linearizable, nemeses: []}\n",
         "  - {id: heavy, target: raft, expect: linearizable, nemeses: [partition, kill]}\n",
     )
 
     def watch(_standings: object, plans: object) -> None:
-        for plan in plans:  # type: ignore[attr-defined]
-            step = ("heavy" if plan.nemeses else "light", plan.seed)
-            if step not in order:
-                order.append(step)
+        order.extend(plan.target.name for plan in plans)
 
     gate_scheduler.run_cases(
         cases(tmp_path, *claims), Settings(runs_root=tmp_path / "runs", workers=1, budget_s=3600), watch
     )
-    assert order[:3] == [("heavy", 0), ("light", 0), ("heavy", 1)]
+    assert order[:4] == ["raft", "paxos", "raft", "paxos"]
 
 
 def test_all_folders_are_kept_on_request(tmp_path: Path) -> None:

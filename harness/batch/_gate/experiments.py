@@ -1,0 +1,59 @@
+"""What the runs of one case have tried, and what they have not."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+
+from splitbrain.harness.batch._gate.runs import PlannedRun, Purpose
+
+_NAMES_SHOWN = 3
+"""The number of schedules that the gate's line names in each list. The JSON output has them all."""
+
+
+@dataclass(slots=True)
+class Experiments:
+    """The clean runs of a case.
+
+    Attributes:
+        schedules: The schedules that suit the case.
+        unsearchable: The reason why the search cannot make plans for the case, if any.
+        searched: The schedule of each clean run of the search.
+        families: The fault families of the clean runs.
+        has_ended: Whether the search has made its default effort.
+    """
+
+    schedules: Sequence[str] = ()
+    unsearchable: str = ""
+    searched: list[str] = field(default_factory=list)
+    families: set[str] = field(default_factory=set)
+    has_ended: bool = False
+
+    def add_clean(self, run: PlannedRun) -> None:
+        self.families.update(run.plan.families)
+        if run.purpose is Purpose.SEARCHED:
+            self.searched.append(run.schedule)
+
+    @property
+    def tried(self) -> list[str]:
+        return [name for name in dict.fromkeys(self.searched) if name in self.schedules]
+
+    @property
+    def untried(self) -> list[str]:
+        return [name for name in self.schedules if name not in self.searched]
+
+    def clauses(self) -> list[str]:
+        """Returns the parts of the gate's line that describe the search."""
+        if self.unsearchable:
+            return [f"not searched: {self.unsearchable}"]
+        if self.searched and not self.schedules:
+            return ["tried only the stated faults, under several loads"]
+        clauses = [f"tried {_abridged(self.tried)}"] if self.tried else []
+        if self.untried:
+            clauses.append(f"not tried: {_abridged(self.untried)}")
+        return clauses
+
+
+def _abridged(names: Sequence[str]) -> str:
+    omitted = len(names) - _NAMES_SHOWN
+    return ", ".join(names[:_NAMES_SHOWN]) + (f" and {omitted} more" if omitted > 0 else "")

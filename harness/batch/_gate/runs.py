@@ -1,0 +1,46 @@
+"""The kinds of run in a gate."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from enum import Enum, auto
+from typing import Any
+
+from splitbrain.harness.running.planning.plan import Plan
+
+
+class Purpose(Enum):
+    REPLAY = auto()
+    """A plan that failed in the previous gate."""
+    WRITTEN = auto()
+    """The claim's plan as it is written. Only these runs are independent samples, which support a confidence."""
+    MEASURING = auto()
+    """A short run from which the search learns the system. Only a violation counts."""
+    TRIAL = auto()
+    """A measuring run in which the claim need not hold."""
+    SEARCHED = auto()
+    """A plan that the search has chosen."""
+
+    @property
+    def measures(self) -> bool:
+        return self in (Purpose.MEASURING, Purpose.TRIAL)
+
+
+@dataclass(frozen=True, slots=True)
+class PlannedRun:
+    """A run of a gate.
+
+    Attributes:
+        seed: The number that identifies the run. The plan of a regression test has another seed.
+        schedule: The name of the search's schedule, if any.
+        choice: What the search chose, as JSON, so that the next gate can replay it.
+        ends_search: Whether the default effort of the search has been made with this run.
+    """
+
+    purpose: Purpose
+    seed: int
+    plan: Plan
+    schedule: str = ""
+    choice: Mapping[str, Any] | None = None
+    ends_search: bool = False

@@ -1,0 +1,137 @@
+"""Applies the search of a campaign to one claim of a gate.
+
+The search learns only where faults took effect, and no verdicts. The plans of a claim therefore do not depend on the
+other claims that share its runs, or on the baseline.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from splitbrain.harness.batch._gate.claims_file import SEEDS
+from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun
+from splitbrain.harness.batch._gate.runs import PlannedRun, Purpose
+from splitbrain.harness.batch._gate.stated import Stated
+from splitbrain.harness.batch._workers.worker_processes import Done
+from splitbrain.harness.batch.campaign._costs.sizing import cost_s
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
+from splitbrain.harness.batch.campaign._recording.run_summary import summary
+from splitbrain.harness.batch.campaign._search.chooser import Chooser
+from splitbrain.harness.batch.campaign._search.deadline import with_deadline
+from splitbrain.harness.batch.campaign._search.effects import Effects
+from splitbrain.harness.batch.campaign._search.loads import is_accepted
+from splitbrain.harness.batch.campaign._search.search_space import Bounds, SearchSpace, menu
+from splitbrain.harness.contracts.claims import Claim, Expectation
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.planning._resolving.factories import make
+from splitbrain.harness.running.planning.plan import Plan, PluginSpec
+
+_CLAIM = "claim"
+"""The ID under which the search knows the claim."""
+
+_WRITTEN_RUNS = SEEDS - 1.5
+"""The effort of a search, in runs of the claim's plan as it is written.
+
+With that plan's own run, the measuring runs and the search's last run, a claim costs about as much as `SEEDS` runs.
+"""
+
+_REAL_START_S = 10.0
+"""About the time in which a real cluster is created, started and removed."""
+
+
+def space_of(stated: Stated, expect: Expectation) -> SearchSpace:
+    """Returns what the search may choose for a claim. Raises `UsageError` if a plugin has no usable defaults."""
+    plan, workload = stated.plan, stated.plan.workload.name
+    bounds = Bounds(
+        cluster=plan.cluster.name,
+        workloads=(workload,),
+        families=() if stated.fixes_faults else tuple(plan.families),
+        nodes=plan.nodes if stated.fixes_nodes or expect.measures_time else None,
+        time_s=plan.time if stated.fixes_faults or "time" in stated.fields else None,
+        regions=plan.regions,
+        paced=stated.paced,
+    )
+    claim = Claim(_CLAIM, replace(expect, negated=False), workload, frozenset(plan.families))
+    space = replace(menu(plan.target, bounds, only=claim, cluster=plan.cluster), admits=stated.admits)
+    if expect.measures_time:  # its threshold, such as a share of all requests, refers to the usual mix
+        return replace(space, loads={workload: [{}]}, revealing={})
+    return space
+
+
+def runnable(plan: Plan, stated: Stated) -> Plan:
+    """Returns the plan with the claim's own workload, if the target or the workload rejects the chosen options."""
+    if is_accepted(make("targets", plan.target), plan.workload, plan.concurrency):
+        return plan
+    return plan.model_copy(update={"workload": stated.plan.workload, "concurrency": stated.plan.concurrency})
+
+
+class Search:
+    """The searched runs of one claim."""
+
+    def __init__(self, stated: Stated, space: SearchSpace, profile: Profile) -> None:
+        self._stated = stated
+        self._space = space
+        self._profile = profile
+        self._chooser = Chooser([space], {space.target.name: profile})
+        self._effort_left = _WRITTEN_RUNS * self._cost(stated.plan)
+        self._unfinished: set[int] = set()
+
+    @property
+    def schedules(self) -> list[str]:
+        """The names of the schedules that suit the claim. A claim with its own script has none."""
+        return [] if self._stated.fixes_faults else self._chooser.schedule_names()
+
+    @property
+    def is_spent(self) -> bool:
+        """Whether the runs so far make up the default effort."""
+        return self._effort_left <= 0
+
+    def can_choose(self, seed: int) -> bool:
+        """Returns whether the runs have ended on which the plan for a seed depends."""
+        needed = self._chooser.needs(seed)
+        return all(unfinished >= needed for unfinished in self._unfinished)
+
+    def choose(self, seed: int) -> PlannedRun:
+        chosen, _ = self._chooser.plan(seed)
+        chosen = with_deadline(chosen, self._space.recovery_s)
+        plan = runnable(self._stated.imposed_on(chosen), self._stated)
+        self._effort_left -= self._cost(plan)
+        self._unfinished.add(seed)
+        schedule, _ = self._chooser.candidate(seed).part
+        choice = _stored(chosen, self._stated)
+        return PlannedRun(Purpose.SEARCHED, seed, plan, schedule=schedule, choice=choice, ends_search=self.is_spent)
+
+    def learn(self, run: PlannedRun, result: JudgedRun) -> None:
+        without_verdicts = replace(result, judged=(Judged(_CLAIM, False, Verdict.PASS, ""),), folder="")
+        recorded = summary(run.seed, run.plan, Done(run, without_verdicts), Path())
+        self._chooser.accounted(recorded, result.seen or Effects())
+        self._unfinished.remove(run.seed)
+
+    def _cost(self, plan: Plan) -> float:
+        if plan.cluster.name == "sim":
+            return cost_s(plan, self._profile)
+        return _REAL_START_S + plan.time + plan.settle
+
+
+def _stored(chosen: Plan, stated: Stated) -> dict[str, Any]:
+    """Returns the search's choices as JSON. They omit the claim's own settings, which may hold secrets."""
+    variant = {name: value for name, value in chosen.target.options.items() if name not in stated.plan.target.options}
+    plan = chosen.model_copy(update={"target": PluginSpec(name=chosen.target.name, options=variant)})
+    return {"claim": stated.digest, "plan": plan.model_dump(mode="json")}
+
+
+def restored(choice: Mapping[str, Any], stated: Stated, expect: Expectation) -> Plan | None:
+    """Returns the plan of a stored choice for today's target, or None if the claim or the target no longer allow it."""
+    if choice.get("claim") != stated.digest:
+        return None
+    try:
+        plan = runnable(stated.imposed_on(Plan.model_validate(choice.get("plan"))), stated)
+        resolve(plan.model_copy(update={"expect": [expect.to_json()]}))
+    except (UsageError, ValueError):
+        return None
+    return plan

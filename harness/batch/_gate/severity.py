@@ -1,0 +1,67 @@
+"""How bad the violations of a claim are. Each figure is a mean over the claim's runs, and higher is worse."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from math import isfinite
+from statistics import fmean
+from typing import Any
+
+from splitbrain.harness.contracts.claims import Expectation
+from splitbrain.harness.judging.judge import ClaimVerdict
+from splitbrain.harness.running.planning._resolving.factories import checker_factory
+
+Severity = Mapping[str, float]
+
+_UNAVAILABLE, _VIOLATIONS = "unavailable", "violations"
+
+_SHARE_NOISE = 0.02
+"""The share of the requests that a fault costs if it ends a moment later."""
+
+_DURATION_FACTOR = 2
+"""Durations follow from the system's timers, so they vary little between seeds."""
+
+_COUNT_FACTOR = 3
+"""Counts depend on how many requests meet a fault, which can double between seeds."""
+
+
+def of_run(claim: ClaimVerdict) -> dict[str, float]:
+    """Returns the figures that the claim's checker declares, or else the number of violations that it reported."""
+    if (served := _number(claim.stats, ("judged", "share"))) is not None:
+        return {_UNAVAILABLE: 1 - served}
+    checker = checker_factory(Expectation.parse(claim.expect).name)
+    paths = {key: (key,) for key in getattr(checker, "figures", {}).values()} or getattr(checker, "measures", {})
+    figures = {name: value for name, path in paths.items() if (value := _number(claim.stats, path)) is not None}
+    return figures if paths else {_VIOLATIONS: len(claim.anomalies)}
+
+
+def _number(stats: Any, path: Sequence[str]) -> float | None:
+    for key in path:
+        stats = stats.get(key) if isinstance(stats, Mapping) else None
+    return float(stats) if isinstance(stats, int | float) and isfinite(stats) else None
+
+
+def mean(runs: Sequence[Severity]) -> dict[str, float]:
+    names = dict.fromkeys(name for run in runs for name in run)
+    return {name: round(fmean(run[name] for run in runs if name in run), 3) for name in names}
+
+
+def worsened(before: Severity, now: Severity) -> list[str]:
+    """Returns the names of the figures that are clearly worse."""
+    return [name for name, value in now.items() if name in before and value > _tolerated(name, before[name])]
+
+
+def _tolerated(name: str, value: float) -> float:
+    if name == _UNAVAILABLE:  # half as many requests more are lost, or half of the served ones
+        return value + min(value, 1 - value) / 2 + _SHARE_NOISE
+    if name.endswith(("_s", "_ms")):
+        return _DURATION_FACTOR * value
+    return _COUNT_FACTOR * value + 1
+
+
+def text(severity: Severity) -> str:
+    """Formats the figures, as in `20 % unavailable` or `lost_writes: 4.5 per run`."""
+    return ", ".join(
+        f"{100 * value:.3g} % unavailable" if name == _UNAVAILABLE else f"{name}: {value:g} per run"
+        for name, value in severity.items()
+    )

@@ -1,0 +1,165 @@
+"""Which runs a claim gets. The plans are made, but not executed."""
+
+import json
+from datetime import date
+from random import Random
+
+import pytest
+
+from splitbrain.harness.batch._gate import answer
+from splitbrain.harness.batch._gate.case_status import CaseStatus
+from splitbrain.harness.batch._gate.claims_file import load
+from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun
+from splitbrain.harness.batch._gate.runs import Purpose
+from splitbrain.harness.batch._gate.series import Series
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.planning._resolving.experiment import resolve
+
+TODAY = date(2027, 1, 15)
+FAULTS = ["partition", "kill", "pause"]
+
+
+@pytest.fixture
+def play(tmp_path):
+    """Returns a function that plays a gate whose runs end in a random order. It returns the status and the runs."""
+
+    def played(verdict_of=lambda run: Verdict.PASS, workers=1, previous=None, flags=None, **fields):
+        file = tmp_path / "claims.yaml"
+        file.write_text(json.dumps({"claims": [{"target": "raft", "expect": "linearizable", **fields}]}))
+        [case] = load(file, **flags or {})
+        standing = CaseStatus(case, (), TODAY)
+        record = json.loads(json.dumps(answer.document("", [previous], (), TODAY, 0))) if previous else {}
+        series = Series([standing], answer.broken_seeds(record), answer.broken_choices(record))
+        random, running, runs = Random(workers), [], []
+        for _ in range(1000):
+            if len(running) < workers and series.upcoming():
+                running.append(series.start())
+                runs.append(running[-1].planned)
+            elif running:
+                started = running.pop(random.randrange(len(running)))
+                judged = Judged("linearizable", False, verdict_of(started.planned), "a reason")
+                series.end(started, JudgedRun(started.planned.seed, (judged,), "", "", 1, 1.0, 1.0))
+        assert not standing.wants
+        return standing, runs
+
+    return played
+
+
+def searched(runs):
+    plans = [run.plan for run in runs if run.purpose is Purpose.SEARCHED]
+    assert plans
+    return plans
+
+
+def fails_from(seed):
+    return lambda run: Verdict.FAIL if run.seed >= seed else Verdict.PASS
+
+
+def test_an_open_claim_is_searched_within_its_faults(play):
+    standing, runs = play(nemeses=FAULTS)
+    assert runs[0].plan == standing.case.plan
+    assert {family for plan in searched(runs) for family in plan.families} == set(FAULTS)
+    assert {"deposed-leader", "failover", "rotation"} <= set(standing.experiments.tried)
+    assert (standing.verdict, standing.bound) == (Verdict.PASS, None)
+    assert "; tried " in standing.why
+    assert "confidence" not in standing.why
+
+
+def test_a_short_search_says_what_it_has_not_tried(play):
+    standing, _ = play(nemeses=FAULTS, seeds=2)
+    assert standing.why.startswith("2 clean runs; tried ")
+    assert "; not tried: " in standing.why
+
+
+STATEMENTS = {
+    "time": "9s",
+    "nodes": 4,
+    "timeout": "700ms",
+    "concurrency": 8,
+    "settle": "1s",
+    "recovery": 0,
+    "keep_quorum": True,
+    "arrivals": "fixed",
+}
+OPTIONS = [{}, {"interval": "3s"}, {"targets": ["n4"]}, {"when": "election"}]
+
+
+@pytest.mark.parametrize("seed", range(6))
+def test_whatever_a_claim_states_is_kept(play, seed):
+    random = Random(seed)
+    fields = {name: value for name, value in STATEMENTS.items() if random.random() < 0.5}
+    options = {family: random.choice(OPTIONS) for family in FAULTS}
+    plugins = {
+        "nemeses": [{"name": family, **stated} for family, stated in options.items()],
+        "workload": {"name": "register", "keys": 7},
+        "cluster": {"name": "sim", "latency_ms_max": 0.5},
+    }
+    standing, runs = play(seed=seed, seeds=12, **fields, **plugins)
+    for plan in searched(runs):
+        resolve(plan).cluster("run")
+        assert all(getattr(plan, name) == getattr(standing.case.plan, name) for name in fields)
+        assert (plan.workload.options["keys"], plan.cluster.options["latency_ms_max"]) == (7, 0.5)
+        for fault in plan.nemeses:
+            stated = options[fault.name]
+            assert stated.items() <= fault.options.items()
+            assert not stated or fault.options.get("when") == stated.get("when")
+            assert not ("targets" in stated and "grudges" in fault.options)
+        for entry in plan.script:
+            assert options[entry.family].keys() <= {"targets"}
+            assert options[entry.family].items() <= entry.options.items()
+
+
+def test_a_script_is_kept_under_other_loads(play):
+    standing, runs = play(script=[{"at": "1s", "lasts": "2s", "partition": {"targets": ["n5"]}}], seeds=6)
+    written = standing.case.plan
+    for plan in searched(runs):
+        assert (plan.script, plan.nemeses, plan.nodes, plan.time) == (written.script, [], 5, written.time)
+    assert len({plan.workload.options["rate"] for plan in searched(runs)}) > 1
+
+
+@pytest.mark.parametrize("verdict_of", [fails_from(6), fails_from(1000)], ids=["fails", "passes"])
+def test_the_result_does_not_depend_on_the_workers(play, verdict_of):
+    alone, runs_alone = play(verdict_of, nemeses=FAULTS)
+    together, runs_together = play(verdict_of, workers=12, nemeses=FAULTS)
+    assert (together.why, together.tried) == (alone.why, alone.tried)
+    assert runs_together[: len(runs_alone)] == runs_alone
+
+
+def test_a_rate_is_confirmed_by_runs_of_one_plan_and_is_searched_too(play):
+    standing, runs = play(nemeses=["partition"], rate=0.01)
+    samples = [run for run in runs if run.purpose is Purpose.WRITTEN]
+    assert len({run.seed for run in samples}) == standing.clean == 299
+    assert all(run.plan == standing.case.plan_of(run.seed) for run in samples)
+    assert standing.why.startswith("299 clean runs: under 1 % of runs violate it, at 95 % confidence; tried ")
+    assert play(fails_from(2), nemeses=["partition"], rate=0.01)[0].shown.choice
+
+
+def test_a_fault_without_a_clean_run_prevents_a_pass(play):
+    standing, _ = play(
+        lambda run: Verdict.INCONCLUSIVE if "pause" in run.plan.families else Verdict.PASS, nemeses=FAULTS
+    )
+    assert standing.verdict is Verdict.INCONCLUSIVE
+    assert standing.why.startswith("no clean run had pause")
+
+
+def test_the_plan_that_failed_is_replayed_first_on_the_new_build(play):
+    failed, runs = play(fails_from(3), target="raft:bug=votes-twice", nemeses=FAULTS)
+    repaired, [replay, *_] = play(previous=failed, flags={"seed": 500}, nemeses=FAULTS, seeds=2)
+    assert replay.plan.model_dump(exclude={"target"}) == runs[-1].plan.model_dump(exclude={"target"})
+    assert "bug" not in replay.plan.target.options
+    assert repaired.clean == 2
+
+
+def test_a_plan_is_not_replayed_for_a_claim_that_has_changed(play):
+    failed, _ = play(fails_from(3), nemeses=FAULTS)
+    _, [first] = play(previous=failed, nemeses=["clock"], seeds=1)
+    assert first.plan.families == ["clock"]
+
+
+def test_flags_replace_the_cluster_and_the_seed(play):
+    _, [run] = play(flags={"cluster": "docker", "seed": 40}, cluster={"sim": {"sync_ms_max": 9}}, seed=3, seeds=1)
+    assert (run.plan.cluster.plain(), run.plan.seed) == ("docker", 40)
+
+
+def test_the_default_workload_is_the_targets_own(play):
+    assert play(target="quorum", seeds=1)[0].case.plan.workload.name == "read-write"
