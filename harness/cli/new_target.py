@@ -16,7 +16,7 @@ import yaml
 from splitbrain.harness.cli import ci_job
 from splitbrain.harness.contracts import files, plugins
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.contracts.observations import EXIT_CODES, HEALTHY, NO_CRASH
+from splitbrain.harness.contracts.observations import EXIT_CODES, HEALTHY, NO_CRASH, WORKS_AGAIN
 from splitbrain.harness.running.planning._targets import target_files
 from splitbrain.harness.running.planning._targets.compose_starter import Starter
 
@@ -62,10 +62,11 @@ HTTP = """\
 
 CLAIMS = """\
 # splitbrain gate claims.yaml
-defaults: {{target: {name}.yaml, time: 10s, seeds: 5}}
+defaults: {{target: {name}.yaml, time: 10s, seeds: 5, nemeses: [[partition], [kill, power]]}}
 claims:
-  - {{id: latest-value, nemeses: [{{name: partition, interval: 2s}}], expect: linearizable}}
-  - {{id: survives-kills, nemeses: [{{name: kill, interval: 2s}}], expect: linearizable}}
+  - linearizable
+  - no-crash
+  - works-again
 """
 
 COMPOSE = """
@@ -150,7 +151,7 @@ def _compose_claims(name: str, faults: Sequence[str], expectations: Sequence[str
 
     def entries(checkers: Sequence[str]) -> list[str]:
         return [
-            f"- {{id: {expect}-after-{fault}, nemeses: [{{name: {fault}, interval: 2s}}], expect: {expect}}}"
+            f"- {{id: {expect}-after-{fault}, nemeses: [{fault}], expect: {expect}}}"
             for fault in faults
             for expect in checkers
         ]
@@ -169,9 +170,10 @@ def _expectations(settings: Mapping[str, Any]) -> list[str]:
         workload = next(iter(client.get("http") or client.get("workloads") or ["read-write"]))
         own = [one for one in settings.get("claims") or () if isinstance(one, str)]
         found += own or plugins.load("workloads", workload).expectations[: 0 if settings.get("claims") else 1]
+        found.append(WORKS_AGAIN)
         tests = [one for one in tests if isinstance(one, Mapping) and one.get("when") == "final"]
     elif settings.get("api"):
-        found.append("api")
+        found += ["api", WORKS_AGAIN]
         tests = [one for one in tests if isinstance(one, Mapping) and one.get("when") == "final"]
     found += [EXIT_CODES] if tests else []
     return [name for name in dict.fromkeys(found) if name not in (settings.get("drop_claims") or ())]
