@@ -126,6 +126,8 @@ def test_python_objects(workload: str, explained: Any) -> None:
 def test_supervised_programs(workload: str, explained: Any) -> None:
     require_simulator()
     failing = store_plan(workload, cluster={"name": "sim", "programs": True}, time=4)
+    if workload == "read-write":  # a write looks lost only if the load happens to end during a partition
+        failing = failing.model_copy(update={"expect": [*failing.expect, "linearizable"]})
     explained(failing)
 
 
