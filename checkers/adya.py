@@ -14,8 +14,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, ClassVar
 
+from splitbrain.checkers._refusals.results import WRONG_REFUSAL, with_refusals
+from splitbrain.checkers._refusals.rivals import of_inserts
 from splitbrain.checkers.collection import CollectionChecker, count
 from splitbrain.harness import _core
+from splitbrain.harness.contracts.checker import Budget, Result
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -28,7 +31,11 @@ class AdyaG2(CollectionChecker):
 
     name: ClassVar[str] = "adya-g2"
     kinds: ClassVar[tuple[str, ...]] = KINDS
-    final: ClassVar[tuple[str, ...]] = KINDS
+    final: ClassVar[tuple[str, ...]] = (*KINDS, WRONG_REFUSAL)
+
+    def check(self, history: History, *, budget: Budget) -> Result:
+        """Checks the inserts as `report` describes, and that each insert that found a row had a rival."""
+        return with_refusals(super().check(history, budget=budget), history, of_inserts)
 
     def report(self, history: History) -> _core.CollectionReport:
         """Checks the history.

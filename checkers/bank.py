@@ -15,8 +15,11 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
+from splitbrain.checkers._refusals.quantities import of_bank
+from splitbrain.checkers._refusals.results import WRONG_REFUSAL, with_refusals
 from splitbrain.checkers.collection import CollectionChecker, count
 from splitbrain.checkers.data_types import SUMMAND
 from splitbrain.checkers.prefixes import PrefixStream
@@ -42,6 +45,7 @@ class Bank(CollectionChecker):
         accounts: names or numbers of all accounts; by default, the accounts that most reads returned.
         total: sum of all balances; by default, the sum that most reads returned.
         negative_balances: whether a balance may be below zero.
+        opening: initial balance of every account, against which refusals for insufficient funds are checked.
     """
 
     name: ClassVar[str] = "bank"
@@ -60,13 +64,15 @@ class Bank(CollectionChecker):
         accounts: Annotated[Sequence[str | int] | None, Takes(_ACCOUNTS)] = None,
         total: Annotated[int | None, Takes(SUMMAND)] = None,
         negative_balances: Annotated[bool, Takes(FLAG)] = False,
+        opening: Annotated[int | None, Takes(SUMMAND)] = None,
     ) -> None:
         self.accounts = None if accounts is None else sorted({str(account) for account in accounts})
         self.total = total
         self.negative_balances = negative_balances
+        self.opening = opening
 
     def check(self, history: History, *, budget: Budget) -> Result:
-        """Checks the total of every read.
+        """Checks the total of every read, and the refusals for insufficient funds.
 
         `stats` has `reads`, `transfers` (acknowledged) and a count per anomaly kind. If the option `total` is not set,
         `total_taken_for_right` is the sum that the checker assumed. If `total` is set, `money_made` and `money_lost`
@@ -75,6 +81,7 @@ class Bank(CollectionChecker):
         The result is inconclusive if there is no read, or only one read and no `total`. Raises `HistoryError`.
         """
         result = super().check(history, budget=budget)
+        result = with_refusals(result, history, partial(of_bank, opening=self.opening))
         return replace(result, stats={**result.stats, **self._ending(history)})
 
     def report(self, history: History) -> _core.CollectionReport:
@@ -103,7 +110,9 @@ class Bank(CollectionChecker):
 
     def stream(self, so_far: Callable[[], History]) -> PrefixStream | None:
         """Returns an incremental checker for a live run, or None if `accounts` or `total` is not set."""
-        return None if self.accounts is None or self.total is None else PrefixStream(self, KINDS, so_far)
+        if self.accounts is None or self.total is None:
+            return None
+        return PrefixStream(self, (*KINDS, WRONG_REFUSAL), so_far)
 
 
 def _balances(request: Request) -> list[int] | None:

@@ -14,8 +14,11 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Mapping
+from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
+from splitbrain.checkers._refusals.quantities import of_item
+from splitbrain.checkers._refusals.results import with_refusals
 from splitbrain.checkers.collection import count
 from splitbrain.checkers.findings import Findings, at
 from splitbrain.checkers.requests import Request, requests
@@ -44,7 +47,7 @@ class NoOversell:
         self.stock = stock
 
     def check(self, history: History, *, budget: Budget) -> Result:
-        """Checks each item's sales against the stock.
+        """Checks each item's sales and refusals against the stock.
 
         `stats` has `items`, `orders`, `acknowledged`, `sold_out`, `turned_away`, `units_sold`, `units_oversold` and
         `oversold` (items). `sold_out` counts the orders refused for lack of stock, and `turned_away` all other unsold
@@ -77,7 +80,8 @@ class NoOversell:
         passed = (
             f"{count(units_sold, 'unit')} of {count(len(books.items), 'item')} were sold, and none beyond the stock"
         )
-        return findings.result("no_oversell", stats, passed=passed, unproven="" if units_sold else "nothing was sold")
+        result = findings.result("no_oversell", stats, passed=passed, unproven="" if units_sold else "nothing was sold")
+        return with_refusals(result, history, partial(of_item, stock=self.stock))
 
 
 class NoLostOrder:

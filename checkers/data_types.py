@@ -43,7 +43,7 @@ class Start:
 
 REFUSED_CAS = Takes(
     one_of("drop", "assert"),
-    "how to treat a failed compare-and-set that reports no value: `drop` ignores it, and `assert` treats it as "
+    "how to treat a failed compare-and-set that gives no reason: `drop` ignores it, and `assert` treats it as "
     "proof that the register did not hold the expected value, so use it only if every such failure is a mismatch",
 )
 

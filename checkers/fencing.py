@@ -17,6 +17,8 @@ from collections import defaultdict
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
+from splitbrain.checkers._refusals.results import with_refusals
+from splitbrain.checkers._refusals.rivals import of_fenced_lock
 from splitbrain.checkers.collection import count
 from splitbrain.checkers.findings import Findings, at
 from splitbrain.checkers.requests import Request, requests
@@ -69,7 +71,8 @@ class Fencing:
             f"{count(stats['acquired'], 'token')} in increasing order; {count(writes, 'write')} accepted, none with an "
             f"older token than before, and {refused:,} refused"
         )
-        return findings.result("fencing", stats, passed=passed, unproven="" if writes else "no write was accepted")
+        result = findings.result("fencing", stats, passed=passed, unproven="" if writes else "no write was accepted")
+        return with_refusals(result, history, of_fenced_lock)
 
 
 def _shown(request: Request) -> Shown:

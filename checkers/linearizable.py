@@ -10,9 +10,12 @@ are in `core/checkers` and are described in docs/checkers.md.
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar, TypeVar
 
+from splitbrain.checkers._refusals.locks import of_lock
+from splitbrain.checkers._refusals.reasons import Usage
+from splitbrain.checkers._refusals.results import WrongRefusal, with_refusals, wrong_refusals
 from splitbrain.checkers.core_results import key_result, proven, refusal
 from splitbrain.checkers.data_types import PERMITS, REFUSED_CAS, TYPES, Start, start_of
 from splitbrain.checkers.model import ILLEGAL, UNKNOWN, Model
@@ -28,6 +31,8 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
 REGISTERS = ("register", "cas-register")
+
+_LOCKS = ("mutex", "semaphore")
 
 MONITORED = ("set", "counter", "mutex", "semaphore", "queue", "priority-queue", "stack")
 """The data types that have a monitor. A monitor is a fast algorithm for histories whose elements are all distinct."""
@@ -55,7 +60,8 @@ class Linearizable:
     """Linearizability: every operation takes effect at one moment between its call and its return.
 
     The options other than `model` depend on the data type. A refused compare-and-set that reports the current value
-    (`{"current": value}`) counts as a read of that value, regardless of `failed_cas`.
+    (`{"current": value}`) counts as a read of that value, regardless of `failed_cas`. If that is the expected value,
+    the refusal is a violation.
 
     Args:
         model: data type, such as `cas-register`, `set` or `queue`; the workload sets it.
@@ -108,7 +114,8 @@ class Linearizable:
         except _core.MalformedHistory as malformed:
             raise refusal(malformed) from None
         model = self.model if isinstance(self.model, str) else type(self.model).__name__
-        return proven(key_result(keys, model, seconds=time.monotonic() - began), history)
+        result = proven(key_result(keys, model, seconds=time.monotonic() - began), history)
+        return with_refusals(result, history, self._lock_refusals) if self.model in _LOCKS else result
 
     def decide(self, history: History, *, budget: Budget) -> Verdict:
         """Returns a verdict quickly, for callers such as a shrinker. Stops at the first key that is not linearizable.
@@ -121,6 +128,8 @@ class Linearizable:
             ruling = self._call_core(history, budget, _core.decide_custom, _core.decide_objects, _core.decide_registers)
         except _core.MalformedHistory as malformed:
             raise refusal(malformed) from None
+        if self.model in _LOCKS and wrong_refusals(history, self._lock_refusals):
+            return Verdict.FAIL
         return VERDICTS[ruling] if ruling == "violation" or history.is_answered else Verdict.INCONCLUSIVE
 
     def stream(self, so_far: Callable[[], History]) -> RegisterStream | PrefixStream | None:
@@ -133,6 +142,9 @@ class Linearizable:
         if self.model in REGISTERS:
             return RegisterStream(self, so_far)
         return PrefixStream(self, None, so_far, MONITORS_ONLY) if self.model in MONITORED else None
+
+    def _lock_refusals(self, usage: Usage) -> Iterator[WrongRefusal]:
+        return of_lock(usage, permits=self.permits, held=len(self._start.before))
 
     def _call_core(
         self,

@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
+from splitbrain.checkers._refusals.results import WRONG_REFUSAL
 from splitbrain.checkers.core_results import ANOMALIES_MAX, proven, refusal
 from splitbrain.checkers.values import json_text
 from splitbrain.harness import _core
@@ -86,6 +87,9 @@ class Staleness:
         }
         if not keys:
             return Result(Verdict.INCONCLUSIVE, "staleness", (), stats, "there is no operation to judge")
+        refusals = [_wrong_refusal(key) for key in keys if "wrong_refusal" in key]
+        if refusals and (self.max_ns is not None or self.max_versions is not None):
+            return Result(Verdict.FAIL, "staleness", refusals[:ANOMALIES_MAX], stats, _sentence(refusals[0]))
         late = sorted((self._anomaly(key) for key in keys if self._is_late(key)), key=_severity)
         behind = sorted((_behind(key) for key in keys if self._is_behind(key)), key=_age)
         parts: list[tuple[Verdict, str]] = []
@@ -186,6 +190,11 @@ def _unsure(keys: Sequence[_core.RegisterStaleness]) -> str:
     where = "" if undecided[0]["key"] is None else f"key {undecided[0]['key']}: "
     more = f" (and {len(undecided) - 1:,} more keys)" if len(undecided) > 1 else ""
     return f"{where}{undecided[0].get('unsure', 'a value was written twice')}{more}"
+
+
+def _wrong_refusal(key: _core.RegisterStaleness) -> Anomaly:
+    message, events = key["wrong_refusal"]
+    return Anomaly(WRONG_REFUSAL, message, tuple(events), key["key"])
 
 
 def _behind(key: _core.RegisterStaleness) -> Anomaly:

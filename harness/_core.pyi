@@ -186,6 +186,7 @@ class RegisterStaleness(TypedDict):
     message: NotRequired[str]
     events: NotRequired[list[int]]
     why: NotRequired[str]
+    wrong_refusal: NotRequired[tuple[str, list[int]]]
     why_events: NotRequired[list[int]]
     unsure: NotRequired[str]
 

@@ -72,7 +72,7 @@ class Bank(BaseWorkload):
     def checker_options(self, expectation: str) -> Mapping[str, Any]:
         if expectation != "bank":
             return {}
-        return {"accounts": list(range(self.accounts)), "total": self.accounts * OPENING}
+        return {"accounts": list(range(self.accounts)), "total": self.accounts * OPENING, "opening": OPENING}
 
 
 class BankClient(Connected):

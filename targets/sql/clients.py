@@ -10,6 +10,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from itertools import groupby
 from typing import Any, ClassVar
 
+from splitbrain.checkers._refusals.reasons import ROW_EXISTS
 from splitbrain.harness.contracts import payloads
 from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.contracts.operation import Operation
@@ -129,9 +130,12 @@ class RegisterClient(SqlClient):
 
     async def cas(self, op: Operation) -> Any:
         old, new = map(repr, op.value)  # a payload needs only quotes
-        if not (await self.run(f"{self.tables.update(self._kind, _key(op), new)} AND val = {old}")).changed:
-            raise Failed({"current": await self.read(op)})
-        return op.value
+        if (await self.run(f"{self.tables.update(self._kind, _key(op), new)} AND val = {old}")).changed:
+            return op.value
+        found = await self.read(op)
+        if found == op.value[0]:  # at weak isolation levels, two statements may see different versions of the row
+            raise Failed({"type": "conflict", "text": "the row has changed since it was compared"})
+        raise Failed({"current": found})
 
     does: ClassVar = {"read": read, "write": put, "cas": cas}
 
@@ -248,7 +252,7 @@ class ExclusiveInsertsClient(SqlClient):
     async def insert(self, op: Operation) -> Any:
         for table in ("firsts", "seconds"):
             if (await self.run(self.tables.range(table, _key(op), writes=True))).rows:
-                raise Failed({"type": "refused", "text": "a row with this key already exists"})
+                raise Failed(ROW_EXISTS)
         first, second = op.value
         table, row = ("seconds", second) if first is None else ("firsts", first)
         await self.run(self.tables.add(table, _key(op), row))

@@ -61,6 +61,11 @@ def precedes(one: Op, other: Op) -> bool:
 def is_linearizable(ops: Sequence[Op], initial: Any = None) -> bool:
     """By definition: tries every order of the completed and every choice of the unknown operations."""
     live = [op for op in ops if op.kind != "fail" and not (op.f == "read" and op.kind != "ok")]
+    for op in ops:
+        if op.kind == "fail" and op.f != "write" and isinstance(op.error, dict) and "current" in op.error:
+            if op.f == "cas" and op.error["current"] == op.value[0]:
+                return False
+            live.append(op._replace(f="read", value=op.error["current"], kind="ok"))
 
     def extend(left: Sequence[Op], state: Any) -> bool:
         if all(op.kind != "ok" for op in left):

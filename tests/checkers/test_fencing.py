@@ -17,8 +17,7 @@ from tests.checkers.lines import only
 
 
 def did(start: int, f: str, asked: Any, got: Any, outcome: Type = Type.OK, took: int = 5, key: int = 1) -> Did:
-    error = {"current": [99, 0]} if outcome is Type.FAIL else None
-    return Did(start, took, f, key, asked, got, outcome, error=error)
+    return Did(start, took, f, key, asked, got, outcome)
 
 
 def judge(*ops: Did) -> Any:
@@ -46,7 +45,8 @@ def right(seed: int) -> list[Did]:
             outcome = draw.choice([Type.OK, Type.OK, Type.INFO]) if accepted else Type.FAIL
             if accepted:
                 seen[key] = [mine, at]
-            ops.append(did(start, "write", [mine, at], [mine, at], outcome, took, key))
+            error = None if accepted else {"current": seen[key]}
+            ops.append(did(start, "write", [mine, at], [mine, at], outcome, took, key)._replace(error=error))
         else:
             ops.append(did(start, f, None, seen[key] if f == "read" else None, took=took, key=key))
     return [op._replace(start=op.start + 100) for op in ops]

@@ -187,7 +187,9 @@ def histories(draw: st.DrawFn) -> list[Op]:
         new = index + 1 if unique else draw(st.integers(1, 2))
         found = draw(FOUND)
         value: Any = found if f == "read" else new if f == "write" else [found, new]
-        ops.append(Op(f, value, call, call + length, draw(OUTCOMES)))
+        outcome = draw(OUTCOMES)
+        error = {"current": draw(FOUND)} if outcome == "fail" and draw(st.booleans()) else None
+        ops.append(Op(f, value, call, call + length, outcome, error=error))
     return ops
 
 

@@ -28,7 +28,7 @@ def test_in_the_end_every_worker_audits_all_accounts() -> None:
 
 
 def test_the_checker_is_told_what_the_accounts_hold() -> None:
-    assert Bank(accounts=2).checker_options("bank") == {"accounts": [0, 1], "total": 2 * OPENING}
+    assert Bank(accounts=2).checker_options("bank") == {"accounts": [0, 1], "total": 2 * OPENING, "opening": OPENING}
 
 
 @pytest.mark.parametrize(

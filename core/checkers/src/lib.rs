@@ -14,6 +14,7 @@ pub mod models;
 pub mod monitors;
 pub mod objects;
 mod parallel;
+mod refusal;
 pub mod register;
 pub mod search;
 pub mod sessions;

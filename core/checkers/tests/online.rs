@@ -99,7 +99,9 @@ fn completed(random: &mut Random, op: RegisterOp, last: i64, fresh: &mut u32) ->
     match op.action {
         Action::Read(found) if random.chance(15) => {
             *fresh += 1;
-            let asked = ("cas", format!("[{},{fresh}]", random.below(u64::from(*fresh))));
+            let drawn = random.below(u64::from(*fresh));
+            let another = drawn + u64::from(drawn == u64::from(found));
+            let asked = ("cas", format!("[{another},{fresh}]"));
             let error = Some(format!("{{\"code\":22,\"current\":{found}}}"));
             Recorded { op, kind: Some(Kind::Fail), end: op.ret, answer: asked.1.clone(), asked, error }
         }

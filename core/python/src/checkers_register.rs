@@ -182,6 +182,9 @@ fn staleness_dict<'py>(
             ("undecided", at_least, worst)
         }
     };
+    if let Some(proof) = register.refusals.contradiction(register) {
+        dict.set_item("wrong_refusal", (proof.text, rows.events_of(proof.ops.iter().map(|op| op.id))))?;
+    }
     dict.set_item("delta_ns", delta)?;
     if let Some(late) = worst {
         let ops = [late.newer, late.read].map(|op| register.history.ops[op as usize]);

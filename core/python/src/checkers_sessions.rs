@@ -85,6 +85,10 @@ fn answer(rows: &Timeline<'_>, registers: &[Register<'_, Timeline<'_>>], wanted:
         sessions: 0,
         keys: registers.len(),
     };
+    if let Some(proof) = registers.iter().find_map(|register| register.refusals.contradiction(register)) {
+        let rows = proof.ops.iter().map(|op| op.id).collect();
+        return Answer { verdict: "violation", kind: proof.kind, text: proof.text, rows, ..answer };
+    }
     let history = match SessionHistory::new(histories, |id| rows.process(id as usize)) {
         Ok(history) => history,
         Err(Obstacle::FromNowhere { key, observer }) => {

@@ -94,6 +94,8 @@ impl Model for Kv {
 }
 
 impl Readable for Kv {
+    const NULL_IF_EMPTY: Option<&'static str> = Some("get");
+
     fn read(&mut self, call: Call<'_>) -> Result<Option<KvOp>, Unreadable> {
         match call.f {
             "get" if call.is_pending() => Ok(None),

@@ -114,6 +114,9 @@ impl From<String> for Unreadable {
 
 /// A model that can parse its operations from a history, and may intern their values.
 pub trait Readable: Model {
+    /// The function that returns null if the object is empty. A refusal for that reason counts as the same answer.
+    const NULL_IF_EMPTY: Option<&'static str> = None;
+
     /// Parses a call. Returns `Ok(None)` if it carries no information, such as a read without a result.
     fn read(&mut self, call: Call<'_>) -> Result<Option<Self::Op>, Unreadable>;
 

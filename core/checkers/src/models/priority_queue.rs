@@ -66,6 +66,8 @@ impl Model for PriorityQueue {
 }
 
 impl Readable for PriorityQueue {
+    const NULL_IF_EMPTY: Option<&'static str> = Some("dequeue");
+
     fn read(&mut self, call: Call<'_>) -> Result<Option<PriorityQueueOp>, Unreadable> {
         match call.f {
             "enqueue" => Ok(Some(PriorityQueueOp::Enqueue(integer(call.asked())?))),

@@ -64,6 +64,8 @@ impl Model for Queue {
 }
 
 impl Readable for Queue {
+    const NULL_IF_EMPTY: Option<&'static str> = Some("dequeue");
+
     fn read(&mut self, call: Call<'_>) -> Result<Option<QueueOp>, Unreadable> {
         match call.f {
             "enqueue" => Ok(Some(QueueOp::Enqueue(self.names.number(call.asked())))),

@@ -69,6 +69,8 @@ impl Model for Set {
 }
 
 impl Readable for Set {
+    const NULL_IF_EMPTY: Option<&'static str> = Some("read");
+
     fn read(&mut self, call: Call<'_>) -> Result<Option<SetOp>, Unreadable> {
         match call.f {
             "add" => Ok(Some(SetOp::Add(self.names.number(call.asked())))),

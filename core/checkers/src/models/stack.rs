@@ -73,6 +73,8 @@ impl Model for Stack {
 }
 
 impl Readable for Stack {
+    const NULL_IF_EMPTY: Option<&'static str> = Some("pop");
+
     fn read(&mut self, call: Call<'_>) -> Result<Option<StackOp>, Unreadable> {
         match call.f {
             "push" => Ok(Some(StackOp::Push(self.names.number(call.asked())))),

@@ -6,6 +6,7 @@ use crate::events::{invocations_by_key, Events, Kind, Malformed};
 use crate::model::{Timed, BEFORE, NEVER};
 use crate::models::{Call, Readable, Unreadable};
 use crate::parallel;
+use crate::refusal::Reason;
 
 /// Reads the objects of a history. If `by_key` is set, each key is a separate object; otherwise keys are ignored.
 pub fn read<'a, M: Readable + Clone + Send>(
@@ -68,8 +69,13 @@ fn read_op<M: Readable>(
     let row = id as usize;
     let completion = events.partner(row);
     let kind = completion.map_or(Kind::Info, |row| events.kind(row));
+    let found_empty = kind == Kind::Fail
+        && M::NULL_IF_EMPTY == Some(events.f(row))
+        && completion.and_then(|row| Reason::of(events.error(row))).is_some_and(Reason::is_empty);
+    let kind = if found_empty { Kind::Ok } else { kind };
     let done = completion.filter(|_| kind == Kind::Ok);
-    let call = Call { f: events.f(row), argument: events.value(row), result: done.map(|row| events.value(row)) };
+    let result = done.map(|row| if found_empty { None } else { events.value(row) });
+    let call = Call { f: events.f(row), argument: events.value(row), result };
     let ret = done.map_or(NEVER, |row| row as i64);
     let timed = |op| Timed { call: i64::from(id), ret, op, id };
     let wrong = |Unreadable { message, unknown_f }| Malformed { row: done.unwrap_or(row), message, unknown_f };

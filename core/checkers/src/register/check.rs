@@ -1,7 +1,7 @@
 //! Checks all registers of a history in parallel.
 use super::ambiguous::{ambiguous, Ambiguous};
 use super::columns::{Reading, Register};
-use super::decide::{by_search, by_zones, numbered, Decision, Method, Verdict};
+use super::decide::{by_search, by_zones, numbered, Decision, Method, Proof, Verdict};
 use super::lost_writes::{decides, lost_writes, LostWrite};
 use super::op::{RegisterHistory, RegisterOp};
 use super::staleness::{staleness, Staleness};
@@ -40,8 +40,7 @@ impl<'a, E: Events> Registers<'a, E> {
 
     /// Checks all keys with the zone algorithm, then searches the undecided keys. Stops at the first violation.
     pub fn check(&self, limits: Limits) -> Vec<KeyVerdict<'a>> {
-        let mut verdicts: Vec<Option<Verdict>> =
-            parallel::map(&self.registers, |register| by_zones(&register.history, register));
+        let mut verdicts: Vec<Option<Verdict>> = parallel::map(&self.registers, Register::without_search);
         let open: Vec<usize> = (0..verdicts.len()).filter(|&i| verdicts[i].is_none()).collect();
         let sizes: Vec<usize> = open.iter().map(|&i| self.registers[i].history.ops.len()).collect();
         let turn_of = |verdict: &Verdict| match &verdict.outcome {
@@ -69,6 +68,7 @@ impl<'a, E: Events> Registers<'a, E> {
     pub fn fast_verdict(&self, limits: Limits) -> Option<FastVerdict> {
         let history = |at: usize| &self.registers[at].history;
         let quickly = |at: usize| match judge(history(at)) {
+            _ if self.registers[at].wrong_refusal().is_some() => Some(FastVerdict::Violation),
             Outcome::Linearizable => Some(FastVerdict::Linearizable),
             Outcome::Undecided => None,
             Outcome::Violation(_) => Some(FastVerdict::Violation),
@@ -122,6 +122,24 @@ fn ascending_times(events: &impl Events) -> Vec<i64> {
         Some(*latest)
     });
     latest.collect()
+}
+
+impl<E: Events> Register<'_, E> {
+    fn wrong_refusal(&self) -> Option<Proof> {
+        self.refusals.violation(&self.history, self)
+    }
+
+    /// Returns the verdict, unless it needs a search. Other violations come first, because they cause wrong refusals.
+    fn without_search(&self) -> Option<Verdict> {
+        let verdict = by_zones(&self.history, self);
+        if matches!(verdict, Some(Verdict { outcome: Decision::Violation(_), .. })) {
+            return verdict;
+        }
+        match self.wrong_refusal() {
+            Some(proof) => Some(Verdict { outcome: Decision::Violation(proof), method: Method::Zones }),
+            None => verdict,
+        }
+    }
 }
 
 impl<E> Register<'_, E> {

@@ -1,16 +1,18 @@
 //! Reads the registers of a history from its events.
 use super::explain::Labels;
 use super::op::{Action, RegisterHistory, RegisterOp, Value};
+use super::refusals::Refusals;
 use crate::events::{moment, Events, Invocations, Kind, Malformed};
 use crate::intern::Interner;
 use crate::json;
 use crate::model::NEVER;
 use crate::parallel;
+use crate::refusal::Reason;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FailedCas {
     /// Ignores the failed compare-and-set, because a value mismatch cannot be distinguished from other errors. However,
-    /// if the error reports the current value, the operation counts as a read of that value.
+    /// an error that describes the state is always checked.
     Drop,
     /// Treats the failure as proof of a mismatch: at some moment during the operation, the register did not hold the
     /// expected value.
@@ -31,6 +33,7 @@ pub struct Reading<'a> {
 pub struct Register<'a, E> {
     pub key: Option<&'a str>,
     pub history: RegisterHistory,
+    pub refusals: Refusals,
     texts: Vec<&'a str>,
     events: &'a E,
 }
@@ -81,7 +84,8 @@ fn read_shard<'a, E: Events>(
     let mut readers: Vec<(Reader<'a, '_, E>, RegisterHistory)> = own()
         .map(|key| {
             let count = invocations.counts[key];
-            let reader = Reader { events, reading, values: Interner::new(reading.initial, count) };
+            let values = Interner::new(reading.initial, count);
+            let reader = Reader { events, reading, values, refusals: Refusals::default() };
             (reader, RegisterHistory { ops: Vec::with_capacity(count), ..RegisterHistory::default() })
         })
         .collect();
@@ -92,7 +96,7 @@ fn read_shard<'a, E: Events>(
     let register = |(key, (reader, mut history)): (usize, (Reader<'a, '_, E>, RegisterHistory))| {
         let texts = reader.values.into_texts();
         history.values = texts.len() as Value;
-        Register { key: invocations.keys[key], history, texts, events }
+        Register { key: invocations.keys[key], history, refusals: reader.refusals, texts, events }
     };
     Ok(own().zip(readers).map(register).collect())
 }
@@ -101,6 +105,7 @@ struct Reader<'a, 'r, E> {
     events: &'a E,
     reading: &'r Reading<'a>,
     values: Interner<'a>,
+    refusals: Refusals,
 }
 
 impl<'a, E: Events> Reader<'a, '_, E> {
@@ -111,8 +116,11 @@ impl<'a, E: Events> Reader<'a, '_, E> {
         let call = row as i64;
         let ret = completion.filter(|_| kind != Kind::Info).map_or(NEVER, |row| row as i64);
         let mut push = |action: Action| history.ops.push(RegisterOp { call, ret, action, id });
+        let reason = completion.filter(|_| kind == Kind::Fail).and_then(|row| Reason::of(events.error(row)));
+        let reported = reason.and_then(|reason| reason.value(self.reading.initial == "null"));
         match (events.f(row), kind) {
             ("read", Kind::Ok) => push(Action::Read(self.number(completion.and_then(|row| events.value(row))))),
+            ("read", Kind::Fail) if reported.is_some() => push(Action::Read(self.number(reported))),
             ("read", _) => {}
             ("write", Kind::Fail) => history.aborted.push((id, self.number(events.value(row)))),
             ("write", _) => push(Action::Write(self.number(events.value(row)))),
@@ -126,10 +134,16 @@ impl<'a, E: Events> Reader<'a, '_, E> {
                     push(Action::Cas(from, to));
                     return Ok(());
                 }
-                let error = completion.and_then(|row| events.error(row));
-                match error.and_then(|error| json::field(error, "current")) {
-                    Some(current) => push(Action::Read(self.values.number(current))),
+                let refusal = RegisterOp { call, ret, action: Action::Not(from), id };
+                let found = reported.map(|value| self.values.number(value));
+                // A store may refuse every compare-and-set of a missing key, even one that expects null.
+                if found == Some(from) && reason != Some(Reason::Missing) {
+                    self.refusals.contradictory.get_or_insert(refusal);
+                }
+                match found {
+                    Some(found) => push(Action::Read(found)),
                     None if self.reading.failed_cas == FailedCas::Assert => push(Action::Not(from)),
+                    None if reason == Some(Reason::Mismatch) => self.refusals.mismatches.push(refusal),
                     None => {}
                 }
                 history.aborted.push((id, to));

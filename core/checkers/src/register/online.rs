@@ -52,7 +52,7 @@ pub enum Standing {
     Linearizable,
     /// This operation violated linearizability. No later event can change that.
     Violated(u32),
-    /// A value was written twice, so this checker cannot decide. Like a violation, this verdict is final.
+    /// Only the offline check can decide, for example because a value was written twice.
     NotUnique,
 }
 
@@ -180,6 +180,13 @@ impl OnlineRegister {
         self.fail(op);
         if let (Some(call), false) = (call, self.is_settled()) {
             self.open.insert(op, Open { call, asked: Asked::Read });
+        }
+    }
+
+    /// Records a violation if `op` is a compare-and-set that expected `found`, the value that its refusal reported.
+    pub fn check_refusal(&mut self, op: u32, found: Token) {
+        if self.open.get(&op).is_some_and(|open| matches!(open.asked, Asked::Cas(from, _) if from == found)) {
+            self.settle(Standing::Violated(op));
         }
     }
 

@@ -11,6 +11,7 @@ use super::online::{Asked, OnlineRegister, Standing, Token};
 use crate::events::{Events, Kind, Malformed};
 use crate::intern::FastMap;
 use crate::json;
+use crate::refusal::Reason;
 
 /// The key and event at which a violation was detected.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,11 +27,16 @@ pub struct Watched {
     /// The number of operations. As in the offline check, failed writes and reads without a result are not counted.
     pub ops: usize,
     register: OnlineRegister,
+    /// Whether a refusal reported a mismatch but no value. Only the offline check judges such refusals.
+    has_mismatch: bool,
 }
 
 impl Watched {
     pub fn standing(&self) -> Standing {
-        self.register.standing()
+        match self.register.standing() {
+            Standing::Linearizable if self.has_mismatch => Standing::NotUnique,
+            standing => standing,
+        }
     }
 }
 
@@ -39,6 +45,7 @@ pub struct OnlineRegisters {
     has_cas: bool,
     failed_cas: FailedCas,
     initial: Token,
+    starts_as_null: bool,
     /// Keys, in the order of their first invocations.
     watched: Vec<Watched>,
     places: FastMap<Box<str>, u32>,
@@ -69,6 +76,7 @@ impl OnlineRegisters {
             has_cas: reading.has_cas,
             failed_cas: reading.failed_cas,
             initial: token(reading.initial),
+            starts_as_null: reading.initial == "null",
             watched: Vec::new(),
             places: FastMap::default(),
             nameless: None,
@@ -184,26 +192,32 @@ impl OnlineRegisters {
                 let found = if act == Act::Read { token(events.value(row).unwrap_or("null")) } else { 0 };
                 self.change(place, event, |register, now| register.ok(event, now, found))
             }
-            Kind::Fail if act == Act::Cas => match events.error(row).and_then(|error| json::field(error, "current")) {
-                Some(current) => self.refused(place, event, token(current)),
-                None if self.failed_cas == FailedCas::Assert => {
-                    self.watched[place as usize].ops += 1;
-                    self.change(place, event, |register, _| register.give_up())
-                }
-                None => self.change(place, event, |register, _| register.fail(event)),
-            },
+            Kind::Fail if act != Act::Write => self.refused(running, Reason::of(events.error(row))),
             Kind::Fail => self.change(place, event, |register, _| register.fail(event)),
             Kind::Info | Kind::Invoke => self.change(place, event, |register, _| register.crash(event)),
         }
     }
 
-    /// Records a failed compare-and-set that reported the current value.
-    fn refused(&mut self, place: u32, event: u32, found: Token) -> Option<Broken> {
-        self.watched[place as usize].ops += 1;
-        self.change(place, event, |register, now| {
-            register.fail_to_read(event);
-            register.ok(event, now, found);
-        })
+    /// Records a failed read or compare-and-set.
+    fn refused(&mut self, running: Running, reason: Option<Reason>) -> Option<Broken> {
+        let Running { place, event, act } = running;
+        let watched = &mut self.watched[place as usize];
+        if let Some(found) = reason.and_then(|reason| reason.value(self.starts_as_null)).map(token) {
+            watched.ops += 1;
+            return self.change(place, event, |register, now| {
+                if reason != Some(Reason::Missing) {
+                    register.check_refusal(event, found);
+                }
+                register.fail_to_read(event);
+                register.ok(event, now, found);
+            });
+        }
+        if act == Act::Cas && self.failed_cas == FailedCas::Assert {
+            watched.ops += 1;
+            return self.change(place, event, |register, _| register.give_up());
+        }
+        watched.has_mismatch |= act == Act::Cas && reason == Some(Reason::Mismatch);
+        self.change(place, event, |register, _| register.fail(event))
     }
 
     fn place(&mut self, key: Option<&str>) -> u32 {
@@ -217,7 +231,7 @@ impl OnlineRegisters {
             None => self.nameless = Some(place),
         }
         let register = OnlineRegister::new(self.initial);
-        self.watched.push(Watched { key: key.map(Into::into), ops: 0, register });
+        self.watched.push(Watched { key: key.map(Into::into), ops: 0, register, has_mismatch: false });
         place
     }
 }

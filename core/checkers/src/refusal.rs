@@ -1,0 +1,48 @@
+//! What the error of a failed operation says about the state of its object.
+use crate::json;
+
+/// Error codes of the Maelstrom protocol, which the bundled stores also use.
+const KEY_DOES_NOT_EXIST: &str = "20";
+const PRECONDITION_FAILED: &str = "22";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reason<'a> {
+    /// The object held this value.
+    Found(&'a str),
+    /// The object did not exist.
+    Missing,
+    /// The object did not hold the expected value.
+    Mismatch,
+}
+
+impl<'a> Reason<'a> {
+    /// Parses an error. Returns `None` if it says nothing about the state, as after a conflict or an outage.
+    pub fn of(error: Option<&'a str>) -> Option<Self> {
+        let error = error?;
+        if let Some(current) = json::field(error, "current") {
+            return Some(Reason::Found(current));
+        }
+        let reason = match json::field(error, "code")? {
+            KEY_DOES_NOT_EXIST => Reason::Missing,
+            PRECONDITION_FAILED => Reason::Mismatch,
+            _ => return None,
+        };
+        // A type names another system, whose codes have other meanings.
+        json::field(error, "type").is_none().then_some(reason)
+    }
+
+    /// Returns the value that a read of the register would have returned, if that is known.
+    ///
+    /// A missing key reads as null only if registers start as null. Otherwise, it may stand for the initial value.
+    pub fn value(self, starts_as_null: bool) -> Option<&'a str> {
+        match self {
+            Reason::Found(value) => Some(value),
+            Reason::Missing => starts_as_null.then_some("null"),
+            Reason::Mismatch => None,
+        }
+    }
+
+    pub fn is_empty(self) -> bool {
+        matches!(self, Reason::Found("null" | "[]") | Reason::Missing)
+    }
+}

@@ -1,0 +1,22 @@
+"""The SQL client reads a register after its update has missed, so the two statements may see different values."""
+
+from __future__ import annotations
+
+import asyncio
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+
+from splitbrain.harness.contracts.client import Failed
+from splitbrain.harness.contracts.operation import Operation
+from splitbrain.targets.sql.clients import RegisterClient
+from splitbrain.targets.sql.session import Answer
+
+
+@pytest.mark.parametrize(("stored", "reported"), [("7", {"current": 7}), ("5", {"type": "conflict"})])
+def test_a_refusal_never_reports_the_expected_value(stored: str, reported: dict[str, object]) -> None:
+    session = Mock(run=AsyncMock(return_value=Answer(rows=[(stored,)], changed=0)))
+    client = RegisterClient(AsyncMock(return_value=session), Mock(), Mock(), "READ COMMITTED")
+    with pytest.raises(Failed) as refusal:
+        asyncio.run(client.invoke(Operation("cas", 1, [5, 6])))
+    assert {name: value for name, value in refusal.value.error.items() if name != "text"} == reported
