@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 from splitbrain.checkers import availability_counts
 from splitbrain.checkers._liveness.interference import is_mild
-from splitbrain.checkers._liveness.service_time import Service
+from splitbrain.checkers._liveness.service_time import Service, regular_answers
 from splitbrain.checkers.availability_counts import Survey, Window
 from splitbrain.checkers.latency_counts import Count
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
@@ -39,7 +39,6 @@ from splitbrain.harness.contracts.option_signatures import (
 )
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.judging.answers import client_answers
 from splitbrain.harness.judging.partition_sides import Side
 
 if TYPE_CHECKING:
@@ -109,7 +108,7 @@ class Availability:
         unsure = [fault for fault in faults if fault.status is Status.INDETERMINATE and self._concerns(fault)]
         is_whole_load = self.during == LOAD or (not faults and self.during is None)
         windows = [Window("", "", 0, end_ns)] if is_whole_load else self._windows(applied)
-        answers = client_answers(history)
+        answers = regular_answers(history)
         service = Service(history, answers, applied, of=self.of, in_flight=self.in_flight)
         if self.of is not None:
             answers = answers.of(self.of)

@@ -25,11 +25,12 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 from splitbrain.checkers._liveness.key_samples import DEVIATIONS as DEVIATIONS
 from splitbrain.checkers._liveness.key_samples import KeyLimit, Period, Sample, outage_periods
+from splitbrain.checkers._liveness.service_time import regular_answers
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
 from splitbrain.harness.contracts.option_signatures import AMOUNT, DURATION, SHARE, Takes, declared
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.judging.answers import Answers, client_answers
+from splitbrain.harness.judging.answers import Answers
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -74,7 +75,7 @@ class Containment:
         `stats` has `keys`, `pieces` (one object per judged interval) and `worst_share`. `worst_share` is the largest
         fraction of keys that became unavailable per unreachable node.
         """
-        answers = client_answers(history)
+        answers = regular_answers(history)
         limit = KeyLimit(self.times, len(answers.keys))
         periods = outage_periods(history, answers, round(self.after_s * 1e9))
         decidable = [period for period in periods if limit.allowed(period, limit.keys) < limit.keys]

@@ -29,6 +29,7 @@ from splitbrain.checkers._liveness.heals import Stretch as Stretch
 from splitbrain.checkers._liveness.heals import measured_stretches
 from splitbrain.checkers._liveness.heals import stretches as stretches
 from splitbrain.checkers._liveness.interference import Interference
+from splitbrain.checkers._liveness.service_time import regular_answers
 from splitbrain.checkers.findings import at
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
 from splitbrain.harness.contracts.errors import UsageError
@@ -38,7 +39,7 @@ from splitbrain.harness.contracts.option_signatures import DURATION, OPERATION, 
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._failures.crashes import crashes
-from splitbrain.harness.judging.answers import NO_NODE, Answers, client_answers
+from splitbrain.harness.judging.answers import NO_NODE, Answers
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -76,7 +77,7 @@ class Recovery:
         `stats` has `heals` (one object each), `measured`, `not_measured`, `worst_s`, `worst_node` and `worst_faults`.
         `worst_s_by_f` has the longest time until any node served each kind of operation.
         """
-        every = client_answers(history)
+        every = regular_answers(history)
         faults = [span for span in spans(history) if span.status is not Status.SKIPPED]
         within_ns = None if self.within_s is None else round(self.within_s * 1e9)
         asked = Asked(every, self.of, Interference(faults, every.nodes), load_end_ns(history))

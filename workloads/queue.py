@@ -37,6 +37,7 @@ class Queue(BaseWorkload):
 
     name: ClassVar[str] = "queue"
     blocking: ClassVar[Sequence[str]] = ("dequeue",)
+    accepts_stand_ins: ClassVar[bool] = True
     model: ClassVar[str] = "queue"
     detects: ClassVar[Sequence[str]] = (LOST_WRITES,)
     expectations: ClassVar[Sequence[str]] = (

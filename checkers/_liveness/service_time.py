@@ -23,9 +23,10 @@ from typing import TYPE_CHECKING
 
 from splitbrain.checkers._liveness.held_requests import Wait, waits_at_heals
 from splitbrain.checkers.requests import NEVER_NS
+from splitbrain.harness.contracts._load.arrivals import STAND_INS
 from splitbrain.harness.contracts.faults import FaultSpan, load_end_ns
 from splitbrain.harness.contracts.operation import Type
-from splitbrain.harness.judging.answers import NO_NODE, OPEN, Answers
+from splitbrain.harness.judging.answers import NO_NODE, OPEN, Answers, client_answers
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -33,6 +34,16 @@ if TYPE_CHECKING:
 IDLE_GAPS = 10
 """A completed request stands for at most this many mean gaps between requests. Random arrivals almost never leave a
 longer gap, so the load had paused."""
+
+
+def regular_answers(history: History) -> Answers:
+    """Returns the client operations without those of stand-ins, which avoid what hangs and so would flatter a node."""
+    answers, processes = client_answers(history), history.column("process")
+    if max(processes, default=0) < STAND_INS.start or NO_NODE in answers.node:
+        return answers
+    events = zip(history.types(), processes, strict=True)
+    senders = (process for kind, process in events if kind == Type.INVOKE and process >= 0)
+    return answers.keeping(bytes(process not in STAND_INS for process in senders))
 
 
 @dataclass(slots=True)

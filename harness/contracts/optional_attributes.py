@@ -97,6 +97,10 @@ class OfWorkload(_View):
     blocking: Sequence[str] = ()
     """The operations that may wait for another client indefinitely, so that a key on which they hang is no failure."""
 
+    accepts_stand_ins: bool | None = None
+    """Whether temporary clients may continue the work of a blocked one. By default, they may unless an operation is
+    `blocking`: closing a client that holds a lock could release the lock unnoticed."""
+
     detects: Sequence[str] = ()
     """The symptoms that the workload detects well: `STALE_READS` or `LOST_WRITES` of `harness.contracts.workload`."""
 

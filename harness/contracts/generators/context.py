@@ -13,8 +13,9 @@ from __future__ import annotations
 
 import random as _random
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
+from splitbrain.harness.contracts._load.arrivals import STAND_INS
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.operation import Operation, Type
 
@@ -30,11 +31,14 @@ class Crew:
     """The threads of a run: first the client threads, then one thread per nemesis.
 
     `concurrency` is the number of client threads. `processes[thread]` is the current process of each thread.
+    `shared` is the mask of the threads on which another process has an operation in flight: a stand-in, or the blocked
+    client whose place a stand-in has taken.
     """
 
     concurrency: int
     nemeses: tuple[str, ...]
     processes: tuple[int, ...]
+    shared: int = 0
 
     @classmethod
     def of(cls, concurrency: int, nemeses: Iterable[str] = (), processes: Sequence[int] | None = None) -> Crew:
@@ -71,7 +75,7 @@ class Crew:
         """Returns a copy in which `thread` has a new process number. Used after an indeterminate operation."""
         running = self.processes
         successor = running[thread] + self.concurrency
-        return Crew(self.concurrency, self.nemeses, (*running[:thread], successor, *running[thread + 1 :]))
+        return replace(self, processes=(*running[:thread], successor, *running[thread + 1 :]))
 
 
 class Context:
@@ -118,10 +122,11 @@ class Context:
     def is_free(self, process: int) -> bool:
         """Returns whether the generator can assign an operation to `process` now.
 
-        Raises `UsageError` if no thread runs `process`.
+        Raises `UsageError` if no thread runs `process`. A client and its stand-ins take each other's operations.
         """
         thread, running = self.crew.thread(process), self.crew.processes
-        if thread >= len(running) or running[thread] != process:
+        current = running[thread] if thread < len(running) else 0
+        if current != process and current not in STAND_INS and process not in STAND_INS:
             raise UsageError(f"an operation is assigned to process {process}, but no thread runs that process")
         return bool(self.free >> thread & 1)
 

@@ -34,4 +34,5 @@ class Synchronize(Generator):
     child: Generator
 
     def op(self, ctx: Context) -> Answer:
-        return self.child.op(ctx) if ctx.free == ctx.threads else (PENDING, self)
+        is_idle = ctx.free == ctx.threads and not ctx.crew.shared & ctx.threads
+        return self.child.op(ctx) if is_idle else (PENDING, self)

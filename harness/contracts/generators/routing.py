@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import field
 
+from splitbrain.harness.contracts._load.arrivals import STAND_INS
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.generators.context import Context, Crew, members
 from splitbrain.harness.contracts.generators.partition import Divided, Layout, Supply
@@ -161,23 +163,33 @@ class On(Generator):
 class PerProcess(Generator):
     """The generator that implements `each_process` on one thread.
 
-    `child` generates the remaining operations of `process`. Each new process starts again from `origin`.
+    `child` generates the remaining operations of `process`. Each new process starts again from `origin`. Stand-ins
+    run beside `process`, so `stand_ins` holds the remaining operations of each.
     """
 
     origin: Generator
     child: Generator
     process: int | None
+    stand_ins: Mapping[int, Generator] = field(default_factory=dict)
 
     def op(self, ctx: Context) -> Answer:
         process = ctx.process(ctx.threads.bit_length() - 1)
+        if process in STAND_INS:
+            op, child = self.stand_ins.get(process, self.origin).op(ctx)
+            return op or PENDING, self._with_stand_in(process, child or NOTHING)
         op, child = (self.child if process == self.process else self.origin).op(ctx)
         if op is None:
             return None, None  # an idle thread cannot crash, so no other process will follow
-        return op, PerProcess(self.origin, NOTHING if child is None else child, process)
+        return op, PerProcess(self.origin, NOTHING if child is None else child, process, self.stand_ins)
 
     def update(self, ctx: Context, event: Operation) -> Generator:
+        if event.process in self.stand_ins:
+            return self._with_stand_in(event.process, self.stand_ins[event.process].update(ctx, event))
         child = self.child.update(ctx, event)
-        return self if child is self.child else PerProcess(self.origin, child, self.process)
+        return self if child is self.child else PerProcess(self.origin, child, self.process, self.stand_ins)
+
+    def _with_stand_in(self, process: int, child: Generator) -> Generator:
+        return PerProcess(self.origin, self.child, self.process, {**self.stand_ins, process: child})
 
 
 @node

@@ -18,7 +18,7 @@ from tempfile import TemporaryDirectory
 from typing import Any, Generic, TypeVar
 
 from splitbrain.harness.clusters.supervised.configuration import EPOCH_S
-from splitbrain.harness.contracts._load.arrivals import SPARE_PROCESS
+from splitbrain.harness.contracts._load.arrivals import STAND_INS
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import ClusterError
 from splitbrain.harness.contracts.history import History
@@ -134,12 +134,12 @@ class Listener(_Until, Generic[Recorder]):
             self.tap.epoch_ns = self._now() - op.time
         super()._event(op)
         self._events += 1
-        if op.type is Type.INVOKE and op.process is not None and 0 <= op.process < SPARE_PROCESS:
+        if op.type is Type.INVOKE and op.process is not None and 0 <= op.process < STAND_INS.start:
             self._processes[op.process % self._experiment.plan.concurrency] = op.process
 
     def _caller(self) -> int | None:
         thread = thread_of(asyncio.current_task())
-        return None if thread is None else self._processes.get(thread)
+        return thread if thread is None or thread in STAND_INS else self._processes.get(thread)
 
 
 class Overhearing:

@@ -204,6 +204,7 @@ class _Life:
                 on_event=on_event,
                 latest_ns=self._latest_ns if plan.arrivals == "fixed" else None,
                 findings=changes.findings if changes else None,
+                stand_ins=load.stand_ins,
             )
             if asking:
                 await asking

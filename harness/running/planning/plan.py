@@ -115,7 +115,8 @@ class Plan(Strict):
     - `names`: the node names of a target that names its own nodes. Set when the plan is resolved.
     - `regions`: the nodes or roles of each region, and the round trips between regions.
     - `arrivals`: `fixed` sends requests at times that do not depend on the target, and counts a request that finds no
-      free client as unserved. With `adaptive`, a request waits for any free client.
+      free client as unserved. With `adaptive`, a request waits for any free client. `sustained` adds temporary
+      clients to a node whose own clients all hang.
     - `value_size`: the number of bytes to which each value of the workload is padded. 0 sends plain integers.
     - `quotas`: what the nodes may use of the host.
     - `stop_on_violation`: ends the load when a claim that can be checked during the run is violated. Faults are still

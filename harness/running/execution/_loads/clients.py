@@ -14,6 +14,7 @@ from splitbrain.harness.running.execution._loads.load import HARNESS, Load, Stag
 from splitbrain.harness.running.execution._loads.load_phase import load_of
 from splitbrain.harness.running.execution._probes.probes import Probes
 from splitbrain.harness.running.execution._settling.settling import settling
+from splitbrain.harness.running.execution.interpreter.stand_ins import StandIns
 
 _FINAL_READERS_PER_NODE = 2
 """The clients of each node that make the final reads of a fixed load: as many as in a plan with the usual defaults."""
@@ -23,6 +24,12 @@ def load_class(workload: object) -> type[Load]:
     """Returns the kind of load of a workload, or of the workload with this name."""
     traits = traits_of(workload)
     return traits if issubclass(traits, Load) else ClientLoad
+
+
+def _accepts_stand_ins(workload: OfWorkload) -> bool:
+    if workload.accepts_stand_ins is None:
+        return not workload.blocking
+    return workload.accepts_stand_ins
 
 
 class ClientLoad(Load):
@@ -35,13 +42,19 @@ class ClientLoad(Load):
         self._checks = SuiteRun(experiment, stage.cluster, stage.journal, stage.monitors, is_load=False)
         self._probes = Probes(experiment, stage.journal, stage.spawn, stage.client)
         self._unless_rejected = partial(unless_rejected, experiment.target, self._recorder)
+        if experiment.plan.arrivals == "sustained" and _accepts_stand_ins(OfWorkload(experiment.workload)):
+            self.stand_ins = StandIns(
+                concurrency=experiment.plan.concurrency,
+                nodes=len(experiment.system.serving),
+                timeout_ns=round(experiment.plan.timeout * 1e9),
+            )
 
     async def begin(self) -> None:
         await self._checks.begin()
 
     def generator(self) -> Generator:
         operations = self._probes.remembering(self._experiment.workload.generator())
-        load = load_of(self._experiment, self.stage.injectors, self._recorder, operations)
+        load = load_of(self._experiment, self.stage.injectors, self._recorder, operations, self.stand_ins)
         return until_rejected(load, self._experiment)
 
     def after_heal(self) -> list[Generator]:

@@ -17,6 +17,7 @@ from splitbrain.harness.running.execution._faults.injector import FaultInjector
 from splitbrain.harness.running.execution._loads.load_phase import load_of
 from splitbrain.harness.running.execution._observing.monitors import Monitors
 from splitbrain.harness.running.execution.background import Spawn
+from splitbrain.harness.running.execution.interpreter.stand_ins import StandIns
 from splitbrain.harness.running.execution.journal import Journal
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning.plan import Plan
@@ -91,6 +92,7 @@ class Load(LoadTraits):
 
     def __init__(self, stage: Stage) -> None:
         self.stage = stage
+        self.stand_ins: StandIns | None = None
 
     async def begin(self) -> None:
         """Returns once the load phase can begin. Raises `HarnessError`."""

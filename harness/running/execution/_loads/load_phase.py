@@ -18,7 +18,9 @@ from splitbrain.harness.running.execution._faults.timed_faults import faults_of
 from splitbrain.harness.running.execution._faults.timing import timing_of
 from splitbrain.harness.running.execution._loads.arrivals import fixed_arrivals
 from splitbrain.harness.running.execution._loads.extension import extended, has_coverage
+from splitbrain.harness.running.execution._loads.standing_in import StandingIn
 from splitbrain.harness.running.execution._observing.traffic import InferredLeaders
+from splitbrain.harness.running.execution.interpreter.stand_ins import StandIns
 from splitbrain.harness.running.execution.live_checks import Recorded
 from splitbrain.harness.running.planning._loads.fixed_load import fixed_rate
 from splitbrain.harness.running.planning._nemeses.aiming import Aimed
@@ -40,7 +42,11 @@ def injectors_of(experiment: Experiment, cluster: Cluster, in_force: InForce) ->
 
 
 def load_of(
-    experiment: Experiment, injectors: Sequence[FaultInjector], recorded: Recorded, workload: Generator | None = None
+    experiment: Experiment,
+    injectors: Sequence[FaultInjector],
+    recorded: Recorded,
+    workload: Generator | None = None,
+    stand_ins: StandIns | None = None,
 ) -> Generator:
     """Returns the generator of the load phase, which ends after the plan's `time` and any extension.
 
@@ -48,7 +54,7 @@ def load_of(
     """
     plan = experiment.plan
     faults = [_faults(experiment, injector) for injector in injectors]
-    load = any(_requests(experiment, injectors, workload or experiment.workload.generator()), *faults)
+    load = any(_requests(experiment, injectors, workload or experiment.workload.generator(), stand_ins), *faults)
     keys = OfWorkload(experiment.workload).keys_to_write
 
     def is_covered() -> bool:
@@ -57,13 +63,17 @@ def load_of(
     return extended(load, plan.time, plan.extend, is_covered, takes_turns=plan.await_recovery > 0)
 
 
-def _requests(experiment: Experiment, injectors: Sequence[FaultInjector], workload: Generator) -> Generator:
+def _requests(
+    experiment: Experiment, injectors: Sequence[FaultInjector], workload: Generator, stand_ins: StandIns | None
+) -> Generator:
     """Returns the clients' operations. The timing of a fault may pause them, unless their arrivals are fixed."""
     plan = experiment.plan
     if rate := fixed_rate(plan, experiment.workload):
         nodes, streams = len(experiment.system.serving), experiment.load_streams
         return fixed_arrivals(workload, rate=rate, concurrency=plan.concurrency, nodes=nodes, streams=streams)
     operations = clients(workload)
+    if stand_ins:
+        operations = StandingIn(stand_ins, operations)
     for injector in injectors:
         operations = timing_of(when_of(injector.nemesis, experiment.streams)).load(operations)
     return operations

@@ -39,6 +39,7 @@ from splitbrain.harness.contracts.generators.context import Crew
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.running.execution.interpreter.run_counters import Tally
 from splitbrain.harness.running.execution.interpreter.scheduler import OperationRecorder, Scheduler
+from splitbrain.harness.running.execution.interpreter.stand_ins import StandIns
 from splitbrain.harness.running.execution.interpreter.workers import Perform
 
 __all__ = ["OperationRecorder", "Perform", "Tally", "interpret"]
@@ -64,6 +65,7 @@ async def interpret(
     tally: Tally | None = None,
     latest_ns: Callable[[], int] | None = None,
     findings: Signal | None = None,
+    stand_ins: StandIns | None = None,
 ) -> Tally:
     """Executes `generator` until it is exhausted and every operation is complete.
 
@@ -82,6 +84,7 @@ async def interpret(
     - `latest_ns`: returns the time of the latest event in the history. If given, an operation that has a `time` is
       recorded at that time even if it starts late, but never before the latest event.
     - `findings`: a signal at which a waiting generator is polled again.
+    - `stand_ins`: receives the clients' events. The generator may give operations to the processes that it offers.
 
     Raises `HarnessError` if a client returns an invalid completion, the generator violates its protocol, or the history
     cannot be written (`RecordingError`). On every exit, including cancellation, clients are closed and open operations
@@ -106,6 +109,7 @@ async def interpret(
         on_event=on_event,
         tally=tally,
         latest_ns=latest_ns,
+        stand_ins=stand_ins,
     )
     if findings:
         findings.listen(scheduler.wake_up)

@@ -6,10 +6,11 @@ import asyncio
 import logging
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from random import Random
 from typing import Any, Protocol
 
-from splitbrain.harness.contracts._load.arrivals import SPARE_PROCESS, is_unserved
+from splitbrain.harness.contracts._load.arrivals import SPARE_PROCESS, STAND_INS, is_unserved
 from splitbrain.harness.contracts.client import Client, SyncClient
 from splitbrain.harness.contracts.errors import HarnessError, NodeError, RecordingError
 from splitbrain.harness.contracts.generators.context import NEVER, Context, Crew, pick
@@ -18,6 +19,7 @@ from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.running.execution.interpreter.background_tasks import Leftovers
 from splitbrain.harness.running.execution.interpreter.deadlines import Deadlines
 from splitbrain.harness.running.execution.interpreter.run_counters import Tally
+from splitbrain.harness.running.execution.interpreter.stand_ins import StandIns
 from splitbrain.harness.running.execution.interpreter.workers import ClientWorker, NemesisWorker, Perform, Worker
 
 BURST_MAX = 64
@@ -67,6 +69,7 @@ class Scheduler:
         on_event: Callable[[Operation], None] | None,
         tally: Tally,
         latest_ns: Callable[[], int] | None = None,
+        stand_ins: StandIns | None = None,
     ) -> None:
         self.loop = asyncio.get_running_loop()
         self._generator = generator
@@ -75,6 +78,10 @@ class Scheduler:
         self._now = now
         self._latest_ns = latest_ns
         self._nodes = nodes
+        self._clients = clients
+        self._stand_ins = stand_ins
+        self._stand_in_workers: dict[int, Worker] = {}
+        self._busy_stand_ins: set[int] = set()
         self._on_event = on_event
         self._tally = tally
         self._bits = tuple(1 << thread for thread in range(len(crew.processes)))
@@ -138,17 +145,22 @@ class Scheduler:
                 if await self._rest(op.until):
                     burst = 0
         self._generator = NOTHING
-        while ctx.free != self._everyone:
+        while self._is_busy():
             await self._rest(NEVER)
             while completed:
                 self._take(completed.popleft())
             if self._failure is not None:
                 raise self._failure
 
-    def _begin(self, op: Operation) -> None:
-        """Records an invocation, and passes the operation to a worker."""
+    def _is_busy(self) -> bool:
+        return self._ctx.free != self._everyone or bool(self._busy_stand_ins)
+
+    def _occupy(self, op: Operation) -> tuple[int, Worker]:
+        """Returns the process and the worker that perform `op`, and marks them as busy."""
         ctx, crew = self._ctx, self._ctx.crew
         process = op.process
+        if self._stand_ins and process and process in STAND_INS and not ctx.is_free(process):
+            return process, self._occupy_stand_in(process)
         if process is None and ctx.free:
             process = crew.processes[pick(ctx.free, ctx.random)]
         if process is None or not ctx.is_free(process):
@@ -156,10 +168,17 @@ class Scheduler:
                 f"the generator returned {op}, but no thread is free for it: a generator must check ctx.free"
             )
         thread = crew.thread(process)
-        worker = self._workers[thread]
+        ctx.free ^= self._bits[thread]
+        return crew.processes[thread], self._workers[thread]
+
+    def _begin(self, op: Operation) -> None:
+        """Records an invocation, and passes the operation to a worker."""
+        ctx = self._ctx
+        process, worker = self._occupy(op)
         ctx.time = self._now()
         op = self._record_invocation(op, process, worker.node)
-        ctx.free ^= self._bits[thread]
+        if self._stand_ins and process >= 0:
+            self._stand_ins.note_invocation(op)
         worker.deadlines.start(worker, ctx.time)
         worker.begin(op)
         if self._on_event is not None:
@@ -200,9 +219,16 @@ class Scheduler:
         assert process is not None, "an event has a process"
         thread = ctx.crew.thread(process)
         ctx.time = event.time
-        ctx.free |= self._bits[thread]
-        if event.type is _INFO and process >= 0:
-            ctx.crew = ctx.crew.reincarnate(thread)
+        if process in self._busy_stand_ins:
+            self._busy_stand_ins.remove(process)
+            self._mark_shared_threads()
+        else:
+            ctx.free |= self._bits[thread]
+            if event.type is _INFO and process >= 0:
+                ctx.crew = ctx.crew.reincarnate(thread)
+        if self._stand_ins and process >= 0:
+            for needless in self._stand_ins.note_completion(event):
+                self._retire(self._stand_in_workers.pop(needless))
         self._generator = self._generator.update(ctx, event)
 
     async def _rest(self, until: int) -> bool:
@@ -216,7 +242,7 @@ class Scheduler:
             )
         timer = None
         if until == NEVER:
-            if self._ctx.free == self._everyone:
+            if not self._is_busy():
                 raise HarnessError("the generator is waiting for an event, but no operation is in progress")
         else:
             left_ns = until - self._now()
@@ -236,6 +262,23 @@ class Scheduler:
         """Polls the generator again, if it is waiting."""
         if self._wake is not None and not self._wake.done():
             self._wake.set_result(None)
+
+    # Stand-ins
+
+    def _occupy_stand_in(self, process: int) -> Worker:
+        """Returns the worker of a stand-in. It has no thread of its own, so it is numbered by its process."""
+        if process not in self._stand_in_workers:
+            regular = self._workers[self._ctx.thread(process)]
+            worker = ClientWorker(self, process, regular.node or "", regular.deadlines, self._clients)
+            self._stand_in_workers[process] = worker
+        self._busy_stand_ins.add(process)
+        self._mark_shared_threads()
+        return self._stand_in_workers[process]
+
+    def _mark_shared_threads(self) -> None:
+        ctx = self._ctx
+        threads = {self._bits[ctx.thread(process)] for process in self._busy_stand_ins}
+        ctx.crew = replace(ctx.crew, shared=sum(threads))
 
     # Worker callbacks
 
@@ -307,18 +350,21 @@ class Scheduler:
         type, error = worker.timed_out(worker.deadlines.timeout_ns / 1e6)
         if op.process >= 0:
             self._tally.timeouts += 1
-        self._workers[worker.thread] = worker.successor()
+        workers = self._stand_in_workers if op.process in self._busy_stand_ins else self._workers
+        workers[worker.thread] = worker.successor()
+        self._retire(worker)
+        self.complete(worker, op, type, op.value, error)
+
+    def _retire(self, worker: Worker) -> None:
         worker.retire()
         self.leftovers.keep(worker.task)
-        self.complete(worker, op, type, op.value, error)
 
     async def _shut_down(self) -> None:
         """Stops all workers and clients within a time limit, and completes open operations as `info`."""
-        for worker in self._workers:
+        for worker in (*self._workers, *self._stand_in_workers.values()):
             if worker.op is not None:
                 self.complete(worker, worker.op, _INFO, worker.op.value, {"type": "cancelled"})
-            worker.retire()
-            self.leftovers.keep(worker.task)
+            self._retire(worker)
         for deadlines in self._deadlines:
             deadlines.close()
         self._tally.stuck = await self.leftovers.settle()

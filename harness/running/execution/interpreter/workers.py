@@ -29,7 +29,7 @@ Perform = Callable[[Operation], Awaitable[Any]]
 
 
 def thread_of(task: asyncio.Task[Any] | None) -> int | None:
-    """Returns the logical thread of a worker task, or None for any other task."""
+    """Returns the logical thread of a worker task, the process of a stand-in's task, or None for any other task."""
     kind, _, thread = task.get_name().partition(" ") if task is not None else ("", "", "")
     return int(thread) if kind == _NAME else None
 
