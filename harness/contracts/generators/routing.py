@@ -183,7 +183,7 @@ class PerProcess(Generator):
         return op, PerProcess(self.origin, NOTHING if child is None else child, process, self.stand_ins)
 
     def update(self, ctx: Context, event: Operation) -> Generator:
-        if event.process in self.stand_ins:
+        if event.process is not None and event.process in self.stand_ins:
             return self._with_stand_in(event.process, self.stand_ins[event.process].update(ctx, event))
         child = self.child.update(ctx, event)
         return self if child is self.child else PerProcess(self.origin, child, self.process, self.stand_ins)

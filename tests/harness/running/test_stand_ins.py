@@ -18,8 +18,8 @@ from splitbrain.harness.contracts.client import Indeterminate
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.running._launch.run import Outcome, decide
+from splitbrain.harness.running.execution._clients.stand_ins import PER_NODE_MAX, StandIns
 from splitbrain.harness.running.execution._loads.standing_in import StandingIn
-from splitbrain.harness.running.execution.interpreter.stand_ins import PER_NODE_MAX, StandIns
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 

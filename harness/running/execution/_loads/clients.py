@@ -9,12 +9,12 @@ from splitbrain.harness.contracts.generators import Generator, clients, on
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.optional_attributes import OfWorkload
 from splitbrain.harness.running.execution._clients.guessed_client import unless_rejected, until_rejected
+from splitbrain.harness.running.execution._clients.stand_ins import StandIns
 from splitbrain.harness.running.execution._loads.commands.suite import SuiteRun
 from splitbrain.harness.running.execution._loads.load import HARNESS, Load, Stage
 from splitbrain.harness.running.execution._loads.load_phase import load_of
 from splitbrain.harness.running.execution._probes.probes import Probes
 from splitbrain.harness.running.execution._settling.settling import settling
-from splitbrain.harness.running.execution.interpreter.stand_ins import StandIns
 
 _FINAL_READERS_PER_NODE = 2
 """The clients of each node that make the final reads of a fixed load: as many as in a plan with the usual defaults."""

@@ -12,12 +12,12 @@ from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.generators import Generator, nemesis
 from splitbrain.harness.contracts.operation import REPLICAS, Operation
 from splitbrain.harness.contracts.target import Replicated
+from splitbrain.harness.running.execution._clients.stand_ins import StandIns
 from splitbrain.harness.running.execution._faults.active_faults import InForce
 from splitbrain.harness.running.execution._faults.injector import FaultInjector
 from splitbrain.harness.running.execution._loads.load_phase import load_of
 from splitbrain.harness.running.execution._observing.monitors import Monitors
 from splitbrain.harness.running.execution.background import Spawn
-from splitbrain.harness.running.execution.interpreter.stand_ins import StandIns
 from splitbrain.harness.running.execution.journal import Journal
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning.plan import Plan

@@ -9,6 +9,7 @@ from splitbrain.harness.contracts.generators import Generator, any, clients, con
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.nemesis import Nemesis
 from splitbrain.harness.contracts.optional_attributes import OfWorkload
+from splitbrain.harness.running.execution._clients.stand_ins import StandIns
 from splitbrain.harness.running.execution._faults.active_faults import InForce
 from splitbrain.harness.running.execution._faults.injector import FaultInjector, healing
 from splitbrain.harness.running.execution._faults.pacing import paced
@@ -20,7 +21,6 @@ from splitbrain.harness.running.execution._loads.arrivals import fixed_arrivals
 from splitbrain.harness.running.execution._loads.extension import extended, has_coverage
 from splitbrain.harness.running.execution._loads.standing_in import StandingIn
 from splitbrain.harness.running.execution._observing.traffic import InferredLeaders
-from splitbrain.harness.running.execution.interpreter.stand_ins import StandIns
 from splitbrain.harness.running.execution.live_checks import Recorded
 from splitbrain.harness.running.planning._loads.fixed_load import fixed_rate
 from splitbrain.harness.running.planning._nemeses.aiming import Aimed

@@ -1,4 +1,4 @@
-"""The generator that gives a workload's requests to stand-ins (see `harness.running.execution.interpreter.stand_ins`).
+"""The generator that gives a workload's requests to stand-ins (see `harness.running.execution._clients.stand_ins`).
 
 To the workload, the thread of a blocked client appears free, and runs the stand-in's process, as it would after a
 crash. The workload receives the true events of both processes.
@@ -12,7 +12,7 @@ from dataclasses import replace
 from splitbrain.harness.contracts.generators.context import NEVER, Context
 from splitbrain.harness.contracts.generators.protocol import Answer, Generator, Pending, node
 from splitbrain.harness.contracts.operation import Operation, Type
-from splitbrain.harness.running.execution.interpreter.stand_ins import StandIns
+from splitbrain.harness.running.execution._clients.stand_ins import StandIns
 
 _REDRAW_NS = 10_000_000
 """The pause after a request that no client could take. It is short compared with any failover."""

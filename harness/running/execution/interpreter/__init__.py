@@ -37,9 +37,9 @@ from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.generators import Liftable, lift
 from splitbrain.harness.contracts.generators.context import Crew
 from splitbrain.harness.contracts.operation import Operation
+from splitbrain.harness.running.execution._clients.stand_ins import StandIns
 from splitbrain.harness.running.execution.interpreter.run_counters import Tally
 from splitbrain.harness.running.execution.interpreter.scheduler import OperationRecorder, Scheduler
-from splitbrain.harness.running.execution.interpreter.stand_ins import StandIns
 from splitbrain.harness.running.execution.interpreter.workers import Perform
 
 __all__ = ["OperationRecorder", "Perform", "Tally", "interpret"]

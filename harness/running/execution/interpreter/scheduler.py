@@ -16,10 +16,10 @@ from splitbrain.harness.contracts.errors import HarnessError, NodeError, Recordi
 from splitbrain.harness.contracts.generators.context import NEVER, Context, Crew, pick
 from splitbrain.harness.contracts.generators.protocol import NOTHING, Generator
 from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.running.execution._clients.stand_ins import StandIns
 from splitbrain.harness.running.execution.interpreter.background_tasks import Leftovers
 from splitbrain.harness.running.execution.interpreter.deadlines import Deadlines
 from splitbrain.harness.running.execution.interpreter.run_counters import Tally
-from splitbrain.harness.running.execution.interpreter.stand_ins import StandIns
 from splitbrain.harness.running.execution.interpreter.workers import ClientWorker, NemesisWorker, Perform, Worker
 
 BURST_MAX = 64
