@@ -1,10 +1,11 @@
 """Works again: after the faults and a quiet period, every kind of operation that worked before works again.
 
-`harness.running.execution._probes.probes` tries the operations. The claim is violated in two cases:
+`harness.running.execution._probes.probes` tries the operations. The claim is violated in three cases:
 
 - No node serves a kind of operation.
 - A node does not answer a kind that it served before, for all keys or for one. An error is an answer, because the node
   may have a new role.
+- Fewer nodes serve a kind, or one of its keys, than before the faults (`harness.judging._pass_rule.breadth`).
 
 The attempts must have failed `PROBES_MIN` times, and still after the bound. A clock that was set back is no excuse.
 Nothing has to work after files were corrupted, or after a fault that the claim does not cover.
@@ -33,17 +34,13 @@ from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.option_signatures import DURATION, Takes, declared
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._pass_rule import breadth
+from splitbrain.harness.judging._pass_rule.attempts import CONFLICTS, PATIENCE_NS, function_of
 from splitbrain.harness.judging.answers import Answers, client_answers
 from splitbrain.harness.judging.common_errors import CHARS_MAX, error_text
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
-
-_PATIENCE_NS = 1_900_000_000
-"""A shorter timeout than the usual 2 s does not show that an operation is broken."""
-
-_CONFLICTS = (200, 400, 402, 404, 409, 410, 412, 422, 423)
-"""The HTTP statuses with which a healthy system refuses an operation whose condition does not hold."""
 
 
 class _Attempt(NamedTuple):
@@ -101,7 +98,10 @@ class WorksAgain:
         works_after_s = _first_successes_s(since_heal)
         stats = {"works_after_s": works_after_s}
         anomalies = list(self._anomalies(at_the_end, worked)) or list(self._outages(since_heal, kinds))
+        losses = breadth.losses(history)
+        anomalies = anomalies or list(self._narrowings(losses, settle.time))
         doubts = [
+            *map(str, losses),
             *self._late(kinds, works_after_s),
             *(f"{f} failed, but was tried too rarely after the faults" for f in _failing(at_the_end, kinds)),
         ]
@@ -154,6 +154,16 @@ class WorksAgain:
                         yield self._anomaly("no-answer", what, silent, {"node": node})
                         break
 
+    def _narrowings(self, losses: Sequence[breadth.Loss], healed_ns: int) -> Iterator[Anomaly]:
+        """Yields an anomaly for each service that nodes once gave, and still refused after the bound."""
+        for loss in losses:
+            first, last = loss.probes[0], loss.probes[-1]
+            after_s = (last.value["at_ns"] - healed_ns) / 1e9
+            if loss.has_worked and after_s >= self._within_s:
+                message = f"{after_s:.0f} s after the load, {loss}; required: within {self._within_s:g} s"
+                details = {"nodes": list(loss.nodes), "operation": function_of(loss.scope.kind)}
+                yield Anomaly("reduced-service", message, (first.index, last.index), None, details)
+
     def _is_overdue(self, failed: Sequence[_Attempt]) -> bool:
         return len(failed) >= PROBES_MIN and failed[-1].after_s >= self._within_s
 
@@ -204,7 +214,7 @@ def _usual_refusals(history: History, faults: Sequence[FaultSpan]) -> set[tuple[
 def _refusal(op: Operation) -> tuple[str, int] | None:
     """Returns the function and the status of an operation or probe that was refused because of the data's state."""
     f, error = (op.value.get("f"), op.value.get("error")) if op.f == PROBE else (op.f, op.error)
-    if isinstance(error, Mapping) and error.get("type") == "refused" and error.get("status") in _CONFLICTS:
+    if isinstance(error, Mapping) and error.get("type") == "refused" and error.get("status") in CONFLICTS:
         return f, error["status"]
     return None
 
@@ -217,7 +227,7 @@ def _attempts(history: History, answers: Answers, healed_ns: int) -> Iterator[_A
         done, invoked_ns = history[row], answers.invoked_ns[at]
         is_silent, after_s = is_silence(done.type, done.error), (invoked_ns - healed_ns) / 1e9
         is_served, took_s = bool(answers.served[at]), (done.time - invoked_ns) / 1e9
-        if not (is_silent and done.type is Type.INFO and done.time - invoked_ns < _PATIENCE_NS):
+        if not (is_silent and done.type is Type.INFO and done.time - invoked_ns < PATIENCE_NS):
             yield _Attempt(after_s, done.index, str(done.node), done.f, is_served, is_silent, done.error, None, took_s)
     for op in markers(history, PROBE):
         f, error, after_s = str(op.value.get("f")), op.value.get("error"), (op.value.get("at_ns", 0) - healed_ns) / 1e9

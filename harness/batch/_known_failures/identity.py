@@ -20,7 +20,7 @@ from splitbrain.harness.judging._failures.causes import causes_of
 _DUPLICATES = frozenset({"doubled", "doubled-order", "duplicate", "duplicate-elements", "repeated"})
 """The anomaly types that say that something took effect twice."""
 
-OUTAGES = ("no-service", "no-answer")
+OUTAGES = ("no-service", "no-answer", "reduced-service")
 """The anomaly types whose cause is a kind of operation."""
 
 

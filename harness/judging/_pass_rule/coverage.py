@@ -79,7 +79,8 @@ class Coverage:
 
     `requests` and `unconnected` are as in `FamilyCoverage`, for the whole load. `lapsed` maps each kind of work that
     did not succeed again after a fault to that fault. `is_outage` is true if such work still failed after the
-    system's time to settle. `is_cut_short` is true if the run did not reach its end.
+    system's time to settle. `is_cut_short` is true if the run did not reach its end. `losses` describes the nodes
+    and keys that no longer serve, which is an outage too.
     """
 
     ops: int
@@ -94,6 +95,7 @@ class Coverage:
     lapsed: Mapping[str, str] = field(default_factory=dict)
     is_outage: bool = False
     is_cut_short: bool = False
+    losses: Sequence[str] = ()
 
     def missing(self, *, answered: bool = True) -> str:
         """Returns why the coverage is insufficient for a pass, or an empty string if the coverage is sufficient.

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from splitbrain.harness.contracts.faults import phases, spans
 from splitbrain.harness.contracts.observations import REQUESTS, command_requests, markers
-from splitbrain.harness.judging._pass_rule import outcomes
+from splitbrain.harness.judging._pass_rule import breadth, outcomes
 from splitbrain.harness.judging._pass_rule.coverage import Coverage, coverage
 from splitbrain.harness.judging._pass_rule.planned import Planned
 from splitbrain.harness.judging.answers import Answers, client_answers
@@ -32,12 +32,15 @@ def of_run(history: History, families: Collection[str], planned: Planned) -> Cov
     lapsed = outcomes.lapsed(latest, spans(history))
     marks = phases(history)
     unserved = [*tested.vain, *(lapsed.keys() & operations.keys()), *([] if tested.ok_ops else [None])]
+    has_lapsed = "final" in marks and any(latest[kind].tried_ns >= marks["final"].time for kind in lapsed)
+    losses = [str(loss) for loss in breadth.losses(history)]
     return replace(
         tested,
         errors={kind: most_common_error(history, kind) for kind in unserved},
         vain_commands=outcomes.vain_commands(history),
         lapsed=lapsed,
-        is_outage="final" in marks and any(latest[kind].tried_ns >= marks["final"].time for kind in lapsed),
+        losses=losses,
+        is_outage=has_lapsed or bool(losses),
         is_cut_short=planned.marks_end and "load" in marks and "end" not in marks,
     )
 

@@ -4,8 +4,8 @@ A violation fails a claim, whatever else happened. Without one, a claim passes o
 
 1. The run reached its end, and the checker reached its verdict.
 2. Every planned kind of fault took effect, under load.
-3. The system served: each kind of operation succeeded, operations succeeded with each kind of fault, and whatever was
-   tried after a fault worked again.
+3. The system served: each kind of operation succeeded, operations succeeded with each kind of fault, and in the end
+   the system served as widely as before the faults.
 
 A claim that judges unanswered requests too, such as `availability` or `no-crash`, does not need the third. Neither does
 a known limit, whose evidence is the violation. Missing evidence makes the claim inconclusive.
@@ -125,6 +125,8 @@ def _worked_again(tested: Coverage) -> Iterator[Gap]:
         is_untried = kind == REQUEST and not tested.is_outage
         advice = "make the tests outlast the faults, or add a `final` command" if is_untried else _CHECK_RECOVERY
         yield Gap(f"no {kind} succeeded after {fault}{_error(tested, kind)}", advice)
+    for loss in tested.losses:
+        yield Gap(loss, _CHECK_RECOVERY)
 
 
 def _error(tested: Coverage, kind: str | None) -> str:

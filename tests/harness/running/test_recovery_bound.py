@@ -141,6 +141,19 @@ def test_a_key_that_recovers_within_the_bound_passes(tmp_path: Path) -> None:
     assert outcome.history and [op.value["served"] for op in markers(outcome.history, PROBE) if "key" in op.value][-1]
 
 
+def test_writes_that_one_node_no_longer_serves_fail(tmp_path: Path) -> None:
+    [anomaly] = claim(run(tmp_path, "refuses", 3600), "works-again").anomalies
+    assert (anomaly.type, anomaly.details) == ("reduced-service", {"nodes": ["n2"], "operation": "add"})
+    assert "n2 no longer served add" in anomaly.message and "read-only" in anomaly.message
+
+
+@pytest.mark.parametrize("settle", [0, 1])
+@pytest.mark.parametrize(("for_s", "is_outage"), [(50, False), (3600, True)])
+def test_without_a_bound_a_node_has_a_minute(tmp_path: Path, settle: int, for_s: float, is_outage: bool) -> None:
+    [kept] = run(tmp_path, "refuses", for_s, recovery=0, settle=settle, time=4).claims
+    assert (kept.is_outage, kept.verdict is Verdict.PASS) == (is_outage, not is_outage)
+
+
 def test_writes_that_every_node_refuses_fail(tmp_path: Path) -> None:
     outcome = run(tmp_path, "refuses", 3600, nemeses=[{"name": "kill", "targets": "all"}])
     [anomaly] = claim(outcome, "works-again").anomalies
@@ -149,8 +162,8 @@ def test_writes_that_every_node_refuses_fail(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(
     ("ails", "for_s", "covered"),
-    [("hangs", 45, "kill"), ("refuses", 3600, "kill"), ("hangs", 3600, "pause")],
-    ids=["within the bound", "a node with a new role", "a fault that no claim covers"],
+    [("hangs", 45, "kill"), ("refuses", 45, "kill"), ("hangs", 3600, "pause")],
+    ids=["within the bound", "refusals within the bound", "a fault that no claim covers"],
 )
 def test_what_is_no_violation(tmp_path: Path, ails: str, for_s: float, covered: str) -> None:
     assert claim(run(tmp_path, ails, for_s, covered), "works-again").verdict is Verdict.PASS
@@ -161,8 +174,8 @@ def test_a_claim_sets_its_own_bound(tmp_path: Path) -> None:
     assert claim(outcome, "works-again").verdict is Verdict.FAIL
 
 
-def test_a_plan_without_the_setting_has_neither_probes_nor_the_claim(tmp_path: Path) -> None:
-    outcome = run(tmp_path, "hangs", 3600, recovery=0)
+def test_without_the_setting_a_run_with_its_evidence_has_neither_probes_nor_the_claim(tmp_path: Path) -> None:
+    outcome = run(tmp_path, "nothing", 0, recovery=0)
     assert [one.id for one in outcome.claims] == ["kept"]
     assert outcome.history and not any(markers(outcome.history, PROBE))
 

@@ -1,4 +1,4 @@
-"""The operations that have yet to work again, and the outcomes of the probes so far."""
+"""The first round of probes: the kinds of operation that have yet to work again."""
 
 from __future__ import annotations
 
@@ -7,17 +7,8 @@ from typing import NamedTuple
 
 from splitbrain.harness.contracts.observations import PROBE, PROBES_MIN, is_silence
 from splitbrain.harness.contracts.operation import Operation, Type
-from splitbrain.harness.judging.answers import refused
+from splitbrain.harness.running.execution._probes.agenda import DETOURS_MAX, Agenda, Worth, marker_value
 from splitbrain.harness.running.execution.journal import Journal
-
-_DETOURS_MAX = 10
-"""The number of other operations after which a node gives up on the kinds that the workload does not offer it."""
-
-_PAUSE_NS, PAUSE_NS_MAX = 100_000_000, 5_000_000_000
-"""The first and the longest pause of a node after a failure. Each pause is twice as long as the one before."""
-
-_LAST_CALL_NS = 500_000_000
-"""A pause ends this long before the deadline, so that a system which has recovered by then is seen to work in time."""
 
 
 class Goal(NamedTuple):
@@ -31,7 +22,7 @@ class Goal(NamedTuple):
         return (self.node, self.f) == (at, op.f) and self.key in (None, str(op.key))
 
 
-class Needs:
+class Needs(Agenda):
     """The pairs of a node and a kind of operation that have yet to work again. Records each probe.
 
     A pair that works is then tried with its `suspects`, from the last key to the first. Unless `each_node` is true,
@@ -51,33 +42,37 @@ class Needs:
         *,
         each_node: bool,
     ) -> None:
-        self._deadline_ns = deadline_ns
+        super().__init__(journal, deadline_ns)
         self._each_node = each_node
         self.refusals: dict[str, Operation] = {}
-        self.preparations: dict[str, Operation] = {}
         self._pairs = pairs
         self._suspects = {pair: keys for pair, keys in suspects.items() if pair in pairs}
-        self.due_ns: dict[str, int] = {}
-        self.asking: dict[str, Operation] = {}
-        self._journal = journal
         self._working: set[str] = set()
         self._answered: set[tuple[str, str]] = set()
         self._tries = Counter[Goal]()
         self._tried_ns: dict[Goal, int] = {}
         self._failures = Counter[str]()
         self._detours = Counter[str]()
+        self._wanted = self._open_goals()
 
-    def take(self, event: Operation) -> None:
-        at, pair = str(event.node), (str(event.node), event.f)
-        if event.type is Type.INVOKE:
-            self.asking[at] = event
-            return
-        invoked = self.asking.pop(at)
-        is_served = event.type is Type.OK or refused(event.error)
+    def nodes(self) -> set[str]:
+        return {goal.node for goal in self._wanted}
+
+    def worth(self, at: str, op: Operation) -> Worth:
+        if refusal := self.refusals.get(at):
+            is_useful, key = op.f != refusal.f, refusal.key
+        else:
+            is_useful = any(goal.is_tried_by(at, op) for goal in self._wanted)
+            key = self.preparations.get(at, op).key
+        if not is_useful:
+            return Worth.USELESS
+        return Worth.IDEAL if str(op.key) == str(key) else Worth.USEFUL
+
+    def _complete(self, at: str, invoked: Operation, event: Operation) -> None:
         goal = next((one for one in self._goals() if one.is_tried_by(at, invoked)), None)
-        value = {"f": event.f, "at_ns": invoked.time, "served": is_served}
-        value |= {"key": goal.key} if goal and goal.key is not None else {}
-        self._journal.mark(PROBE, value | ({} if is_served else {"type": event.type.label, "error": event.error}), at)
+        value = marker_value(invoked, event, goal.key if goal else None)
+        self._journal.mark(PROBE, value, at)
+        pair, is_served = (at, event.f), value["served"]
         if goal:
             self._tries[goal] += 1
             self._tried_ns[goal] = invoked.time
@@ -85,13 +80,14 @@ class Needs:
         if is_served:
             self._working.add(event.f)
         else:
-            self.due_ns[at] = self._end_of_pause_ns(at, event.time)
+            self._pause(at, event.time, self._failures[at])
             self._failures[at] += 1
         if is_served or not is_silence(event.type, event.error):
             self._answered.add(pair)
             self._suspects[pair] = [key for key in self._suspects.get(pair, ()) if key != str(invoked.key)]
         done = self._answered if self._each_node else self._pairs
         self._pairs -= {(node, f) for node, f in done if f in self._working}
+        self._wanted = self._open_goals()
 
     def _note_progress(self, at: str, invoked: Operation, event: Operation, *, is_goal: bool, is_served: bool) -> None:
         was_preparation = self.refusals.pop(at, None) is not None
@@ -106,17 +102,12 @@ class Needs:
         if is_goal and is_refusal and not was_preparation:
             self.refusals[at] = invoked
 
-    def _end_of_pause_ns(self, at: str, now_ns: int) -> int:
-        end_ns = now_ns + min(_PAUSE_NS << min(self._failures[at], 16), PAUSE_NS_MAX)
-        last_call_ns = self._deadline_ns - _LAST_CALL_NS
-        return min(end_ns, last_call_ns) if now_ns < last_call_ns else end_ns
-
-    def wanted(self) -> list[Goal]:
+    def _open_goals(self) -> list[Goal]:
         """Returns the goals that need another probe."""
         return [
             goal
             for goal in self._goals()
-            if self._detours[goal.node] < _DETOURS_MAX
+            if self._detours[goal.node] < DETOURS_MAX
             and (self._tries[goal] < PROBES_MIN or self._tried_ns[goal] < self._deadline_ns)
         ]
 

@@ -4,20 +4,22 @@ The probes continue the workload, and follow all other checks, because a write c
 They are recorded as markers and not as operations, so no other checker sees them. A success on one key does not show
 that the others work, so the probes also return to the keys on which an operation was last left unanswered.
 
-A run without that claim probes only the kinds that have not succeeded since the last fault ended, which the rule for a
-pass asks for.
+Without that claim, the first round (`needs`) probes only the kinds that have not succeeded since the last fault ended.
+The second round (`doubts`) probes the nodes and keys for which the rule for a pass still lacks evidence. The rounds are
+separate so that the runs of releases that had only the first still replay.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Coroutine, Sequence
+from functools import partial
 from itertools import compress
 from typing import Any
 
 from splitbrain.harness._core import Recorder
 from splitbrain.harness.contracts import generators
-from splitbrain.harness.contracts.faults import phases, spans
+from splitbrain.harness.contracts.faults import Effect, Status, phases, spans
 from splitbrain.harness.contracts.generators import Context, Generator, nemesis, sleep, time_limit
 from splitbrain.harness.contracts.generators.protocol import Liftable
 from splitbrain.harness.contracts.history import History
@@ -26,9 +28,12 @@ from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.optional_attributes import OfTarget, OfWorkload
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.judging._pass_rule import outcomes
+from splitbrain.harness.judging._pass_rule.breadth import Breadth
 from splitbrain.harness.judging._pass_rule.coverage import coverage
 from splitbrain.harness.judging.answers import Answers, client_answers
 from splitbrain.harness.running.execution._loads.commands.generators import Until
+from splitbrain.harness.running.execution._probes.agenda import Agenda
+from splitbrain.harness.running.execution._probes.doubts import Doubts
 from splitbrain.harness.running.execution._probes.needs import Needs
 from splitbrain.harness.running.execution._probes.probing import Probing
 from splitbrain.harness.running.execution._probes.resuming import Deferred, Load, Remembering, UntilServed
@@ -36,6 +41,8 @@ from splitbrain.harness.running.execution.background import Spawn
 from splitbrain.harness.running.execution.interpreter import interpret
 from splitbrain.harness.running.execution.journal import Journal
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
+
+_Round = Callable[[], Coroutine[Any, Any, None]]
 
 _START = "probes"
 """The name (`f`) of the operation that starts the probes."""
@@ -50,10 +57,25 @@ _SECOND_CHANCE_S = 10.0
 """The longest time for which the load goes on for a rare kind of operation that has not succeeded yet."""
 
 _SHORT_LOAD = 5000
-"""Without faults, only a load of fewer operations may miss a kind by bad luck. Longer ones are not slowed down."""
+"""Without faults, only a load of fewer operations may miss a kind by bad luck."""
 
 _OVERTIME_S = 120.0
 """The time that the probes get beyond the bound, for their pauses and for a workload with a low rate."""
+
+
+_RECOVERIES = 10
+"""Without a bound, a node gets this multiple of the target's recovery time to serve again, as in a campaign."""
+
+
+def longest_s(experiment: Experiment) -> float:
+    """Returns the time that one round of probes may take."""
+    return _patience_s(experiment) + PROBES_MIN * max(experiment.plan.timeout, PROBE_TIMEOUT_S) + _OVERTIME_S
+
+
+def _patience_s(experiment: Experiment) -> float:
+    """Returns the time after the last heal by which the system must serve as widely as before."""
+    usual_s = _RECOVERIES * (OfTarget(experiment.target).recovery_s or 0)
+    return bound_s(experiment) or max(RECOVERY_S, usual_s, experiment.plan.recovery)
 
 
 def bound_s(experiment: Experiment) -> float:
@@ -84,10 +106,12 @@ class Probes:
         is_wanted = self._bound_s or experiment.nemeses or operations < _SHORT_LOAD
         self._is_active = bool(is_wanted) and experiment.load.has_clients
         self._running: asyncio.Task[None] | None = None
+        self._next_round: _Round | None = None
+        self._last_process = 0
 
     def remembering(self, operations: Generator) -> Generator:
         """Returns a generator that behaves like the workload's `operations`, and remembers their latest state."""
-        return Remembering(self._load, operations) if self._is_active else operations
+        return Remembering(self._load, operations)
 
     def after_heal(self) -> list[Generator]:
         """Returns the phases that continue the load, as ordinary operations, for evidence that probes cannot give.
@@ -117,51 +141,105 @@ class Probes:
     def final(self, thread: str) -> list[Generator]:
         """Returns the phases that run the probes. `thread` is the harness's thread."""
         limit_s = self._bound_s + PROBES_MIN * self._timeout_s + _OVERTIME_S
+        return [
+            self._if_needed(thread, self._first_round, limit_s),
+            self._if_needed(thread, self._second_round, longest_s(self._experiment)),
+        ]
 
-        def if_needed(_: Context) -> Liftable:
-            history = self._history()
-            if not self._bound_s and not outcomes.unconfirmed(history, client_answers(history)):
+    def _if_needed(self, thread: str, round_of: Callable[[], _Round | None], limit_s: float) -> Generator:
+        def phase(_: Context) -> Liftable:
+            self._next_round = round_of()
+            if self._next_round is None:
                 return None
             finished = Until(lambda: bool(self._running and self._running.done()), sleep(limit_s))
             return generators.phases(nemesis(thread, Operation(_START)), finished)
 
-        return [Deferred(if_needed)] if self._is_active else []
+        return Deferred(phase)
 
     def _history(self) -> History:
         return History(self._journal.recorder.history())
 
     def follow(self, op: Operation) -> None:
         """Handles an operation of the harness's own thread, such as the start of a phase."""
-        if op.f == _START:
-            self._running = self._spawn(self._run())
-        elif op.value == "end" and self._running:
+        if self._running and (op.f == _START or op.value == "end"):
             self._running.cancel()
+        if op.f == _START and self._next_round:
+            self._running = self._spawn(self._next_round())
 
-    async def _run(self) -> None:
+    def _first_round(self) -> _Round | None:
         """Probes until everything that worked before works again, or has still failed after the bound."""
-        plan, history = self._experiment.plan, self._history()
+        if not self._is_active:
+            return None
+        history = self._history()
         answers, nodes = client_answers(history), self._experiment.system.serving
-        served = compress(zip(answers.node, answers.f, strict=True), answers.served)
-        pairs = {(answers.nodes[at], answers.fs[f]) for at, f in set(served) if at >= 0}
-        suspects = _suspects(answers, OfWorkload(self._experiment.workload).blocking)
-        if not self._bound_s:
+        if self._bound_s:
+            served = compress(zip(answers.node, answers.f, strict=True), answers.served)
+            pairs = {(answers.nodes[at], answers.fs[f]) for at, f in set(served) if at >= 0}
+            suspects = _suspects(answers, OfWorkload(self._experiment.workload).blocking)
+        else:
             unconfirmed = outcomes.unconfirmed(history, answers)
+            if not unconfirmed:
+                return None
             pairs, suspects = {(at, f) for at in nodes for f in unconfirmed}, {}
         deadline_ns = phases(history)["settle"].time + round(self._bound_s * 1e9)
-        needs = Needs(pairs, suspects, self._journal, deadline_ns, each_node=self._bound_s > 0)
-        first = (max(history.column("process")) // plan.concurrency + 1) * plan.concurrency
-        await interpret(
-            Deferred(lambda ctx: Probing(needs, nodes, self._load.resumed(ctx))),
+        return partial(self._probe, Needs(pairs, suspects, self._journal, deadline_ns, each_node=self._bound_s > 0))
+
+    def _second_round(self) -> _Round | None:
+        """Probes until the system is seen to serve as widely as before, or has had its time.
+
+        A plan without any time to settle is meant to end with its load. Only repeated failures prolong it.
+        """
+        history = self._history()
+        if not self._experiment.load.has_clients or not _may_have_narrowed(history):
+            return None
+        may_wait = self._experiment.plan.settle or self._bound_s
+        if not may_wait and not _keeps_failing(history):
+            return None
+        deadline_ns = phases(history)["settle"].time + round(_patience_s(self._experiment) * 1e9)
+        doubts = Doubts(Breadth(history), OfWorkload(self._experiment.workload).blocking, self._journal, deadline_ns)
+        return partial(self._probe, doubts) if doubts.nodes() else None
+
+    async def _probe(self, agenda: Agenda) -> None:
+        nodes = self._experiment.system.serving
+        probing = Deferred(lambda ctx: Probing(agenda, nodes, self.remembering(self._load.resumed(ctx))))
+        await self._perform(probing, nodes, self._experiment.plan.concurrency, agenda.take)
+
+    async def _perform(
+        self, operations: Generator, nodes: Sequence[str], concurrency: int, on_event: Callable[[Operation], None]
+    ) -> None:
+        """Performs operations outside the history. Its clients are new, so they get unused process numbers."""
+        last = max(self._last_process, max(self._history().column("process")))
+        first = (last // concurrency + 1) * concurrency
+        tally = await interpret(
+            operations,
             recorder=Recorder(),
             nodes=nodes,
-            concurrency=plan.concurrency,
+            concurrency=concurrency,
             clients=self._clients,
             now=self._journal.now,
             random=self._experiment.load_streams.stream("probes"),
             timeout_ns=round(self._timeout_s * 1e9),
-            processes=range(first, first + plan.concurrency),
-            on_event=needs.take,
+            processes=range(first, first + concurrency),
+            on_event=on_event,
         )
+        self._last_process = max(tally.processes)
+
+
+def _may_have_narrowed(history: History) -> bool:
+    """Returns false if nothing has happened to the system, if it may stop for good, or if it is known not to work."""
+    faults = spans(history)
+    if not faults and all(client_answers(history).served):
+        return False
+    if any(fault.has(Effect.DAMAGES) and fault.status is not Status.SKIPPED for fault in faults):
+        return False
+    latest = outcomes.of_operations(history, client_answers(history))
+    return all(last.served_ns >= 0 for last in latest.values()) and not outcomes.lapsed(latest, faults)
+
+
+def _keeps_failing(history: History) -> bool:
+    answers = client_answers(history)
+    since_faults = answers.between(max((fault.end_ns for fault in spans(history)), default=0), None)
+    return answers.served.count(0, since_faults.start) >= PROBES_MIN
 
 
 def _unlucky(history: History) -> list[str]:

@@ -1,0 +1,209 @@
+"""Whether a system serves as widely at the end of a run as it did before the faults.
+
+One rule applies to each *scope*, which is a kind of operation, on any key or on one: as many nodes must serve it as
+before, and at least one, and no node may let it time out. The nodes need not be the same, because roles can move.
+
+`Breadth.doubted` tells the probes where evidence is missing. Only probes that keep failing turn a doubt into a `Loss`.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections import defaultdict
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, NamedTuple
+
+from splitbrain.harness.contracts.faults import Effect, Status, phases, spans
+from splitbrain.harness.contracts.observations import PROBE, PROBES_MIN, markers
+from splitbrain.harness.contracts.operation import Operation
+from splitbrain.harness.judging._pass_rule import attempts
+from splitbrain.harness.judging._pass_rule.attempts import ANSWERS, READS, Attempt, Reply
+from splitbrain.harness.judging.answers import client_answers
+from splitbrain.harness.judging.common_errors import CHARS_MAX, error_text
+
+if TYPE_CHECKING:
+    from splitbrain.harness.contracts.history import History
+
+SOUGHT = "sought"
+"""The field of a probe's marker that lists the keys of the scopes for which it was sent."""
+
+_STEADY_SHARE = 0.8
+"""A node that serves a smaller share of its requests may own only some keys, or take turns with other nodes."""
+
+
+class Scope(NamedTuple):
+    kind: str
+    key: str | None = None
+
+    def __str__(self) -> str:
+        return self.kind if self.key is None else f"{self.kind} of key {self.key}"
+
+
+@dataclass(slots=True)
+class Place:
+    """The latest state of one scope on one node. `failures` and `failed_probes` follow its last answer."""
+
+    answered_ns: int = -1
+    failures: int = 0
+    failed_probes: tuple[Operation, ...] = ()
+    hangs: bool = False
+    needs_load: bool = False
+    """Reads were failing when the load ended, so only a read that follows an update shows that they work."""
+
+    def add(self, attempt: Attempt) -> None:
+        self.hangs = attempt.reply is Reply.TIMED_OUT
+        if attempt.reply in ANSWERS:
+            self.answered_ns = attempt.invoked_ns
+            self.failures = 0
+            self.failed_probes = ()
+            self.needs_load = False
+        else:
+            self.failures += 1
+
+
+@dataclass(slots=True)
+class _Stretch:
+    """The time from the first to the last success of one scope on one node, before the faults."""
+
+    start_ns: int = -1
+    end_ns: int = -1
+    served: int = 0
+    tried: int = 0
+    is_steady: bool = False
+
+    def add(self, attempt: Attempt) -> None:
+        if attempt.reply is Reply.SERVED:
+            if not self.served:
+                self.start_ns = attempt.invoked_ns
+            self.end_ns = attempt.invoked_ns
+            self.served += 1
+            self.tried += 1
+            self.is_steady = self.served >= _STEADY_SHARE * self.tried
+        elif self.served:
+            self.tried += 1
+
+
+class Loss(NamedTuple):
+    """A scope that too few nodes serve. `probes` are the markers of the failed probes of `nodes`, in order."""
+
+    scope: Scope
+    nodes: Sequence[str]
+    probes: Sequence[Operation]
+    has_worked: bool
+
+    def __str__(self) -> str:
+        verb = "no longer served" if self.has_worked else "never served"
+        error = error_text(self.probes[-1].value.get("error"))[:CHARS_MAX]
+        return f"{', '.join(self.nodes)} {verb} {self.scope}: {len(self.probes)} probes failed, the last with {error}"
+
+
+def losses(history: History) -> list[Loss]:
+    """Returns the service that a run has lost. The operations are read only if enough probes have failed."""
+    failed = [probe for probe in markers(history, PROBE) if probe.value.get(SOUGHT) and not probe.value.get("served")]
+    if len(failed) < PROBES_MIN:
+        return []
+    breadth = Breadth(history)
+    return [loss for scope in breadth.places if (loss := breadth.loss(scope))]
+
+
+class Breadth:
+    """Where each scope was served before the faults, and where it is served now."""
+
+    def __init__(self, history: History) -> None:
+        answers, settle = client_answers(history), phases(history).get("settle")
+        faults = [fault for fault in spans(history) if fault.status is not Status.SKIPPED]
+        self._first_fault_ns = min((fault.injected_at_ns for fault in faults), default=sys.maxsize)
+        self._healed_ns = max((fault.healed_at_ns or fault.end_ns for fault in faults), default=0)
+        self._load_end_ns = settle.time if settle else sys.maxsize
+        removals = [fault for fault in faults if fault.has(Effect.REMOVES)]
+        self._removed = {node for fault in removals for node in fault.resolved.get("nodes", fault.nodes)}
+        self._nodes = sorted(answers.nodes)
+        self.places: defaultdict[Scope, defaultdict[str, Place]] = defaultdict(lambda: defaultdict(Place))
+        self._before: defaultdict[Scope, defaultdict[str, _Stretch]] = defaultdict(lambda: defaultdict(_Stretch))
+        self._refused_before: set[str] = set()
+        self._widths: dict[Scope, int] = {}
+        for attempt in attempts.of_rows(history, range(len(answers))):
+            self._add_operation(attempt)
+        for marker in markers(history, PROBE):
+            self.add_probe(marker)
+
+    def _add_operation(self, attempt: Attempt) -> None:
+        is_before_faults = attempt.completed_ns < self._first_fault_ns
+        if is_before_faults and attempt.reply is not Reply.SERVED:
+            self._refused_before.add(attempt.kind)
+        for key in (None, *attempt.keys):
+            scope = Scope(attempt.kind, key)
+            place = self.places[scope][attempt.node]
+            if attempt.invoked_ns < self._load_end_ns:
+                place.add(attempt)
+                place.needs_load = place.failures >= PROBES_MIN and attempt.kind in READS
+            elif not place.needs_load:
+                place.add(attempt)
+            if is_before_faults:
+                self._before[scope][attempt.node].add(attempt)
+
+    def add_probe(self, marker: Operation) -> None:
+        """Takes in a probe. Its failure counts only against the scopes for which it was sent."""
+        attempt = attempts.of_probe(marker)
+        for key in (None, *attempt.keys):
+            if (scope := Scope(attempt.kind, key)) not in self.places:
+                continue
+            place = self.places[scope][attempt.node]
+            if key in marker.value.get(SOUGHT, ()):
+                place.add(attempt)
+                if place.failures:
+                    place.failed_probes += (marker,)
+            elif attempt.reply in ANSWERS and not place.needs_load:
+                place.add(attempt)
+
+    def place(self, scope: Scope, node: str) -> Place:
+        return self.places[scope].get(node) or Place()
+
+    def serves(self, scope: Scope, node: str) -> bool:
+        """Returns whether the node has answered the last attempt, and that followed the faults."""
+        place = self.place(scope, node)
+        return place.answered_ns >= self._healed_ns and not place.failures
+
+    def doubted(self, scope: Scope) -> list[str]:
+        """Returns the nodes whose answers could supply the evidence that a scope lacks.
+
+        One node is enough for a key on which none has failed, or else each key would need a probe on every node.
+        """
+        unproven = [node for node in self._nodes if not self.serves(scope, node)]
+        is_suspect = scope.key is None or any(self.place(scope, node).failures for node in unproven)
+        needed = self._width(scope) if is_suspect else 1
+        if len(self._nodes) - len(unproven) < needed:
+            return unproven
+        return [node for node in unproven if self._hangs(scope, node)]
+
+    def loss(self, scope: Scope) -> Loss | None:
+        """Returns the loss of a scope, if the probes leave too few nodes that may still serve it."""
+        asked = [node for node in self._nodes if node in self.places[Scope(scope.kind)]]
+        failed = [node for node in asked if len(self.place(scope, node).failed_probes) >= PROBES_MIN]
+        if failed and len(asked) - len(failed) >= self._width(scope):
+            failed = [node for node in failed if self._hangs(scope, node)]
+        if not failed:
+            return None
+        former = [node for node in failed if self.place(scope, node).answered_ns >= 0]
+        probes = [probe for node in former or failed for probe in self.place(scope, node).failed_probes]
+        return Loss(scope, former or failed, sorted(probes, key=lambda probe: probe.time), has_worked=bool(former))
+
+    def _hangs(self, scope: Scope, node: str) -> bool:
+        return self.place(scope, node).hangs and node not in self._removed
+
+    def _width(self, scope: Scope) -> int:
+        """Returns the number of nodes that must serve a scope."""
+        if scope not in self._widths:
+            if scope.kind in self._refused_before:
+                before = _most_at_once(self._before[scope].values())
+            else:  # nothing suggests that the nodes have roles, or that the keys differ
+                before = len(self._before[Scope(scope.kind)])
+            self._widths[scope] = max(before - len(self._removed), 1)
+        return self._widths[scope]
+
+
+def _most_at_once(stretches: Collection[_Stretch]) -> int:
+    """Returns the largest number of nodes that served at the same time. A leader and its successor count as one."""
+    steady = [stretch for stretch in stretches if stretch.is_steady]
+    return max((sum(other.start_ns <= one.start_ns <= other.end_ns for other in steady) for one in steady), default=0)

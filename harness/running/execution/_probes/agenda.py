@@ -1,0 +1,76 @@
+"""The base class of the rounds of probes. It tells `probing.Probing` what to send."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from enum import IntEnum, auto
+from typing import Any
+
+from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.judging.answers import refused
+from splitbrain.harness.running.execution.journal import Journal
+
+DETOURS_MAX = 10
+"""The number of other operations after which a node gives up on those that the workload does not offer it."""
+
+_PAUSE_NS, PAUSE_NS_MAX = 100_000_000, 5_000_000_000
+"""The first and the longest pause of a node after a failure. Each pause is twice as long as the one before."""
+
+_LAST_CALL_NS = 500_000_000
+"""A pause ends this long before the deadline, so that a system which has recovered by then is seen to work in time."""
+
+
+class Worth(IntEnum):
+    USELESS = auto()
+    USEFUL = auto()
+    IDEAL = auto()
+
+
+class Agenda(ABC):
+    """What a round of probes has yet to find out.
+
+    For each node, `asking` has the probe in flight, `due_ns` the end of its pause, and `preparations` the operation
+    that was sent to prepare its next probe.
+    """
+
+    def __init__(self, journal: Journal, deadline_ns: int) -> None:
+        self._journal = journal
+        self._deadline_ns = deadline_ns
+        self.asking: dict[str, Operation] = {}
+        self.due_ns: dict[str, int] = {}
+        self.preparations: dict[str, Operation] = {}
+
+    @abstractmethod
+    def nodes(self) -> set[str]:
+        """Returns the nodes that need another probe."""
+
+    @abstractmethod
+    def worth(self, at: str, op: Operation) -> Worth:
+        """Rates an operation as the next probe of a node."""
+
+    @abstractmethod
+    def _complete(self, at: str, invoked: Operation, event: Operation) -> None:
+        """Records a probe that has ended."""
+
+    def take(self, event: Operation) -> None:
+        at = str(event.node)
+        if event.type is Type.INVOKE:
+            self.asking[at] = event
+        else:
+            self._complete(at, self.asking.pop(at), event)
+
+    def _pause(self, at: str, now_ns: int, earlier_failures: int) -> None:
+        end_ns = now_ns + min(_PAUSE_NS << min(earlier_failures, 16), PAUSE_NS_MAX)
+        last_call_ns = self._deadline_ns - _LAST_CALL_NS
+        self.due_ns[at] = min(end_ns, last_call_ns) if now_ns < last_call_ns else end_ns
+
+
+def marker_value(invoked: Operation, event: Operation, key: str | None = None) -> dict[str, Any]:
+    """Returns the value of a probe's marker. `key` is the key to which the first round returned on purpose."""
+    is_served = event.type is Type.OK or refused(event.error)
+    value: dict[str, Any] = {"f": event.f, "at_ns": invoked.time, "served": is_served}
+    if key is not None:
+        value["key"] = key
+    if not is_served:
+        value |= {"type": event.type.label, "error": event.error}
+    return value

@@ -1,0 +1,121 @@
+"""The second round of probes: the nodes and keys that have not been seen to serve (see `_pass_rule.breadth`)."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection
+
+from splitbrain.harness.contracts.observations import PROBE, PROBES_MIN
+from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.judging._pass_rule.attempts import READS, function_of, subject_of
+from splitbrain.harness.judging._pass_rule.breadth import SOUGHT, Breadth, Scope
+from splitbrain.harness.running.execution._probes.agenda import DETOURS_MAX, Agenda, Worth, marker_value
+from splitbrain.harness.running.execution.journal import Journal
+
+_KEYS_MAX = 64
+"""The number of pairs of a kind and a key that are probed. It covers the default workload's 3 kinds on 20 keys."""
+
+_SUSPICIOUS_FAILURES = 3
+"""A key that has failed less often in a row gets one detour only, because the workload has probably retired it."""
+
+
+class Doubts(Agenda):
+    """Probes the kinds of operation, and then their keys, until no doubt is left or a loss has outlasted the deadline.
+
+    `blocking` are the functions that may wait for another client indefinitely.
+    """
+
+    def __init__(self, breadth: Breadth, blocking: Collection[str], journal: Journal, deadline_ns: int) -> None:
+        super().__init__(journal, deadline_ns)
+        self._breadth = breadth
+        scopes = [scope for scope in breadth.places if function_of(scope.kind) not in blocking]
+        keyed = [scope for scope in reversed(scopes) if scope.key is not None and breadth.doubted(scope)]
+        self._kinds = [scope for scope in scopes if scope.key is None]
+        self._keyed = sorted(keyed, key=self._failures, reverse=True)[:_KEYS_MAX]
+        self._detours = Counter[tuple[Scope, str]]()
+        self._purposes: dict[str, list[Scope]] = {}
+        self._choose_goals()
+
+    def nodes(self) -> set[str]:
+        return set(self._goals)
+
+    def worth(self, at: str, op: Operation) -> Worth:
+        kind, keys = subject_of(op)
+        is_wanted = kind not in READS if self._must_prepare(at) else _matching(self._goals.get(at, ()), kind, keys)
+        return Worth.IDEAL if is_wanted else Worth.USELESS
+
+    def take(self, event: Operation) -> None:
+        if event.type is Type.INVOKE:  # the reply of another node may change the goals before this probe ends
+            at = str(event.node)
+            self._purposes[at] = [] if self._must_prepare(at) else self._goals.get(at, [])
+        super().take(event)
+
+    def _complete(self, at: str, invoked: Operation, event: Operation) -> None:
+        kind, keys = subject_of(invoked)
+        goals = self._purposes.pop(at)
+        sought = _matching(goals, kind, keys)
+        value = marker_value(invoked, event) | {"kind": kind, "keys": keys, SOUGHT: [scope.key for scope in sought]}
+        self._journal.mark(PROBE, value, at)
+        self._breadth.add_probe(event._replace(f=PROBE, value=value))
+        self.preparations.pop(at, None)
+        if not goals:
+            self.preparations[at] = invoked
+        elif not sought:
+            self._detours.update((scope, at) for scope in goals)
+        for scope in sought:
+            self._detours[scope, at] = 0
+            if failed := self._breadth.place(scope, at).failed_probes:
+                self._pause(at, event.time, len(failed) - 1)
+        self._choose_goals()
+
+    def _must_prepare(self, at: str) -> bool:
+        return at in self._needing_load and at not in self.preparations
+
+    def _choose_goals(self) -> None:
+        places = self._next_places()
+        self._needing_load = {node for scope, node in places if self._breadth.place(scope, node).needs_load}
+        self._goals: dict[str, list[Scope]] = {}
+        for scope, node in places:
+            self._goals.setdefault(node, []).append(scope)
+        for node in self.preparations.keys() - self._needing_load:  # it would be stale by the node's next turn
+            del self.preparations[node]
+
+    def _next_places(self) -> list[tuple[Scope, str]]:
+        """Returns what to probe next. A scope that fails gets all probes, so that its loss is proved in time."""
+        self._kinds = [scope for scope in self._kinds if self._breadth.doubted(scope)]
+        self._keyed = [scope for scope in self._keyed if self._breadth.doubted(scope)]
+        for scopes in (self._kinds, self._keyed):
+            places = []
+            for scope in scopes:
+                nodes = [node for node in self._breadth.doubted(scope) if self._is_open(scope, node)]
+                if not nodes and self._breadth.loss(scope):
+                    return []
+                if any(self._breadth.place(scope, node).failed_probes for node in nodes):
+                    return [(scope, node) for node in nodes]
+                if nodes:
+                    places.append((scope, self._most_telling(scope, nodes)))
+            if places:
+                return places
+        return []
+
+    def _most_telling(self, scope: Scope, nodes: list[str]) -> str:
+        """Prefers a node that serves the kind of operation, and among those, one on which the scope has failed."""
+        serving = [node for node in nodes if self._breadth.serves(Scope(scope.kind), node)]
+        return max(serving or nodes, key=lambda node: self._breadth.place(scope, node).failures)
+
+    def _is_open(self, scope: Scope, node: str) -> bool:
+        """Returns whether the workload may still offer the node a probe, and another failure would add anything."""
+        place = self._breadth.place(scope, node)
+        is_suspicious = scope.key is None or place.failed_probes or place.failures >= _SUSPICIOUS_FAILURES
+        if self._detours[scope, node] >= (DETOURS_MAX if is_suspicious else 1):
+            return False
+        return len(place.failed_probes) < PROBES_MIN or place.failed_probes[-1].value["at_ns"] < self._deadline_ns
+
+    def _failures(self, scope: Scope) -> int:
+        """Returns the recent failures of a scope, except on nodes that have never answered its kind of operation."""
+        places, kind = self._breadth.places[scope].items(), Scope(scope.kind)
+        return sum(place.failures for node, place in places if self._breadth.place(kind, node).answered_ns >= 0)
+
+
+def _matching(scopes: Collection[Scope], kind: str, keys: Collection[str]) -> list[Scope]:
+    return [scope for scope in scopes if scope.kind == kind and (scope.key is None or scope.key in keys)]
