@@ -80,7 +80,7 @@ class Coverage:
     `requests` and `unconnected` are as in `FamilyCoverage`, for the whole load. `lapsed` maps each kind of work that
     did not succeed again after a fault to that fault. `is_outage` is true if such work still failed after the
     system's time to settle. `is_cut_short` is true if the run did not reach its end. `losses` describes the nodes
-    and keys that no longer serve, which is an outage too.
+    and keys that no longer serve, which is an outage too. The module `under_load` explains the remaining fields.
     """
 
     ops: int
@@ -96,6 +96,9 @@ class Coverage:
     is_outage: bool = False
     is_cut_short: bool = False
     losses: Sequence[str] = ()
+    stops: Mapping[str, int] = field(default_factory=dict)
+    unserved_reads: int = 0
+    uncommitted_updates: int = 0
 
     def missing(self, *, answered: bool = True) -> str:
         """Returns why the coverage is insufficient for a pass, or an empty string if the coverage is sufficient.

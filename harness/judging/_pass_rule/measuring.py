@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from splitbrain.harness.contracts.faults import phases, spans
 from splitbrain.harness.contracts.observations import REQUESTS, command_requests, markers
-from splitbrain.harness.judging._pass_rule import breadth, outcomes
+from splitbrain.harness.judging._pass_rule import breadth, outcomes, under_load
 from splitbrain.harness.judging._pass_rule.coverage import Coverage, coverage
 from splitbrain.harness.judging._pass_rule.planned import Planned
 from splitbrain.harness.judging.answers import Answers, client_answers
@@ -29,9 +29,10 @@ def of_run(history: History, families: Collection[str], planned: Planned) -> Cov
     tested = of_load(history, answers, families, planned)
     operations = outcomes.of_operations(history, answers)
     latest = operations | outcomes.of_commands(history)
-    lapsed = outcomes.lapsed(latest, spans(history))
-    marks = phases(history)
-    unserved = [*tested.vain, *(lapsed.keys() & operations.keys()), *([] if tested.ok_ops else [None])]
+    faults, marks = spans(history), phases(history)
+    lapsed = outcomes.lapsed(latest, faults)
+    stops = under_load.stops(history, faults, marks)
+    unserved = [*tested.vain, *({*lapsed, *stops} & operations.keys()), *([] if tested.ok_ops else [None])]
     has_lapsed = "final" in marks and any(latest[kind].tried_ns >= marks["final"].time for kind in lapsed)
     losses = [str(loss) for loss in breadth.losses(history)]
     return replace(
@@ -40,7 +41,10 @@ def of_run(history: History, families: Collection[str], planned: Planned) -> Cov
         vain_commands=outcomes.vain_commands(history),
         lapsed=lapsed,
         losses=losses,
-        is_outage=has_lapsed or bool(losses),
+        stops=stops,
+        unserved_reads=under_load.unserved_reads(history, marks),
+        uncommitted_updates=under_load.uncommitted_updates(history),
+        is_outage=has_lapsed or bool(losses) or bool(stops),
         is_cut_short=planned.marks_end and "load" in marks and "end" not in marks,
     )
 

@@ -70,9 +70,9 @@ def of_commands(history: History) -> dict[str, Latest]:
     found: dict[str, Latest] = {}
     requests = Latest()
     final_ns = []
-    for invoked, completed in _as_clients(history):
+    for kind, invoked, completed in executions(history):
         is_ok = completed is not None and completed.type is Type.OK
-        found.setdefault(f"test command {_kind(invoked, selected)}", Latest()).add(invoked.time, is_ok)
+        found.setdefault(f"test command {kind}", Latest()).add(invoked.time, is_ok)
         if is_ok and invoked.key in selected.get("final", ()):  # the requests of final commands are not counted
             final_ns.append(invoked.time)
     for sent_ns, sent, served in command_requests(history):
@@ -107,11 +107,9 @@ def _survivable(faults: Sequence[FaultSpan]) -> list[FaultSpan]:
 
 def vain_commands(history: History) -> dict[str, str]:
     """Returns the test commands that never exited with 0, each with the way in which it last ended."""
-    selected = _selected(history)
     endings: dict[str, str] = {}
     succeeded = set()
-    for invoked, completed in _as_clients(history):
-        kind = _kind(invoked, selected)
+    for kind, _, completed in executions(history):
         if completed is not None and completed.type is Type.OK:
             succeeded.add(kind)
         else:
@@ -119,9 +117,15 @@ def vain_commands(history: History) -> dict[str, str]:
     return {kind: ending for kind, ending in endings.items() if kind not in succeeded}
 
 
-def _as_clients(history: History) -> Iterator[tuple[Operation, Operation | None]]:
-    """Yields the test commands if they are the workload. Other claims do not depend on a final command."""
-    return (execution for execution in commands(history) if (execution[0].process or 0) >= 0)
+def executions(history: History) -> Iterator[tuple[str, Operation, Operation | None]]:
+    """Yields the kind and the events of the test commands, if they are the workload.
+
+    Other claims do not depend on a final command.
+    """
+    selected = _selected(history)
+    for invoked, completed in commands(history):
+        if (invoked.process or 0) >= 0:
+            yield _kind(invoked, selected), invoked, completed
 
 
 def _selected(history: History) -> Mapping[str, Any]:

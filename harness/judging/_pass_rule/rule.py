@@ -4,8 +4,8 @@ A violation fails a claim, whatever else happened. Without one, a claim passes o
 
 1. The run reached its end, and the checker reached its verdict.
 2. Every planned kind of fault took effect, under load.
-3. The system served: each kind of operation succeeded, operations succeeded with each kind of fault, and in the end
-   the system served as widely as before the faults.
+3. The system served: each kind of operation succeeded, an update took effect, operations succeeded with each kind of
+   fault, no service stopped by itself, and in the end the system served as widely as before the faults.
 
 A claim that judges unanswered requests too, such as `availability` or `no-crash`, does not need the third. Neither does
 a known limit, whose evidence is the violation. Missing evidence makes the claim inconclusive.
@@ -64,6 +64,7 @@ def gaps(tested: Coverage, *, needs_service: bool) -> list[Gap]:
         elif needs_service:
             found += _served_with_faults(name, family)
     if needs_service and not found:  # each of the gaps above already implies an outage, or makes one meaningless
+        found += _served_under_load(tested)
         found += _worked_again(tested)
     return found
 
@@ -118,6 +119,16 @@ def _unserved(sent: int, unconnected: int, since: str) -> Gap:
         return Gap(f"the test commands sent no request to the system{since}", advice)
     failed = f" (the connection was refused or timed out for {unconnected:,})" if unconnected else ""
     return Gap(f"the system served none of the {sent:,} requests of test commands{since}{failed}", _CHECK_THE_LOAD)
+
+
+def _served_under_load(tested: Coverage) -> Iterator[Gap]:
+    if tested.uncommitted_updates:
+        yield Gap(f"none of {tested.uncommitted_updates:,} updates is known to have taken effect", _CHECK_THE_LOAD)
+    if tested.unserved_reads:
+        yield Gap(f"none of {tested.unserved_reads:,} reads during the load ended ok", _CHECK_THE_LOAD)
+    for kind, since_ns in tested.stops.items():
+        fact = f"no {kind} succeeded from {since_ns / 1e9:.1f} s, before any fault, to the end of the load"
+        yield Gap(fact + _error(tested, kind), "repair the system, or lower --rate if it is overloaded")
 
 
 def _worked_again(tested: Coverage) -> Iterator[Gap]:

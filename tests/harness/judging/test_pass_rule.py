@@ -152,3 +152,34 @@ def test_every_entry_of_a_script_must_begin() -> None:
     assert why_not(script, "kill", planned=Planned(scripted=["kill-1"])) == ""
     why = why_not(script, "kill", planned=Planned(scripted=["kill-1", "kill-2"]))
     assert "ended before kill-2 of the script" in why
+
+
+@pytest.mark.parametrize(
+    ("since", "node", "error", "is_outage"),
+    [
+        (2, "web1", "the queue is full", True),
+        (9, "web1", "no leader", False),
+        (2, "web2", "read-only replica", False),
+        (2, "web1", {"type": "refused", "status": 409}, False),
+    ],
+)
+def test_service_must_last_as_long_as_the_load(since: int, node: str, error: Any, is_outage: bool) -> None:
+    script = Script().phase("load", 0).phase("heal", 10).op(1, "web1", f="write").op(15, "web1", f="write")
+    for number in range(30):
+        script.op(since + number * (10 - since) / 30, node, FAIL, f="write", error=error)
+    assert measuring.of_run(script.history(), (), APPLICATION).is_outage is is_outage
+    assert ("no write succeeded from 2.0 s, before any fault" in why_not(script)) is is_outage
+
+
+def test_final_reads_do_not_replace_reads_under_load() -> None:
+    script = Script().phase("settle", 30).op(0, f="write").op(31)
+    for at in range(25):
+        script.op(at, type=FAIL)
+    assert "none of 25 reads during the load" in why_not(script)
+    assert why_not(script.op(26)) == ""
+
+
+def test_isolation_needs_a_committed_write() -> None:
+    script = Script().op(1, f="txn", value=[["r", 1, None]]).op(2, type=FAIL, f="txn", value=[["w", 1, 1]])
+    assert "none of 1 updates is known to have taken effect" in why_not(script)
+    assert why_not(script.op(3, f="txn", value=[["w", 1, 2]])) == ""

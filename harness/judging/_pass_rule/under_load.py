@@ -1,0 +1,115 @@
+"""Whether the system served for as long as the load lasted. A success on an idle system cannot make up for that."""
+
+from __future__ import annotations
+
+import sys
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import takewhile
+from typing import TYPE_CHECKING, NamedTuple
+
+from splitbrain.harness.contracts.faults import FaultSpan, Status
+from splitbrain.harness.contracts.observations import COMMAND, command_requests
+from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.judging._pass_rule import attempts, outcomes
+from splitbrain.harness.judging._pass_rule.attempts import ANSWERS, PATIENCE_NS, READS, Attempt, Reply
+from splitbrain.harness.judging._pass_rule.coverage import TRIED
+from splitbrain.harness.judging.answers import client_answers
+
+if TYPE_CHECKING:
+    from splitbrain.harness.contracts.history import History
+
+_STOP_NS_MIN, _STOP_SHARE_MIN = 1_000_000_000, 0.25
+"""A stop that is shorter, or a smaller share of the load, may be an election that the end of the load cut short."""
+
+_COMMANDS_TRIED, _REQUESTS_TRIED = 3, 5
+"""The same as `TRIED` for test commands and for their requests. A load has far fewer of them than of operations."""
+
+
+class _Tail(NamedTuple):
+    """The start and the end of each failure since a kind of work last succeeded, and how many rule out bad luck."""
+
+    kind: str
+    failures: Sequence[tuple[int, int]]
+    needed: int
+
+
+def stops(history: History, faults: Sequence[FaultSpan], marks: Mapping[str, Operation]) -> dict[str, int]:
+    """Returns the kinds of work that stopped before any fault, and for the rest of the load, each with that time."""
+    if not marks.keys() >= {"load", "heal"}:
+        return {}
+    end_ns = marks["heal"].time
+    latest_ns = end_ns - max(_STOP_NS_MIN, _STOP_SHARE_MIN * (end_ns - marks["load"].time))
+    injected_ns = (fault.injected_at_ns for fault in faults if fault.status is not Status.SKIPPED)
+    first_fault_ns = min(injected_ns, default=sys.maxsize)
+    found = {}
+    for tail in (*_of_operations(history, first_fault_ns, end_ns), *_of_commands(history), *_of_requests(history)):
+        unprovoked_ns = [start_ns for start_ns, failed_ns in tail.failures if failed_ns < first_fault_ns]
+        if len(unprovoked_ns) >= tail.needed and min(unprovoked_ns) <= latest_ns:
+            found[tail.kind] = min(unprovoked_ns)
+    return found
+
+
+def unserved_reads(history: History, marks: Mapping[str, Operation]) -> int:
+    """Returns the number of reads during the load if there were many and none was served, or else 0."""
+    answers = client_answers(history)
+    rows = answers.between(0, marks["settle"].time if "settle" in marks else None)
+    failures = 0
+    for row in (row for row in rows if answers.fs[answers.f[row]] == "read"):
+        if answers.served[row]:
+            return 0
+        failures += 1
+    return failures if failures >= TRIED else 0
+
+
+def uncommitted_updates(history: History) -> int:
+    """Returns the number of updates if none ended `ok`, or else 0. Reads of an empty store prove nothing."""
+    answers = client_answers(history)
+    failures = 0
+    for row in (row for row, f in enumerate(answers.f) if answers.fs[f] not in ("read", COMMAND)):
+        if any(attempt.kind not in READS for attempt in attempts.of_rows(history, [row])):
+            if answers.outcome[row] == Type.OK:
+                return 0
+            failures += 1
+    return failures
+
+
+def _of_operations(history: History, first_fault_ns: int, end_ns: int) -> Iterator[_Tail]:
+    """Counts only the failures of nodes that once served the kind, because the others may be replicas."""
+    answers = client_answers(history)
+    if answers.served.count(0, 0, answers.between(0, first_fault_ns).stop) < TRIED:
+        return
+    servers: set[tuple[str, str]] = set()
+    failures: defaultdict[str, list[tuple[int, int]]] = defaultdict(list)
+    for attempt in attempts.of_rows(history, answers.between(0, end_ns)):
+        if attempt.reply in ANSWERS:
+            servers.add((attempt.kind, attempt.node))
+            failures[attempt.kind].clear()
+        elif (attempt.kind, attempt.node) in servers and not _gave_up_early(attempt):
+            failures[attempt.kind].append((attempt.invoked_ns, attempt.completed_ns))
+    yield from (_Tail(kind, times, TRIED) for kind, times in failures.items())
+
+
+def _gave_up_early(attempt: Attempt) -> bool:
+    return attempt.reply is Reply.TIMED_OUT and attempt.completed_ns - attempt.invoked_ns < PATIENCE_NS
+
+
+def _of_commands(history: History) -> Iterator[_Tail]:
+    """A command that the harness killed says nothing about the system."""
+    failures: dict[str, list[tuple[int, int]]] = {}
+    for kind, invoked, completed in outcomes.executions(history):
+        if completed is None:
+            continue
+        if completed.type is Type.OK:
+            failures[kind] = []
+        elif kind in failures and "status" in (completed.error or ()):
+            failures[kind].append((invoked.time, completed.time))
+    yield from (_Tail(f"test command {kind}", times, _COMMANDS_TRIED) for kind, times in failures.items())
+
+
+def _of_requests(history: History) -> Iterator[_Tail]:
+    """Counts periods and not requests, so that a burst of tests which expect errors is no outage."""
+    periods = [(at_ns, served) for at_ns, sent, served in command_requests(history) if sent]
+    unserved = list(takewhile(lambda period: not period[1], reversed(periods)))
+    if len(unserved) < len(periods):
+        yield _Tail(outcomes.REQUEST, [(at_ns, at_ns) for at_ns, _ in unserved], _REQUESTS_TRIED)
