@@ -11,12 +11,14 @@ converged key.
 Without `within`, all final reads must agree. With `within`, the deadline is that long after the heal, and all reads
 invoked after the deadline must agree. If the nodes' last reads disagree but all differing reads precede the deadline,
 the result is inconclusive. So it is if a node first returned the expected value after the deadline: the harness reads
-at the deadline for that reason (`harness.running.execution._settling.deadline_reads`).
+at the deadline for that reason (`harness.running.execution._settling.deadline_reads`). A node without a client is
+read only after the final reads, so it must agree by then.
 """
 
 from __future__ import annotations
 
 import json
+import sys
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -30,6 +32,7 @@ from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.option_signatures import DURATION, OPERATION, Takes, declared
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._pass_rule import extra_reads
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -77,12 +80,17 @@ class Convergence:
         for invoked, completed in _reads_after(history, heal.index, self.read):
             key = found.setdefault(invoked.key, _Key(invoked.key))
             key.take(invoked, completed, final=invoked.index > final.index)
+        extra = list(extra_reads.latest(history, self.read))
+        for invoked, completed in extra:
+            if invoked.key in found:  # the others belong to another flow
+                found[invoked.key].take(invoked, completed, final=True)
         limit_ns: int | None = None
-        seen_by_ns: Mapping[str, int] | None = None
+        seen_by_ns: dict[str, int] | None = None
         if self.within_s is not None:
             healed_ns = max([heal.time, *(fault.healed_at_ns or 0 for fault in spans(history))])
             limit_ns = healed_ns + round(self.within_s * 1e9)
             seen_by_ns = _ends_of_rounds(found.values(), healed_ns, round(self.within_s * 1e9))
+            seen_by_ns |= {str(invoked.node): sys.maxsize for invoked, _ in extra}
         findings = [_judged(key, heal.time, limit_ns, seen_by_ns) for key in found.values()]
         return self._result(findings)
 

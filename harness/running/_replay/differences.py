@@ -11,6 +11,7 @@ from typing import Any
 
 from splitbrain.harness.clusters.supervised.view import View
 from splitbrain.harness.contracts.history import History
+from splitbrain.harness.judging._pass_rule import extra_reads
 from splitbrain.harness.running.planning.inputs import File, Inputs, field_hashes
 from splitbrain.harness.running.run_directory import RunFolder
 
@@ -68,7 +69,10 @@ def explain(run: RunFolder, replay: RunFolder) -> Difference | None:
 def _only_adds_probes(recorded: str | None, replayed: str | None) -> bool:
     """Returns whether a replay goes on to probe the system where the run of an earlier release had reached its end."""
     then, now = json.loads(recorded or "{}"), json.loads(replayed or "{}")
-    return (then.get("f"), then.get("value"), now.get("f")) == ("phase", "end", "probes")
+    had_ended = (then.get("f"), then.get("value")) == ("phase", "end")
+    if now.get("f") == extra_reads.START:  # they precede the probes, which write
+        return had_ended or then.get("f") == "probes"
+    return had_ended and now.get("f") == "probes"
 
 
 def _events(run: RunFolder) -> Iterator[str]:

@@ -27,7 +27,7 @@ from splitbrain.harness.contracts.observations import PROBE_TIMEOUT_S, PROBES_MI
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.optional_attributes import OfTarget, OfWorkload
 from splitbrain.harness.contracts.units import duration_s
-from splitbrain.harness.judging._pass_rule import outcomes
+from splitbrain.harness.judging._pass_rule import extra_reads, outcomes
 from splitbrain.harness.judging._pass_rule.breadth import Breadth
 from splitbrain.harness.judging._pass_rule.coverage import coverage
 from splitbrain.harness.judging.answers import Answers, client_answers
@@ -37,6 +37,7 @@ from splitbrain.harness.running.execution._probes.doubts import Doubts
 from splitbrain.harness.running.execution._probes.needs import Needs
 from splitbrain.harness.running.execution._probes.probing import Probing
 from splitbrain.harness.running.execution._probes.resuming import Deferred, Load, Remembering, UntilServed
+from splitbrain.harness.running.execution._probes.unread_nodes import UnreadNodes
 from splitbrain.harness.running.execution.background import Spawn
 from splitbrain.harness.running.execution.interpreter import interpret
 from splitbrain.harness.running.execution.journal import Journal
@@ -142,17 +143,20 @@ class Probes:
         """Returns the phases that run the probes. `thread` is the harness's thread."""
         limit_s = self._bound_s + PROBES_MIN * self._timeout_s + _OVERTIME_S
         return [
+            self._if_needed(thread, self._extra_reads, longest_s(self._experiment), extra_reads.START),
             self._if_needed(thread, self._first_round, limit_s),
             self._if_needed(thread, self._second_round, longest_s(self._experiment)),
         ]
 
-    def _if_needed(self, thread: str, round_of: Callable[[], _Round | None], limit_s: float) -> Generator:
+    def _if_needed(
+        self, thread: str, round_of: Callable[[], _Round | None], limit_s: float, start: str = _START
+    ) -> Generator:
         def phase(_: Context) -> Liftable:
             self._next_round = round_of()
             if self._next_round is None:
                 return None
             finished = Until(lambda: bool(self._running and self._running.done()), sleep(limit_s))
-            return generators.phases(nemesis(thread, Operation(_START)), finished)
+            return generators.phases(nemesis(thread, Operation(start)), finished)
 
         return Deferred(phase)
 
@@ -163,8 +167,12 @@ class Probes:
         """Handles an operation of the harness's own thread, such as the start of a phase."""
         if self._running and (op.f == _START or op.value == "end"):
             self._running.cancel()
-        if op.f == _START and self._next_round:
+        if op.f in (_START, extra_reads.START) and self._next_round:
             self._running = self._spawn(self._next_round())
+
+    def _extra_reads(self) -> _Round | None:
+        unread = UnreadNodes(self._experiment, self._journal, self._perform)
+        return unread.read if unread.nodes else None
 
     def _first_round(self) -> _Round | None:
         """Probes until everything that worked before works again, or has still failed after the bound."""
