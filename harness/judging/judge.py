@@ -135,7 +135,7 @@ def judge(
         (_key(claim.expect, workload), claim, *_checker(claim.expect, workload, checkers, logs)) for claim in claims
     ]
     selected = {flow: flows.select(history, flow) for flow in {flow for _, _, flow, _ in made}}
-    tested = {flow: measuring.of_run(part, families, planned or Planned()) for flow, part in selected.items()}
+    tested = {flow: measuring.of_run(part, families, planned or Planned(), history) for flow, part in selected.items()}
     waiting = {key: (flow, checker) for key, _, flow, checker in made}
     deadline = time.monotonic() + budget.seconds
     checks: dict[str, _Check] = {}

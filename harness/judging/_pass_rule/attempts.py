@@ -44,6 +44,16 @@ ANSWERS = (Reply.SERVED, Reply.DECLINED)
 """The replies that a healthy node may give for ever."""
 
 
+class Scope(NamedTuple):
+    """A kind of operation on one key, or on any key."""
+
+    kind: str
+    key: str | None = None
+
+    def __str__(self) -> str:
+        return self.kind if self.key is None else f"{self.kind} of key {self.key}"
+
+
 class Attempt(NamedTuple):
     kind: str
     node: str

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import sys
 from collections import defaultdict
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -18,7 +18,8 @@ from splitbrain.harness.contracts.faults import Effect, Status, phases, spans
 from splitbrain.harness.contracts.observations import PROBE, PROBES_MIN, markers
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.judging._pass_rule import attempts
-from splitbrain.harness.judging._pass_rule.attempts import ANSWERS, READS, Attempt, Reply
+from splitbrain.harness.judging._pass_rule.attempts import ANSWERS, READS, Attempt, Reply, Scope
+from splitbrain.harness.judging._pass_rule.widths import Widths
 from splitbrain.harness.judging.answers import client_answers
 from splitbrain.harness.judging.common_errors import CHARS_MAX, error_text
 
@@ -27,17 +28,6 @@ if TYPE_CHECKING:
 
 SOUGHT = "sought"
 """The field of a probe's marker that lists the keys of the scopes for which it was sent."""
-
-_STEADY_SHARE = 0.8
-"""A node that serves a smaller share of its requests may own only some keys, or take turns with other nodes."""
-
-
-class Scope(NamedTuple):
-    kind: str
-    key: str | None = None
-
-    def __str__(self) -> str:
-        return self.kind if self.key is None else f"{self.kind} of key {self.key}"
 
 
 @dataclass(slots=True)
@@ -60,28 +50,6 @@ class Place:
             self.needs_load = False
         else:
             self.failures += 1
-
-
-@dataclass(slots=True)
-class _Stretch:
-    """The time from the first to the last success of one scope on one node, before the faults."""
-
-    start_ns: int = -1
-    end_ns: int = -1
-    served: int = 0
-    tried: int = 0
-    is_steady: bool = False
-
-    def add(self, attempt: Attempt) -> None:
-        if attempt.reply is Reply.SERVED:
-            if not self.served:
-                self.start_ns = attempt.invoked_ns
-            self.end_ns = attempt.invoked_ns
-            self.served += 1
-            self.tried += 1
-            self.is_steady = self.served >= _STEADY_SHARE * self.tried
-        elif self.served:
-            self.tried += 1
 
 
 class Loss(NamedTuple):
@@ -120,28 +88,22 @@ class Breadth:
         self._removed = {node for fault in removals for node in fault.resolved.get("nodes", fault.nodes)}
         self._nodes = sorted(answers.nodes)
         self.places: defaultdict[Scope, defaultdict[str, Place]] = defaultdict(lambda: defaultdict(Place))
-        self._before: defaultdict[Scope, defaultdict[str, _Stretch]] = defaultdict(lambda: defaultdict(_Stretch))
-        self._refused_before: set[str] = set()
-        self._widths: dict[Scope, int] = {}
+        self._before = Widths()
         for attempt in attempts.of_rows(history, range(len(answers))):
             self._add_operation(attempt)
         for marker in markers(history, PROBE):
             self.add_probe(marker)
 
     def _add_operation(self, attempt: Attempt) -> None:
-        is_before_faults = attempt.completed_ns < self._first_fault_ns
-        if is_before_faults and attempt.reply is not Reply.SERVED:
-            self._refused_before.add(attempt.kind)
+        if attempt.completed_ns < self._first_fault_ns:
+            self._before.add(attempt)
         for key in (None, *attempt.keys):
-            scope = Scope(attempt.kind, key)
-            place = self.places[scope][attempt.node]
+            place = self.places[Scope(attempt.kind, key)][attempt.node]
             if attempt.invoked_ns < self._load_end_ns:
                 place.add(attempt)
                 place.needs_load = place.failures >= PROBES_MIN and attempt.kind in READS
             elif not place.needs_load:
                 place.add(attempt)
-            if is_before_faults:
-                self._before[scope][attempt.node].add(attempt)
 
     def add_probe(self, marker: Operation) -> None:
         """Takes in a probe. Its failure counts only against the scopes for which it was sent."""
@@ -194,16 +156,4 @@ class Breadth:
 
     def _width(self, scope: Scope) -> int:
         """Returns the number of nodes that must serve a scope."""
-        if scope not in self._widths:
-            if scope.kind in self._refused_before:
-                before = _most_at_once(self._before[scope].values())
-            else:  # nothing suggests that the nodes have roles, or that the keys differ
-                before = len(self._before[Scope(scope.kind)])
-            self._widths[scope] = max(before - len(self._removed), 1)
-        return self._widths[scope]
-
-
-def _most_at_once(stretches: Collection[_Stretch]) -> int:
-    """Returns the largest number of nodes that served at the same time. A leader and its successor count as one."""
-    steady = [stretch for stretch in stretches if stretch.is_steady]
-    return max((sum(other.start_ns <= one.start_ns <= other.end_ns for other in steady) for one in steady), default=0)
+        return max(self._before.of(scope) - len(self._removed), 1)

@@ -23,8 +23,11 @@ def of_load(history: History, answers: Answers, families: Collection[str], plann
     return coverage(answers, spans(history), families, command_requests(history), planned, _unconnected(history))
 
 
-def of_run(history: History, families: Collection[str], planned: Planned) -> Coverage:
-    """Returns all evidence of a run."""
+def of_run(history: History, families: Collection[str], planned: Planned, whole: History | None = None) -> Coverage:
+    """Returns all evidence of a run, or of one flow of the `whole` run.
+
+    A loss in any flow counts for all, because the probes end at the first.
+    """
     answers = client_answers(history)
     tested = of_load(history, answers, families, planned)
     operations = outcomes.of_operations(history, answers)
@@ -34,7 +37,7 @@ def of_run(history: History, families: Collection[str], planned: Planned) -> Cov
     stops = under_load.stops(history, faults, marks)
     unserved = [*tested.vain, *({*lapsed, *stops} & operations.keys()), *([] if tested.ok_ops else [None])]
     has_lapsed = "final" in marks and any(latest[kind].tried_ns >= marks["final"].time for kind in lapsed)
-    losses = [str(loss) for loss in breadth.losses(history)]
+    losses = [str(loss) for loss in breadth.losses(whole or history)]
     return replace(
         tested,
         errors={kind: most_common_error(history, kind) for kind in unserved},

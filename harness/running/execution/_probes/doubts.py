@@ -7,8 +7,8 @@ from collections.abc import Collection
 
 from splitbrain.harness.contracts.observations import PROBE, PROBES_MIN
 from splitbrain.harness.contracts.operation import Operation, Type
-from splitbrain.harness.judging._pass_rule.attempts import READS, function_of, subject_of
-from splitbrain.harness.judging._pass_rule.breadth import SOUGHT, Breadth, Scope
+from splitbrain.harness.judging._pass_rule.attempts import READS, Scope, function_of, subject_of
+from splitbrain.harness.judging._pass_rule.breadth import SOUGHT, Breadth
 from splitbrain.harness.running.execution._probes.agenda import DETOURS_MAX, Agenda, Worth, marker_value
 from splitbrain.harness.running.execution.journal import Journal
 
@@ -28,9 +28,9 @@ class Doubts(Agenda):
     def __init__(self, breadth: Breadth, blocking: Collection[str], journal: Journal, deadline_ns: int) -> None:
         super().__init__(journal, deadline_ns)
         self._breadth = breadth
-        scopes = [scope for scope in breadth.places if function_of(scope.kind) not in blocking]
-        keyed = [scope for scope in reversed(scopes) if scope.key is not None and breadth.doubted(scope)]
-        self._kinds = [scope for scope in scopes if scope.key is None]
+        self._blocking = blocking
+        keyed = [scope for scope in reversed(breadth.places) if scope.key is not None and breadth.doubted(scope)]
+        self._kinds = [scope for scope in breadth.places if scope.key is None]
         self._keyed = sorted(keyed, key=self._failures, reverse=True)[:_KEYS_MAX]
         self._detours = Counter[tuple[Scope, str]]()
         self._purposes: dict[str, list[Scope]] = {}
@@ -106,6 +106,8 @@ class Doubts(Agenda):
     def _is_open(self, scope: Scope, node: str) -> bool:
         """Returns whether the workload may still offer the node a probe, and another failure would add anything."""
         place = self._breadth.place(scope, node)
+        if place.hangs and function_of(scope.kind) in self._blocking:
+            return False
         is_suspicious = scope.key is None or place.failed_probes or place.failures >= _SUSPICIOUS_FAILURES
         if self._detours[scope, node] >= (DETOURS_MAX if is_suspicious else 1):
             return False
