@@ -15,7 +15,9 @@ concerned, and its value is one of these JSON objects:
     health      {"state": "unhealthy", "text": "it keeps exiting", "log": [...], "waited_s": 60.5}: a node after the
                 faults; the other states are `healthy` and `stopped`
     probe       {"f": "add", "at_ns": 9000000000, "served": false, "type": "info", "error": {...}}: an operation that
-                was tried again after the faults; a served probe has no `type` and no `error`
+                was tried again after the faults; a served probe has no `type` and no `error`; one of the second round
+                also has its `kind`, its `keys`, and the keys for which it was `sought`, where null means any
+    extra-read  {"f": "read", "key": "3", "at_ns": 9000000000, "value": 7}: a final read of a node without a client
 
 `expected` is true if the node's restart policy covers the exit. `start` is `confirmed` if the node had been seen to be
 ready, `assumed` if nothing checks its readiness, and `incomplete` if the system was not ready yet. An assertion with

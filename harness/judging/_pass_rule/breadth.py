@@ -89,6 +89,7 @@ class Breadth:
         self._nodes = sorted(answers.nodes)
         self.places: defaultdict[Scope, defaultdict[str, Place]] = defaultdict(lambda: defaultdict(Place))
         self._before = Widths()
+        self.last_failure_ns: dict[str, int] = {}
         for attempt in attempts.of_rows(history, range(len(answers))):
             self._add_operation(attempt)
         for marker in markers(history, PROBE):
@@ -97,11 +98,13 @@ class Breadth:
     def _add_operation(self, attempt: Attempt) -> None:
         if attempt.completed_ns < self._first_fault_ns:
             self._before.add(attempt)
+        if attempt.reply not in ANSWERS:
+            self.last_failure_ns[attempt.node] = attempt.invoked_ns
         for key in (None, *attempt.keys):
             place = self.places[Scope(attempt.kind, key)][attempt.node]
             if attempt.invoked_ns < self._load_end_ns:
                 place.add(attempt)
-                place.needs_load = place.failures >= PROBES_MIN and attempt.kind in READS
+                place.needs_load = key is None and attempt.kind in READS and place.failures > 0
             elif not place.needs_load:
                 place.add(attempt)
 

@@ -15,9 +15,6 @@ from splitbrain.harness.running.execution.journal import Journal
 _KEYS_MAX = 64
 """The number of pairs of a kind and a key that are probed. It covers the default workload's 3 kinds on 20 keys."""
 
-_SUSPICIOUS_FAILURES = 3
-"""A key that has failed less often in a row gets one detour only, because the workload has probably retired it."""
-
 
 class Doubts(Agenda):
     """Probes the kinds of operation, and then their keys, until no doubt is left or a loss has outlasted the deadline.
@@ -33,6 +30,7 @@ class Doubts(Agenda):
         self._kinds = [scope for scope in breadth.places if scope.key is None]
         self._keyed = sorted(keyed, key=self._failures, reverse=True)[:_KEYS_MAX]
         self._detours = Counter[tuple[Scope, str]]()
+        self._vain_searches = Counter[str]()
         self._purposes: dict[str, list[Scope]] = {}
         self._choose_goals()
 
@@ -60,8 +58,11 @@ class Doubts(Agenda):
         self.preparations.pop(at, None)
         if not goals:
             self.preparations[at] = invoked
-        elif not sought:
+        elif sought:
+            self._vain_searches[at] = 0
+        else:
             self._detours.update((scope, at) for scope in goals)
+            self._vain_searches[at] += not any(map(self._is_pursued, goals))
         for scope in sought:
             self._detours[scope, at] = 0
             if failed := self._breadth.place(scope, at).failed_probes:
@@ -99,19 +100,28 @@ class Doubts(Agenda):
         return []
 
     def _most_telling(self, scope: Scope, nodes: list[str]) -> str:
-        """Prefers a node that serves the kind of operation, and among those, one on which the scope has failed."""
+        """Prefers a node that serves the kind of operation, then one on which the scope or anything has failed."""
         serving = [node for node in nodes if self._breadth.serves(Scope(scope.kind), node)]
-        return max(serving or nodes, key=lambda node: self._breadth.place(scope, node).failures)
+
+        def suspicion(node: str) -> tuple[int, int]:
+            return self._breadth.place(scope, node).failures, self._breadth.last_failure_ns.get(node, -1)
+
+        return max(serving or nodes, key=suspicion)
 
     def _is_open(self, scope: Scope, node: str) -> bool:
         """Returns whether the workload may still offer the node a probe, and another failure would add anything."""
         place = self._breadth.place(scope, node)
         if place.hangs and function_of(scope.kind) in self._blocking:
             return False
-        is_suspicious = scope.key is None or place.failed_probes or place.failures >= _SUSPICIOUS_FAILURES
-        if self._detours[scope, node] >= (DETOURS_MAX if is_suspicious else 1):
+        if self._detours[scope, node] >= DETOURS_MAX:
             return False
+        if not self._is_pursued(scope):  # the key may be retired, so it gets one search, and another for each failure
+            return self._vain_searches[node] <= place.failures
         return len(place.failed_probes) < PROBES_MIN or place.failed_probes[-1].value["at_ns"] < self._deadline_ns
+
+    def _is_pursued(self, scope: Scope) -> bool:
+        """Returns whether a scope is worth many detours: a whole kind, or a key on which a probe has failed."""
+        return scope.key is None or any(place.failed_probes for place in self._breadth.places[scope].values())
 
     def _failures(self, scope: Scope) -> int:
         """Returns the recent failures of a scope, except on nodes that have never answered its kind of operation."""

@@ -31,6 +31,7 @@ from splitbrain.harness.judging._pass_rule import extra_reads, outcomes
 from splitbrain.harness.judging._pass_rule.breadth import Breadth
 from splitbrain.harness.judging._pass_rule.coverage import coverage
 from splitbrain.harness.judging.answers import Answers, client_answers
+from splitbrain.harness.judging.flows import HasFlows
 from splitbrain.harness.running.execution._loads.commands.generators import Until
 from splitbrain.harness.running.execution._probes.agenda import Agenda
 from splitbrain.harness.running.execution._probes.doubts import Doubts
@@ -200,6 +201,8 @@ class Probes:
         history = self._history()
         if not self._experiment.load.has_clients or not _may_have_narrowed(history):
             return None
+        if _has_stopped(history) and not isinstance(self._experiment.workload, HasFlows):  # another flow might pass
+            return None
         may_wait = self._experiment.plan.settle or self._bound_s
         if not may_wait and not _keeps_failing(history):
             return None
@@ -234,14 +237,17 @@ class Probes:
 
 
 def _may_have_narrowed(history: History) -> bool:
-    """Returns false if nothing has happened to the system, if it may stop for good, or if it is known not to work."""
+    """Returns false if nothing has happened to the system, or if it may stop for good."""
     faults = spans(history)
     if not faults and all(client_answers(history).served):
         return False
-    if any(fault.has(Effect.DAMAGES) and fault.status is not Status.SKIPPED for fault in faults):
-        return False
+    return not any(fault.has(Effect.DAMAGES) and fault.status is not Status.SKIPPED for fault in faults)
+
+
+def _has_stopped(history: History) -> bool:
+    """Returns whether a kind of operation works nowhere, which already rules out a pass."""
     latest = outcomes.of_operations(history, client_answers(history))
-    return all(last.served_ns >= 0 for last in latest.values()) and not outcomes.lapsed(latest, faults)
+    return any(last.served_ns < 0 for last in latest.values()) or bool(outcomes.lapsed(latest, spans(history)))
 
 
 def _keeps_failing(history: History) -> bool:
