@@ -1,4 +1,4 @@
-"""Histories in which a load meets a system of the tables, and one fault."""
+"""Histories in which a load meets a system of the tables, and at most one fault."""
 
 from __future__ import annotations
 
@@ -26,13 +26,15 @@ class Run:
     value: int | None = None
 
     @property
-    def family(self) -> str:
-        return "pause" if self.system == "one-database" else "kill"
+    def families(self) -> list[str]:
+        if not behaviour.needs_fault(self.system):
+            return []
+        return ["pause" if self.system == "one-database" else "kill"]
 
     def ask(self, at: float, *, is_write: bool) -> int:
         """Returns the system's answer to a request."""
-        if FAULT_S <= at < HEAL_S + _STEP_S:
-            return behaviour.UNAVAILABLE if self.family == "pause" else behaviour.NOT_LISTENING
+        if self.families and FAULT_S <= at < HEAL_S + _STEP_S:
+            return behaviour.UNAVAILABLE if "pause" in self.families else behaviour.NOT_LISTENING
         self.writes += is_write
         state = {"is_restarted": at > FAULT_S, "age_s": at - HEAL_S, "is_write": is_write, "writes": self.writes}
         return behaviour.answer(self.system, **state)
@@ -42,7 +44,8 @@ class Run:
         self.script.events.append((marker, marker._replace(type=INFO)))
 
     def history(self) -> History:
-        self.script.fault(f"{self.family}-1", FAULT_S, HEAL_S, ["db" if self.family == "pause" else "web"])
+        for family in self.families:
+            self.script.fault(f"{family}-1", FAULT_S, HEAL_S, ["db" if family == "pause" else "web"])
         for name, at in {"load": 0, "heal": LOAD_S, "settle": LOAD_S, "final": FINAL_S, "end": END_S}.items():
             self.script.phase(name, at)
         if self.system == "crash-loop":
@@ -53,7 +56,7 @@ class Run:
 
 def operations(run: Run) -> None:
     """Records the reads and writes of a client, and its final read."""
-    for number, at in enumerate([*_times(0.1, LOAD_S, _STEP_S), FINAL_S + 1]):
+    for number, at in enumerate([*_times(0.1, LOAD_S, _STEP_S / 3), FINAL_S + 1]):
         is_write = number % 2 == 1 and at < LOAD_S
         status = run.ask(at, is_write=is_write)
         outcome = {behaviour.OK: OK, behaviour.HANGS: INFO}.get(status, FAIL)

@@ -1,7 +1,7 @@
 """The systems that must never pass or never fail, and the ways of giving them load.
 
 To add a system, describe its answers in `files/behaviour.py`, and list it here. To add a kind of load, add a `Load`:
-every test of this directory then crosses it with both tables.
+`test_on_histories` then crosses it with both tables. Systems of several nodes are in `stores`.
 """
 
 from __future__ import annotations
@@ -12,8 +12,12 @@ from dataclasses import dataclass
 from typing import Any
 
 from tests.verdicts import scripted
+from tests.verdicts.files import behaviour
 
 BROKEN = ("dead", "only-errors", "only-401", "refuses-writes", "read-only", "hangs", "crash-loop", "skips-tests")
+GENERATED = tuple(system for system in behaviour.DEFECTS if system not in BROKEN)
+"""The other combinations of an effect, an extent and a beginning."""
+
 AWKWARD = ("healthy", "slow-start", "one-database", "contended", "eventually-consistent")
 
 PYTHON = f"{sys.executable} -S"

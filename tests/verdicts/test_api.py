@@ -28,6 +28,11 @@ def test_a_broken_system_never_passes_in_memory(system: str) -> None:
     assert judged(system, is_killed=True).verdict in (Verdict.FAIL, Verdict.INCONCLUSIVE)
 
 
+@pytest.mark.parametrize("system", [system for system in tables.GENERATED if behaviour.needs_fault(system)])
+def test_a_generated_defect_never_passes_in_memory(system: str) -> None:
+    assert judged(system, is_killed=True).verdict in (Verdict.FAIL, Verdict.INCONCLUSIVE)
+
+
 @pytest.mark.parametrize("system", tables.AWKWARD)
 def test_an_awkward_system_passes_in_memory(system: str) -> None:
     verdict = judged(system, is_killed=True)

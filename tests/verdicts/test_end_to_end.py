@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import shutil
+from itertools import cycle
 from pathlib import Path
 from typing import Any
 
@@ -12,7 +13,8 @@ import pytest
 from splitbrain.harness.contracts.verdict import Verdict
 from tests.cli.conftest import Splitbrain
 from tests.supervised import needs_supervisor
-from tests.verdicts.tables import AWKWARD, BROKEN, LOADS, PYTHON, crossed
+from tests.verdicts.files import behaviour
+from tests.verdicts.tables import AWKWARD, BROKEN, GENERATED, LOADS, PYTHON
 
 pytestmark = needs_supervisor
 
@@ -34,18 +36,25 @@ SAMPLE = (
     ("contended", "class"),
     ("eventually-consistent", "program"),
 )
-"""The pairs for the batch commands: each system, and each load with a broken and with an awkward system.
+"""Each system, and each load with a broken and with an awkward system.
 
-`run` judges every pair, and test_tally.py shows that the commands agree on what runs showed. They still need a sample,
-because they make their own plans.
+test_on_histories.py judges every pair, and test_tally.py shows that the commands agree on what runs showed. The batch
+commands still need a sample, because they make their own plans.
 """
+
+RUN_ONLY = (("dead", "once"), ("only-401", "repeated"))
+"""Further pairs for `run`, in which test commands meet a server that serves nothing."""
+
+_WITHOUT_FAULTS = [system for system in GENERATED if not behaviour.needs_fault(system)]
+STOPPING = [(system, load, "run") for system, load in zip(cycle(reversed(_WITHOUT_FAULTS)), LOADS)]
+"""Each load meets a server that stops by itself."""
 
 
 def cases(systems: tuple[str, ...]) -> list[tuple[str, str, str]]:
     sample = [(system, load) for system, load in SAMPLE if system in systems]
     assert {system for system, _ in sample} == set(systems), "SAMPLE lacks a system"
     assert {load for _, load in sample} == set(LOADS), "SAMPLE lacks a load"
-    runs = [(system, load, "run") for system, load in crossed(systems)]
+    runs = [(system, load, "run") for system, load in (*SAMPLE, *RUN_ONLY) if system in systems]
     return runs + [(system, load, command) for system, load in sample for command in BATCH_COMMANDS]
 
 
@@ -78,6 +87,8 @@ class Project:
             "settle": 1,
             "seed": 1,
         }
+        if not behaviour.needs_fault(system):
+            plan |= {"script": [], "time": 8}
         claim = {"target": "web.yaml", "plan": "plan.yaml", "seeds": 1}
         claims = [claim | {"id": name, "expect": name} for name in (self._load.claim, "no-crash")]
         for name, content in {"web": target | self._load.fields, "plan": plan, "claims": {"claims": claims}}.items():
@@ -118,7 +129,7 @@ def answer_of(folder: Path, system: str, load: str, command: str) -> dict[str, A
     return Project(folder, load, has_database=system == "one-database").verdict_on(system, command)
 
 
-@pytest.mark.parametrize(("system", "load", "command"), cases(BROKEN))
+@pytest.mark.parametrize(("system", "load", "command"), cases(BROKEN) + STOPPING)
 def test_a_broken_system_never_passes(tmp_path: Path, system: str, load: str, command: str) -> None:
     found = answer_of(tmp_path, system, load, command)
     assert found["exit_code"] in (Verdict.FAIL.exit_code, Verdict.INCONCLUSIVE.exit_code), json.dumps(found)

@@ -12,7 +12,7 @@ from splitbrain.harness.judging._pass_rule.planned import Planned
 from splitbrain.harness.judging.judge import ClaimVerdict, judge
 from splitbrain.harness.running.planning._resolving.factories import checker_factory
 from tests.verdicts import scripted
-from tests.verdicts.tables import AWKWARD, BROKEN, LOADS, crossed
+from tests.verdicts.tables import AWKWARD, BROKEN, GENERATED, LOADS, crossed
 
 
 def judged(system: str, load_name: str) -> list[ClaimVerdict]:
@@ -22,14 +22,14 @@ def judged(system: str, load_name: str) -> list[ClaimVerdict]:
         run.history(),
         [Claim.of(name, name, workload=load.workload) for name in (load.claim, "no-crash")],
         workload=plugins.load("workloads", load.workload)(),
-        families=[run.family],
+        families=run.families,
         checkers=checker_factory,
         budget=Budget(),
         planned=Planned([["web"], ["db"]], marks_end=True),
     )
 
 
-@pytest.mark.parametrize(("system", "load"), crossed(BROKEN))
+@pytest.mark.parametrize(("system", "load"), crossed(BROKEN + GENERATED))
 def test_a_broken_system_never_passes(system: str, load: str) -> None:
     verdicts = judged(system, load)
     assert Verdict.worst(claim.verdict for claim in verdicts) in (Verdict.FAIL, Verdict.INCONCLUSIVE), verdicts

@@ -1,0 +1,146 @@
+"""A correct store for every bundled workload, and the ways of making it broken or awkward."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Any
+
+from splitbrain.harness.node import Body, Node, RpcError
+from splitbrain.harness.node.host import Host
+from splitbrain.targets.bundled.servers.values import Step, is_read_only, transact
+
+EFFECTS = ("refuses", "hangs", "diverges")
+EXTENTS = ("everything", "node", "key", "writes", "node-writes", "node-key", "key-writes", "busy-reads")
+BEGINNINGS = ("always", "requests", "fault", "last-fault", "cut-off")
+ROLES = ("equal", "read-replicas", "leader-only", "moved-leader", "moved-shards", "sold-out")
+
+MOVE_S = 2.0
+"""The time at which leaders move and a key sells out. It lies within the fault of a run that has one."""
+
+_HEALTHY_REQUESTS = 20
+_FORWARDING_S = 0.1
+_BUSY_S = 0.9
+"""The time after a write during which a node is busy. It ends before the final reads."""
+
+
+class Store(Node):
+    """The first node has the data, and the others forward requests to it.
+
+    A defect has its `effect` on the requests within its `extent`, from its `beginning`, for `lasts_s`. Apart from that,
+    nodes refuse the requests that their `roles` leave to others.
+    """
+
+    def __init__(
+        self,
+        host: Host,
+        effect: str = "",
+        extent: str = "everything",
+        beginning: str = "never",
+        lasts_s: float = 1e6,
+        roles: str = "equal",
+    ) -> None:
+        super().__init__(host)
+        self._effect, self._extent, self._beginning = effect, extent, beginning
+        self._lasts_s, self._roles = lasts_s, roles
+        self._values: dict[Any, Any] = {}
+        self._own_values: dict[Any, Any] = {}
+        self._requests = 0
+        self._started_ns = self.clock.monotonic()
+        self._began_s = 0.0 if beginning == "always" else None
+        self._written_s = -_BUSY_S
+
+    async def start(self) -> None:
+        self.spawn(self._send_heartbeat())
+
+    async def _send_heartbeat(self) -> None:
+        """Gives the partition something to drop, even if no request is forwarded."""
+        await asyncio.sleep(MOVE_S)
+        self.send(self.nodes[0], {"type": "read", "key": "ready"})
+
+    async def on_read(self, source: str, body: Body) -> Body:
+        if source in self.nodes or body.get("key") == "ready":
+            return _apply(self._values, body)
+        steps = _steps(body)
+        self._refuse_by_role(steps)
+        self._count(steps)
+        if self._is_defective() and self._is_within(steps):
+            return await self._misbehave(body)
+        if self.name == self.nodes[0]:
+            return _apply(self._values, body)
+        try:
+            return await self.rpc(self.nodes[0], dict(body), _FORWARDING_S)
+        except TimeoutError:
+            if self._beginning in ("fault", "last-fault"):
+                self._began_s = self._age_s()
+            if self._beginning == "cut-off" and self._is_within(steps):
+                return await self._misbehave(body)
+            raise RpcError(0, "no response") from None
+
+    on_write = on_cas = on_txn = on_read
+
+    def _age_s(self) -> float:
+        return (self.clock.monotonic() - self._started_ns) / 1e9
+
+    def _count(self, steps: list[Step]) -> None:
+        self._requests += 1
+        if self._beginning == "requests" and self._requests == _HEALTHY_REQUESTS:
+            self._began_s = self._age_s()
+        if not is_read_only(steps):
+            self._written_s = self._age_s()
+
+    def _is_defective(self) -> bool:
+        return self._began_s is not None and self._age_s() < self._began_s + self._lasts_s
+
+    def _is_within(self, steps: list[Step]) -> bool:
+        conditions = {
+            "everything": True,
+            "node": self.name == self.nodes[-1],
+            "key": _has_the_key(steps),
+            "writes": not is_read_only(steps),
+            "reads": is_read_only(steps),
+            "busy": self._age_s() < self._written_s + _BUSY_S,
+        }
+        return all(conditions[word] for word in self._extent.split("-"))
+
+    async def _misbehave(self, body: Body) -> Body:
+        if self._effect == "diverges":
+            return _apply(self._own_values, body)
+        if self._effect == "hangs":
+            await asyncio.sleep(3600)
+        raise RpcError(11, "unavailable")
+
+    def _refuse_by_role(self, steps: list[Step]) -> None:
+        has_moved, is_write = self._age_s() > MOVE_S, not is_read_only(steps)
+        if self._roles == "sold-out" and has_moved and is_write and _has_the_key(steps):
+            raise RpcError(20, "there is none left")
+        leader = self.nodes[1 if has_moved else 0]
+        owners = {
+            "read-replicas": self.nodes[0] if is_write else self.name,
+            "leader-only": self.nodes[0],
+            "moved-leader": leader if is_write else self.name,
+            "moved-shards": leader if _has_the_key(steps) else self.nodes[1],
+        }
+        if owners.get(self._roles, self.name) != self.name:
+            raise RpcError(11, "ask another node")
+
+
+def _has_the_key(steps: list[Step]) -> bool:
+    return any(str(key).endswith("1") for _, key, _ in steps)
+
+
+def _steps(body: Body) -> list[Step]:
+    match body["type"]:
+        case "read":
+            return [["r", body["key"], None]]
+        case "write":
+            return [["w", body["key"], body["value"]]]
+        case "cas":
+            return [["is", body["key"], body["from"]], ["w", body["key"], body["to"]]]
+    return list(body["steps"])
+
+
+def _apply(values: dict[Any, Any], body: Body) -> Body:
+    results, written = transact(values.get, _steps(body))
+    values.update(written)
+    result = {"results": results} if body["type"] == "txn" else {"value": results[0]}
+    return {"type": f"{body['type']}_ok", **result}

@@ -1,0 +1,171 @@
+"""Every defect and every awkward trait of `stores`, crossed with the bundled workloads and both kinds of arrivals."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from itertools import product
+from pathlib import Path
+from random import Random
+from typing import Any
+
+import pytest
+
+from splitbrain.harness.contracts.target import NodeService
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging.judge import ClaimVerdict
+from splitbrain.harness.running._launch.run import attempt
+from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.run_directory import RunFolder
+from splitbrain.targets.toy import EVERYTHING, Toy
+from tests.tiers import examples
+from tests.verdicts import stores
+from tests.verdicts.stores import BEGINNINGS, EFFECTS, EXTENTS, ROLES
+
+EVEN = {"read": 1, "write": 1}
+
+WORKLOADS: dict[str, tuple[str, dict[str, Any]]] = {
+    "register": ("linearizable", {"keys": 3}),
+    "read-write": ("linearizable", {"keys": 3}),
+    "lock": ("linearizable", {"keys": 2}),
+    "catalog": ("linearizable", {"products": 3, "mix": EVEN}),
+    "dns": ("linearizable", {"names": 3, "mix": EVEN}),
+    "append": ("strict-serializable", {"keys": 3, "length": 2}),
+    "txn": ("strict-serializable", {"keys": 3, "length": 2}),
+    "long-fork": ("long-fork", {}),
+    "set": ("linearizable", {"keys": 3}),
+    "broadcast": ("set-final", {}),
+    "counter": ("counter-bounds", {"keys": 3}),
+    "queue": ("total-queue", {"keys": 3}),
+    "log": ("log", {"keys": 3}),
+    "unique-ids": ("unique-ids", {}),
+    "bank": ("bank", {}),
+    "checkout": ("no_oversell", {"items": 5, "mix": {"order": 1, "read": 1}}),
+    "chat": ("no_lost_message", {"keys": 3}),
+    "timeline": ("no_lost_post", {"keys": 3}),
+    "orders": ("exactly_once", {"keys": 3}),
+    "cart": ("cart", {"keys": 3}),
+    "shop": ("no_oversell", {"products": 3, "items": 5, "mix": {"browse": 1, "checkout": 1}}),
+}
+"""The claim and the options of each workload."""
+
+WITHOUT_KEYS = ("long-fork", "broadcast", "log", "unique-ids", "bank")
+"""The workloads whose operations name no key to which a probe could return."""
+
+WITHOUT_READS = ("lock", "queue", "log", "unique-ids")
+
+EXACT = ("register", "read-write", "append", "txn", "set")
+"""The workloads whose claim forbids every stale or lost value."""
+
+LOAD_S = 4
+
+
+def judged(folder: Path, workload: str, store: dict[str, Any], **fields: Any) -> Sequence[ClaimVerdict]:
+    """Runs a workload against a store. The first node is cut off once, unless the defect needs no fault."""
+    claim, options = WORKLOADS[workload]
+    lasts_s = LOAD_S if store.get("beginning") == "last-fault" else 1
+    script = [{"at": stores.MOVE_S - 0.5, "lasts": lasts_s, "partition": {"targets": ["n1"]}}]
+    usual = {"target": "raft", "nodes": 3, "concurrency": 3, "time": LOAD_S, "timeout": 0.2, "settle": 1, "seed": 1}
+    usual |= {"script": [] if store.get("beginning") == "requests" else script, "expect": [claim]}
+    usual["workload"] = {"name": workload, "rate": 40, **options, **fields.pop("options", {})}
+    service = NodeService(f"{stores.__name__}:Store", packages=(), options=store)
+    experiment = replace(resolve(Plan.build(usual | fields)), target=Toy("generated", service, (), EVERYTHING))
+    outcome = attempt(experiment, RunFolder.create(folder, "generated", 1))
+    assert not outcome.problem
+    return outcome.claims
+
+
+def applies(extent: str, workload: str) -> bool:
+    return not ("key" in extent and workload in WITHOUT_KEYS) and not ("reads" in extent and workload in WITHOUT_READS)
+
+
+def is_broken(effect: str, extent: str, beginning: str, workload: str) -> bool:
+    if effect == "diverges":
+        may_be_overwritten = beginning == "cut-off" and "writes" in extent and workload not in ("append", "set")
+        return workload in EXACT and not may_be_overwritten
+    if (effect, workload) == ("hangs", "lock"):  # a client may wait for a lock indefinitely
+        return False
+    is_on_one_node = "node" in extent or (extent, workload) == ("key-writes", "dns")  # a name has one writer
+    is_a_role = effect == "refuses" and beginning == "always" and is_on_one_node
+    return beginning != "cut-off" and not is_a_role
+
+
+def sample(cases: list[tuple[str, ...]], size: int) -> list[tuple[Any, ...]]:
+    """Returns a seeded sample of the cases, or all in the long tier. Each gets its arrivals, and perhaps a bound."""
+    random = Random(1)
+    drawn = [(*case, random.choice(["adaptive", "fixed"]), random.choice([False, True])) for case in cases]
+    random.shuffle(drawn)
+    return drawn[: examples(size, len(drawn))]
+
+
+def expectations(workload: str, has_bound: bool, within_s: int = 10) -> list[Any]:
+    return [WORKLOADS[workload][0], *([{"works-again": {"within": within_s}}] if has_bound else [])]
+
+
+DEFECTS = [case for case in product(EFFECTS, EXTENTS, BEGINNINGS, WORKLOADS) if applies(case[1], case[3])]
+BROKEN = [case for case in DEFECTS if is_broken(*case)]
+PASSING = [case for case in DEFECTS if case[0] != "diverges" and case[2] in ("last-fault", "cut-off")]
+"""The defects that make a store merely awkward if they end by themselves."""
+
+DEFECT = ("effect", "extent", "beginning", "workload", "arrivals", "has_bound")
+
+
+def test_every_workload_of_the_bundled_protocol_is_crossed() -> None:
+    assert set(WORKLOADS) == set(EVERYTHING)
+
+
+@pytest.mark.parametrize(DEFECT, sample(BROKEN, 24))
+def test_a_broken_store_never_passes(
+    tmp_path: Path, effect: str, extent: str, beginning: str, workload: str, arrivals: str, has_bound: bool
+) -> None:
+    store = {"effect": effect, "extent": extent, "beginning": beginning}
+    expect = expectations(workload, has_bound and effect != "diverges")
+    is_rare = beginning == "cut-off" or extent == "node-key"  # few requests meet the defect
+    busier = {"concurrency": 9 if beginning == "cut-off" else 3, "options": {"rate": 100}} if is_rare else {}
+    for claim in judged(tmp_path, workload, store, arrivals=arrivals, expect=expect, **busier):
+        assert claim.verdict in (Verdict.FAIL, Verdict.INCONCLUSIVE), claim.id
+
+
+@pytest.mark.parametrize(DEFECT, sample(PASSING, 8))
+def test_a_store_that_recovers_slowly_passes(
+    tmp_path: Path, effect: str, extent: str, beginning: str, workload: str, arrivals: str, has_bound: bool
+) -> None:
+    store = {"effect": effect, "extent": extent, "beginning": beginning, "lasts_s": 4}
+    for claim in judged(tmp_path, workload, store, arrivals=arrivals, expect=expectations(workload, has_bound)):
+        assert claim.verdict is Verdict.PASS, claim.why
+
+
+WITH_ROLES = [
+    (roles, faults, workload)
+    for roles, faults, workload in product(ROLES, ("partition", "none"), WORKLOADS)
+    if roles not in ("moved-shards", "sold-out") or applies("key", workload)
+    if (roles, workload) != ("sold-out", "queue")  # a queue that cannot be drained may have lost anything
+]
+
+
+@pytest.mark.parametrize(("roles", "faults", "workload", "arrivals", "has_bound"), sample(WITH_ROLES, 12))
+def test_a_store_with_roles_passes(
+    tmp_path: Path, roles: str, faults: str, workload: str, arrivals: str, has_bound: bool
+) -> None:
+    expect = expectations(workload, has_bound, 60)  # the final reads take long on a node that refuses them
+    fields = {"arrivals": arrivals, "expect": expect}
+    for claim in judged(tmp_path, workload, {"roles": roles}, **fields, **({"script": []} if faults == "none" else {})):
+        assert claim.verdict is Verdict.PASS, claim.why
+
+
+@pytest.mark.parametrize(("workload", "options"), [("read-write", {"rate": 4}), ("append", {"writes_per_key": 2})])
+def test_few_requests_and_retired_keys_are_no_outage(tmp_path: Path, workload: str, options: dict[str, int]) -> None:
+    store = {"effect": "refuses", "extent": "node-writes", "beginning": "last-fault", "lasts_s": 20}
+    [claim] = judged(tmp_path, workload, store, options=options)
+    assert claim.verdict is Verdict.PASS, claim.why
+
+
+@pytest.mark.parametrize(
+    ("effect", "lasts_s", "verdict"),
+    [("diverges", 1000, Verdict.FAIL), ("refuses", 1000, Verdict.INCONCLUSIVE), ("diverges", 10, Verdict.PASS)],
+)
+def test_a_node_without_a_client_must_converge(tmp_path: Path, effect: str, lasts_s: int, verdict: Verdict) -> None:
+    store = {"effect": effect, "extent": "node", "beginning": "always", "lasts_s": lasts_s}
+    [claim] = judged(tmp_path, "read-write", store, concurrency=2, recovery=20, expect=["converges"])
+    assert claim.verdict is verdict, claim.why
