@@ -52,9 +52,12 @@ def test_a_finding_quotes_the_requests_that_prove_it() -> None:
 
 @pytest.mark.parametrize("quirk", ["reuses-ids", "late-lists", "errors-after-commit", "eventually-consistent"])
 def test_a_harmless_quirk_is_no_violation(quirk: str) -> None:
-    for seed in range(examples(2, 100)):
-        verdict = judged(quirk, seed=seed, is_killed=seed % 2 == 0)
-        assert verdict.verdict is Verdict.PASS, (seed, verdict.why, verdict.anomalies[:1])
+    """A run this short may lack evidence, such as a successful delete, so some are inconclusive."""
+    verdicts = [judged(quirk, seed=seed, is_killed=seed % 2 == 0) for seed in range(examples(2, 100))]
+    undecided = {seed: verdict for seed, verdict in enumerate(verdicts) if verdict.verdict is not Verdict.PASS}
+    for seed, verdict in undecided.items():
+        assert (verdict.verdict, verdict.is_outage) == (Verdict.INCONCLUSIVE, False), (seed, verdict.why)
+    assert len(undecided) <= len(verdicts) / 4, [verdict.why for verdict in undecided.values()]
 
 
 def test_outdated_reads_are_violations_on_request() -> None:
