@@ -33,12 +33,13 @@ from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.scalars import json_text
 from splitbrain.harness.running.execution._starting.admission import check_nodes
+from splitbrain.harness.running.execution.streaming import watching
 from splitbrain.harness.running.planning._reading import documents
 from splitbrain.harness.running.planning._reading.documents import Document, Location
 from splitbrain.harness.running.planning._reading.plugin_types import EXPECTATION, NEMESIS, TARGET
 from splitbrain.harness.running.planning._regions import regions
 from splitbrain.harness.running.planning._resolving.claims import claim_id
-from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning._resolving.factories import first_workload, make, needed_nodes, offer_of
 from splitbrain.harness.running.planning._script import entries as script
 from splitbrain.harness.running.planning._targets import target_files
@@ -313,7 +314,7 @@ def _case(claim: _Claim, name: str, fields: Mapping[str, Any]) -> Case:
         claim.entry.id,
         claim.document.file,
         claim.document.line(("claims", claim.place)),
-        experiment.plan.model_copy(update={"expect": []}),
+        experiment.plan.model_copy(update={"expect": [], "stop_on_violation": _stops_early(experiment)}),
         expect,
         wanted,
         claim.value("confidence"),
@@ -321,6 +322,14 @@ def _case(claim: _Claim, name: str, fields: Mapping[str, Any]) -> Case:
         is_sampled=is_sampled,
         has_default_effort=is_sampled or not claim.is_set("seeds"),
     )
+
+
+def _stops_early(experiment: Experiment) -> bool:
+    """Returns whether `stop_on_violation` applies. As a default, it also reaches claims that cannot use it."""
+    if not experiment.plan.stop_on_violation:
+        return False
+    claim = watching(experiment)[experiment.claims[0].id]
+    return claim.checker is not None and not claim.negated
 
 
 def _default_workload(plan: Plan, expect: Expectation) -> PluginSpec:

@@ -22,9 +22,9 @@ from splitbrain.harness.batch._gate import judged_run
 from splitbrain.harness.batch._gate.baseline import Accepted
 from splitbrain.harness.batch._gate.case_status import CaseStatus
 from splitbrain.harness.batch._gate.claims_file import Case
-from splitbrain.harness.batch._gate.judged_run import JudgedRun, Keep, Observe
+from splitbrain.harness.batch._gate.judged_run import JudgedRun, Keep, KeepFor, Observe
 from splitbrain.harness.batch._gate.runs import Purpose
-from splitbrain.harness.batch._gate.series import Series, StartedRun
+from splitbrain.harness.batch._gate.series import Series, StartedRun, groups
 from splitbrain.harness.batch._workers.worker_processes import Pool, WorkerPool
 from splitbrain.harness.batch.campaign._profiling.readings import Instruments
 from splitbrain.harness.batch.campaign._search.effects import EffectsObserver
@@ -72,7 +72,7 @@ def run_cases(cases: Sequence[Case], settings: Settings, watch: Watch | None = N
     An interrupt stops the runs in progress and is re-raised.
     """
     standings = [CaseStatus(case, settings.accepted, settings.today, collects=settings.collects) for case in cases]
-    every = [Series(group, settings.remembered, settings.remembered_choices) for group in _groups(standings)]
+    every = [Series(group, settings.remembered, settings.remembered_choices) for group in groups(standings)]
     deadline = time.monotonic() + settings.budget_s
     simulated, real = ([series for series in every if series.is_simulated is kind] for kind in (True, False))
     for of_kind, at_once in ((simulated, settings.workers), (real, 1)):
@@ -90,16 +90,6 @@ def run_cases(cases: Sequence[Case], settings: Settings, watch: Watch | None = N
 
 def _cpu_s(every: Sequence[Series]) -> float:
     return sum(series.cpu_s for series in every)
-
-
-def _groups(standings: Sequence[CaseStatus]) -> list[list[CaseStatus]]:
-    """Groups the cases that would have the same runs. The search gives claims about time milder plans."""
-    groups: dict[object, list[CaseStatus]] = {}
-    for standing in standings:
-        case = standing.case
-        search = case.stated and (case.stated, case.is_sampled, case.expect.measures_time)
-        groups.setdefault((case.plan.to_yaml(), case.is_regression, search), []).append(standing)
-    return list(groups.values())
 
 
 def _exhaust(
@@ -138,7 +128,8 @@ def _begin(started: StartedRun, workers: Pool, settings: Settings) -> None:
     cases, run = [standing.case for standing in started.standings], started.planned
     expects = [case.expect.to_json() for case in cases]
     subjects = [case.subject for case in cases] if cases[0].is_regression else None
-    keep = _KEEPING.get(run.purpose, Keep.ALL if settings.keeps_all else Keep.TELLING)
+    policy = _KEEPING.get(run.purpose, Keep.ALL if settings.keeps_all else Keep.TELLING)
+    keep = KeepFor(policy, tuple(standing.wants > 0 for standing in started.standings))
     observe = _OBSERVERS.get(run.purpose)
     workers.begin(
         started, judged_run.run_and_judge, run.plan, expects, settings.runs_root, keep, observe, None, subjects

@@ -7,6 +7,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
+from itertools import compress
 from pathlib import Path
 from typing import Any, Protocol
 
@@ -57,6 +58,18 @@ class Keep(StrEnum):
             case Keep.FAILURES:
                 kept = any(one.verdict in (Verdict.FAIL, Verdict.ERROR) for one in judged)
         return kept or bool(outcome.problem)
+
+
+@dataclass(frozen=True, slots=True)
+class KeepFor:
+    """A policy that looks only at some expectations of a run. `is_open` has an item for each."""
+
+    policy: Keep
+    is_open: Sequence[bool]
+
+    def wants(self, outcome: Outcome, judged: Sequence[Judged]) -> bool:
+        """Any result after those of the expectations is looked at too."""
+        return self.policy.wants(outcome, [*compress(judged, self.is_open), *judged[len(self.is_open) :]])
 
 
 @dataclass(frozen=True, slots=True)
@@ -169,7 +182,7 @@ def run_and_judge(
     plan: Plan,
     expects: Sequence[Any],
     runs_root: Path,
-    keeping: Keep,
+    keeping: Keep | KeepFor,
     observe: Observe | None = None,
     study: Study | None = None,
     subjects: Sequence[str] | None = None,
@@ -198,8 +211,8 @@ def run_and_judge(
             judged = tuple(_violating(violated, test, outcome) for test in judged)
         logged = study(outcome) if study else {}
         others = _unclaimed(outcome) if subjects is None else ()
-        is_wanted = keeping.wants(outcome, judged) or (others and keeping is not Keep.NONE)
-        if is_wanted and not is_abandoned:
+        unexpected = [Judged("", False, Verdict.FAIL, "", others)] if others else []
+        if not is_abandoned and keeping.wants(outcome, [*judged, *unexpected]):
             outcome = _saved(run, outcome, replays=study is None)
     return JudgedRun(
         seed=plan.seed,

@@ -24,7 +24,7 @@ from splitbrain.harness.batch.campaign._search.deadline import with_deadline
 from splitbrain.harness.batch.campaign._search.effects import Effects
 from splitbrain.harness.batch.campaign._search.loads import is_accepted
 from splitbrain.harness.batch.campaign._search.search_space import Bounds, SearchSpace, menu
-from splitbrain.harness.contracts.claims import Claim, Expectation
+from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning._resolving.experiment import resolve
@@ -44,9 +44,11 @@ _REAL_START_S = 10.0
 """About the time in which a real cluster is created, started and removed."""
 
 
-def space_of(stated: Stated, expect: Expectation) -> SearchSpace:
-    """Returns what the search may choose for a claim. Raises `UsageError` if a plugin has no usable defaults."""
-    plan, workload = stated.plan, stated.plan.workload.name
+def space_of(stated: Stated) -> SearchSpace:
+    """Returns what the search may choose for a claim. Raises `UsageError` if it cannot vary a plugin."""
+    plan, workload, expect = stated.plan, stated.plan.workload.name, stated.expect
+    for fault in () if stated.fixes_faults else plan.nemeses:
+        make("nemeses", PluginSpec(name=fault.name, options={"interval": 1}))  # every schedule sets that option
     bounds = Bounds(
         cluster=plan.cluster.name,
         workloads=(workload,),
@@ -83,7 +85,7 @@ class Search:
 
     @property
     def schedules(self) -> list[str]:
-        """The names of the schedules that suit the claim. A claim with its own script has none."""
+        """The names of the schedules that suit the claim. One that fixes its faults has none."""
         return [] if self._stated.fixes_faults else self._chooser.schedule_names()
 
     @property
@@ -125,13 +127,13 @@ def _stored(chosen: Plan, stated: Stated) -> dict[str, Any]:
     return {"claim": stated.digest, "plan": plan.model_dump(mode="json")}
 
 
-def restored(choice: Mapping[str, Any], stated: Stated, expect: Expectation) -> Plan | None:
+def restored(choice: Mapping[str, Any], stated: Stated) -> Plan | None:
     """Returns the plan of a stored choice for today's target, or None if the claim or the target no longer allow it."""
     if choice.get("claim") != stated.digest:
         return None
     try:
         plan = runnable(stated.imposed_on(Plan.model_validate(choice.get("plan"))), stated)
-        resolve(plan.model_copy(update={"expect": [expect.to_json()]}))
+        resolve(plan.model_copy(update={"expect": [stated.expect.to_json()]}))
     except (UsageError, ValueError):
         return None
     return plan

@@ -18,6 +18,7 @@ from typing import Any
 
 from splitbrain.harness.batch._gate import search
 from splitbrain.harness.batch._gate.case_status import CaseStatus
+from splitbrain.harness.batch._gate.claims_file import Case
 from splitbrain.harness.batch._gate.judged_run import JudgedRun
 from splitbrain.harness.batch._gate.runs import PlannedRun, Purpose
 from splitbrain.harness.batch._gate.stated import Stated
@@ -32,7 +33,7 @@ _Runs = Iterator[PlannedRun | None]
 
 @dataclass(slots=True, eq=False)
 class StartedRun:
-    """A run whose result is not counted yet, and the cases that it checks."""
+    """A run whose result is not counted yet. It checks the decided cases too, because claims steer a run's end."""
 
     series: Series
     planned: PlannedRun
@@ -48,7 +49,7 @@ class Series:
     ) -> None:
         self._standings = standings
         self._case = case = standings[0].case
-        self._stated = None if case.stated is None else Stated(case.plan, case.stated)
+        self._stated = _stated_by(case)
         self._search: search.Search | None = None
         self._readings: list[Any] = []
         self._uncounted: deque[StartedRun] = deque()
@@ -86,7 +87,7 @@ class Series:
     def start(self) -> StartedRun:
         """Notes that the upcoming run starts."""
         assert self._next is not None, "the caller has asked for the upcoming run"
-        started = StartedRun(self, self._next, self._undecided)
+        started = StartedRun(self, self._next, self._standings)
         self._next = None
         self._uncounted.append(started)
         self.started += 1
@@ -117,22 +118,19 @@ class Series:
         yield from map(self._written, seeds)
 
     def _written(self, seed: int) -> PlannedRun:
-        plan = self._case.plan_of(seed)
-        if self._stated and not self._case.is_sampled:
-            plan = self._stated.with_room(plan)
-        return PlannedRun(Purpose.WRITTEN, seed, plan)
+        return PlannedRun(Purpose.WRITTEN, seed, self._case.plan_of(seed))
 
     def _replay(self, seed: int | None, choice: Mapping[str, Any] | None) -> PlannedRun | None:
         if seed is None:
             return None
         if not (choice and self._stated):
-            return PlannedRun(Purpose.REPLAY, seed, self._written(seed).plan)
-        plan = search.restored(choice, self._stated, self._case.expect)
+            return PlannedRun(Purpose.REPLAY, seed, self._case.plan_of(seed))
+        plan = search.restored(choice, self._stated)
         return PlannedRun(Purpose.REPLAY, seed, plan, choice=choice) if plan else None
 
     def _searched(self, stated: Stated, seeds: Iterator[int]) -> _Runs:
         try:
-            space = search.space_of(stated, self._case.expect)
+            space = search.space_of(stated)
         except UsageError as problem:
             for standing in self._standings:
                 standing.experiments.unsearchable = str(problem)
@@ -163,6 +161,22 @@ class Series:
             except StopIteration as end:
                 profile: Profile = end.value
                 return profile
+
+
+def groups(standings: Sequence[CaseStatus]) -> list[list[CaseStatus]]:
+    """Groups the cases that would have the same runs. One that stops its runs early does not share them."""
+    grouped: dict[object, list[CaseStatus]] = {}
+    for standing in standings:
+        case = standing.case
+        stated = _stated_by(case)
+        freedom = stated and (stated.fields, stated.fixes_faults, case.expect.measures_time, case.is_sampled)
+        stopper = case.name if case.plan.stop_on_violation else None
+        grouped.setdefault((case.plan.to_yaml(), case.is_regression, freedom, stopper), []).append(standing)
+    return list(grouped.values())
+
+
+def _stated_by(case: Case) -> Stated | None:
+    return None if case.stated is None else Stated(case.plan, case.stated, case.expect)
 
 
 def _count(started: StartedRun, result: JudgedRun) -> None:

@@ -8,7 +8,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from splitbrain.harness.batch.campaign._search.plans import ROOM
-from splitbrain.harness.contracts.units import duration_s, format_duration
+from splitbrain.harness.contracts.claims import Expectation
+from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.running.planning._script.entries import Entry
 from splitbrain.harness.running.planning._targets import target_files
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
@@ -25,20 +26,22 @@ _TIMING = frozenset({"interval", "when", "turns"})
 _FIXED_FAULTS = ("script", "faults", "fault_times")
 """The fields that leave nothing open about the faults."""
 
-_USUAL_INTERVAL_S = 10
-"""The default interval of the bundled nemeses."""
+_OF_FAULT_WINDOWS = frozenset({"availability", "contained", "recovers", "stale-reads"})
+"""The checkers whose threshold refers to faults of a certain length. Shorter ones would change what is claimed."""
 
 
 @dataclass(frozen=True, slots=True)
 class Stated:
-    """A claim's plan as it is written, and the names of the fields that the claim sets."""
+    """A claim's plan as it is written, the names of the fields that the claim sets, and its expectation."""
 
     plan: Plan
     fields: frozenset[str]
+    expect: Expectation
 
     @property
     def fixes_faults(self) -> bool:
-        return any(getattr(self.plan, name) for name in _FIXED_FAULTS)
+        is_scripted = any(getattr(self.plan, name) for name in _FIXED_FAULTS)
+        return is_scripted or self.expect.name.replace("_", "-") in _OF_FAULT_WINDOWS
 
     @property
     def fixes_load(self) -> bool:
@@ -74,15 +77,6 @@ class Stated:
         if chosen & _VICTIMS and stated.keys() & _VICTIMS:
             return False
         return chosen.isdisjoint(stated)
-
-    def with_room(self, written: Plan) -> Plan:
-        """Returns the written plan with intervals at which its faults occur several times even in a short load."""
-        interval_s = round(written.time / ROOM, 3)
-        if self.fixes_faults or not 0 < interval_s < _USUAL_INTERVAL_S:
-            return written
-        interval = {"interval": format_duration(interval_s)}
-        nemeses = [fault if fault.name in self.paced else _with_options(fault, interval) for fault in written.nemeses]
-        return written.model_copy(update={"nemeses": nemeses})
 
     def imposed_on(self, chosen: Plan) -> Plan:
         """Returns a plan of the search with everything that the claim states."""

@@ -18,7 +18,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from splitbrain.harness.batch._gate.judged_run import JudgedRun, Keep, Observe, Study, run_and_judge
+from splitbrain.harness.batch._gate.judged_run import JudgedRun, Keep, KeepFor, Observe, Study, run_and_judge
 from splitbrain.harness.batch._workers import fingerprint, run_archive
 from splitbrain.harness.batch._workers.fingerprint import Parts
 from splitbrain.harness.batch._workers.worker_processes import Done, WorkerDied, WorkerPool
@@ -46,7 +46,7 @@ def run(
     folder: str,
     plan: Plan,
     expects: Sequence[Any],
-    keeping: Keep,
+    keeping: Keep | KeepFor,
     observe: Observe | None = None,
     study: Study | None = None,
     subjects: Sequence[str] | None = None,
@@ -90,7 +90,7 @@ def _run_in(home: str, *arguments: Any) -> tuple[JudgedRun, bytes]:
 def run_and_pack(
     plan: Plan,
     expects: Sequence[Any],
-    keeping: Keep,
+    keeping: Keep | KeepFor,
     observe: Observe | None = None,
     study: Study | None = None,
     subjects: Sequence[str] | None = None,

@@ -163,3 +163,14 @@ def test_flags_replace_the_cluster_and_the_seed(play):
 
 def test_the_default_workload_is_the_targets_own(play):
     assert play(target="quorum", seeds=1)[0].case.plan.workload.name == "read-write"
+
+
+def test_a_share_of_the_fault_windows_keeps_its_faults(play):
+    standing, runs = play(nemeses=["partition"], time="16s", expect={"availability": {"min": 0.8}})
+    assert runs[0].plan == standing.case.plan
+    assert all(plan.nemeses == standing.case.plan.nemeses for plan in searched(runs))
+
+
+def test_only_a_claim_that_is_checked_during_the_run_stops_it(play):
+    assert play(stop_on_violation=True, seeds=1)[0].case.plan.stop_on_violation
+    assert not play(stop_on_violation=True, seeds=1, expect="recovers")[0].case.plan.stop_on_violation
