@@ -59,6 +59,7 @@ def run_gate(path: Path, budget: str | None, jobs: int | None, as_json: bool, **
         remembered=failed_seeds,
         remembered_choices=failed_choices,
         collects=given["update_baseline"],
+        has_other_runs=any(given.get(flag) is not None for flag in ("seed", "cluster")),
         pool=pool,
         cpu_budget_s=limit_s(given.get("cpu_budget")),
     )

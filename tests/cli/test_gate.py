@@ -83,6 +83,7 @@ def test_a_baseline_accepts_what_is_known_and_tells_what_is_gone(splitbrain: Any
     done = splitbrain("gate", "claims.yaml", "--baseline", "known.yaml")
     assert done.returncode == 0, done.stdout
     assert "only known violations" in done.stdout
+    assert "stale_reads: " in done.stdout
     (folder / "known.yaml").write_text(
         (folder / "known.yaml").read_text() + "  - {claim: holds, anomaly: diverged, reason: old}\n"
         "  - {claim: gone, anomaly: x, reason: y}\n"

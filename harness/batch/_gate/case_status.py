@@ -213,13 +213,14 @@ class CaseStatus:
         for entry in filter(None, entries.values()):
             self.known.setdefault(entry, example)
 
-    def conclude(self) -> None:
+    def conclude(self, *, has_other_runs: bool = False) -> None:
         """Fails the case for a violation that was only collected, or for accepted ones that have become worse."""
         self.shown = self.shown or next(iter(self.new.values()), None)
         if self.shown or self.given_up:  # the mean of some of the runs cannot be compared with that of all
             return
         for entry, example in self.known.items():
-            if severity.worsened(entry.severity, self.severity):
+            expected = severity.widened(entry.severity) if has_other_runs else entry.severity
+            if severity.worsened(expected, self.severity):
                 change = f"{severity.text(self.severity)}, where the baseline has {severity.text(entry.severity)}"
                 message = f"a known violation has become worse ({change}): {example.sighting.message}"
                 self.shown = replace(example, sighting=replace(example.sighting, message=message))

@@ -64,6 +64,8 @@ class Settings:
     """What the search chose for the runs in `remembered`."""
     collects: bool = False
     """Whether a case goes on after a violation, so that one update of the baseline can accept them all."""
+    has_other_runs: bool = False
+    """Whether the seeds or the cluster differ from those of the claims file, to which a baseline's figures refer."""
 
 
 def run_cases(cases: Sequence[Case], settings: Settings, watch: Watch | None = None) -> list[CaseStatus]:
@@ -84,7 +86,7 @@ def run_cases(cases: Sequence[Case], settings: Settings, watch: Watch | None = N
     for standing in standings:
         if standing.wants:
             standing.given_up = f"the {budget} ended after {standing.tally.runs} of the required runs"
-        standing.conclude()
+        standing.conclude(has_other_runs=settings.has_other_runs)
     return standings
 
 

@@ -285,7 +285,7 @@ def _judged(claim: ClaimVerdict, negated: bool, outcome: Outcome) -> Judged:
         claim.is_outage,
         outdated,
         lacking=_lacking(claim),
-        severity=severity.of_run(claim),
+        severity=severity.of_run(claim, outcome),
     )
 
 

@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from math import isfinite
 from statistics import fmean
 from typing import Any
 
-from splitbrain.harness.contracts.claims import Expectation
+from splitbrain.harness.contracts.claims import Claim, Expectation
+from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running.planning._resolving.factories import checker_factory
+from splitbrain.harness.running.results.outcome import Outcome
 
 Severity = Mapping[str, float]
 
-_UNAVAILABLE, _VIOLATIONS = "unavailable", "violations"
+_UNAVAILABLE, _VIOLATIONS, _STALE_READS = "unavailable", "violations", "stale_reads"
 
 _SHARE_NOISE = 0.02
 """The share of the requests that a fault costs if it ends a moment later."""
@@ -25,14 +28,28 @@ _COUNT_FACTOR = 3
 """Counts depend on how many requests meet a fault, which can double between seeds."""
 
 
-def of_run(claim: ClaimVerdict) -> dict[str, float]:
+def of_run(claim: ClaimVerdict, outcome: Outcome) -> dict[str, float]:
     """Returns the figures that the claim's checker declares, or else the number of violations that it reported."""
     if (served := _number(claim.stats, ("judged", "share"))) is not None:
         return {_UNAVAILABLE: 1 - served}
     checker = checker_factory(Expectation.parse(claim.expect).name)
     paths = {key: (key,) for key in getattr(checker, "figures", {}).values()} or getattr(checker, "measures", {})
-    figures = {name: value for name, path in paths.items() if (value := _number(claim.stats, path)) is not None}
-    return figures if paths else {_VIOLATIONS: len(claim.anomalies)}
+    if not paths:
+        return {_VIOLATIONS: len(claim.anomalies), **_stale_reads(claim, outcome)}
+    return {name: value for name, path in paths.items() if (value := _number(claim.stats, path)) is not None}
+
+
+def _stale_reads(claim: ClaimVerdict, outcome: Outcome) -> dict[str, float]:
+    """Counts the stale reads behind a violation. A checker of registers reports only one for each key."""
+    experiment = outcome.experiment
+    has_registers = "staleness" in getattr(experiment.workload, "expectations", ())
+    if not (has_registers and experiment.plan.expect):
+        return {}
+    if claim.verdict is not Verdict.FAIL or all(anomaly.key is None for anomaly in claim.anomalies):
+        return {_STALE_READS: 0}
+    counting = Claim.of(_STALE_READS, _STALE_READS, workload=experiment.plan.workload.name)
+    [counted] = replace(experiment, claims=[counting]).judge(outcome.history)
+    return {_STALE_READS: counted.stats["stale"]} if "stale" in counted.stats else {}
 
 
 def _number(stats: Any, path: Sequence[str]) -> float | None:
@@ -51,6 +68,11 @@ def worsened(before: Severity, now: Severity) -> list[str]:
     return [name for name, value in now.items() if name in before and value > _tolerated(name, before[name])]
 
 
+def widened(severity: Severity) -> dict[str, float]:
+    """Returns the worst figures that other seeds or another cluster may give for an unchanged system."""
+    return {name: _tolerated(name, value) for name, value in severity.items()}
+
+
 def _tolerated(name: str, value: float) -> float:
     if name == _UNAVAILABLE:  # half as many requests more are lost, or half of the served ones
         return value + min(value, 1 - value) / 2 + _SHARE_NOISE
@@ -64,4 +86,5 @@ def text(severity: Severity) -> str:
     return ", ".join(
         f"{100 * value:.3g} % unavailable" if name == _UNAVAILABLE else f"{name}: {value:g} per run"
         for name, value in severity.items()
+        if value
     )
