@@ -72,3 +72,23 @@ def test_a_folder_that_is_there_is_left_alone(splitbrain: Splitbrain, tmp_path: 
     done = splitbrain("new", "target", "kv")
     assert done.returncode == 2 and "kv already exists" in done.stderr
     assert not list((splitbrain.folder / "kv").iterdir())
+
+
+def shorten_claims(project: Path) -> None:
+    claims = yaml.safe_load((project / "claims.yaml").read_text())
+    claims["defaults"] |= {"nodes": 3, "seeds": 3, "workload": {"name": "read-write", "rate": 20}}
+    (project / "claims.yaml").write_text(yaml.safe_dump(claims))
+
+
+@needs_supervisor
+def test_the_generated_claims_find_a_missing_sync_and_name_a_crash(splitbrain: Splitbrain) -> None:
+    assert splitbrain("new", "target", "kv").returncode == 0
+    server = splitbrain.folder / "kv" / "server.py"
+    source = server.read_text().replace("os.fsync(", "str(")
+    source = source.replace("HTTPConnection(first, int(port))", "HTTPConnection(first, int(port), timeout=0.5)")
+    reply = "self.reply(502, str(problem).encode())"
+    server.write_text(source.replace(reply, f"os._exit(1) if isinstance(problem, TimeoutError) else {reply}"))
+    shorten_claims(server.parent)
+    partitioned, crashed = splitbrain.json("gate", "kv/claims.yaml", "--only", "linearizable")["cases"]
+    assert "crash" in {violation["anomaly"] for violation in partitioned["unclaimed"]}
+    assert crashed["verdict"] == "fail"

@@ -144,3 +144,9 @@ def workers(temporary: Path) -> list[str]:
         if "splitbrain.harness.batch._workers.worker_processes" in words and str(temporary) in words:
             found.append(words)
     return found
+
+
+def test_the_default_gate_finds_a_deposed_leader(splitbrain: Splitbrain) -> None:
+    card = splitbrain.json("selftest", "primary-backup", "--gate", "--bug", "never-gives-up", "--clean-seeds", "0")
+    [bug] = card["bugs"]
+    assert (card["verdict"], bug["example"]["anomaly"]) == ("pass", "stale-read")

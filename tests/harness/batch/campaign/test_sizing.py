@@ -15,6 +15,7 @@ from splitbrain.harness.batch.campaign._costs.model import Costs
 from splitbrain.harness.batch.campaign._costs.sizing import MEASURING_MAX, RUN_MAX, cost_s, fitted
 from splitbrain.harness.batch.campaign._profiling.measuring import measure
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
+from splitbrain.harness.batch.campaign._search.chooser import Chooser
 from splitbrain.harness.batch.campaign._search.search_space import Bounds, menu
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.running.planning._resolving.experiment import admit, resolve
@@ -108,3 +109,13 @@ def test_the_idle_cost_of_programs_repeats_and_shows_their_polling(tmp_path: Pat
     first = costs(polling)
     assert first == costs(polling)
     assert costs(["sleep", "9999"]).idle == 0 < first.idle
+
+
+def test_the_network_is_fast_enough_for_a_start_with_many_calls() -> None:
+    def slowest_round_trip_ms(calls: int) -> float:
+        chooser = Chooser([RAFT], {"raft": Profile(start_s=7, start_calls=calls)})
+        networks = [chooser.plan(seed)[0].cluster.options for seed in range(20)]
+        return max(network.get("latency_ms_min", 0) + network.get("latency_ms_max", 0) for network in networks)
+
+    assert slowest_round_trip_ms(10) == 41
+    assert 3000 * slowest_round_trip_ms(3000) / 1000 < RAFT.system_with(3).ready_timeout_s / 2
