@@ -85,7 +85,7 @@ def test_right_programs_pass(tmp_path: Path, workload: str, options: dict[str, A
             {"topology": "total", "node_count": 6},
             "must not forward a message that it has already received",
         ),
-        ("g-counter", "stale", {}, "fail counter-final: .* below-bounds"),
+        ("g-counter", "stale", {"node_count": 8}, "fail counter-final: .* below-bounds"),
         ("lin-kv", "weak", {}, "fail linearizable: "),
         (
             "txn-rw-register",
@@ -139,7 +139,7 @@ def test_mistakes_of_raft_are_found_by_default(tmp_path: Path, mistake: str, nam
 
 @needs_supervisor
 def test_a_correct_raft_passes_when_each_new_leader_is_cut_off(tmp_path: Path) -> None:
-    plan = plans_of(Options("lin-kv", RAFT), "sim", 1, 3)[2]
+    plan = plans_of(Options("lin-kv", RAFT, rate=30), "sim", 1, 3)[2]
     outcome = attempt(resolve(plan), RunFolder.create(tmp_path, "maelstrom", plan.seed))
     assert outcome.verdict.value == "pass", whys(outcome)
     first, second, third = outcome.faults[:3]

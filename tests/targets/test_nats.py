@@ -25,7 +25,7 @@ from tests.supervised import needs_supervisor
 from tests.targets.installed import NEEDS
 from tests.targets.local import LocalCluster, running, until
 from tests.targets.outcomes import asked, outcomes
-from tests.targets.runs import fault, run_plan
+from tests.targets.runs import run_plan
 
 needs_nats = NEEDS["nats"]
 
@@ -82,7 +82,7 @@ def test_a_power_failure_of_all_nodes_takes_acknowledged_messages(tmp_path: Path
     plan = {
         "target": "nats",
         "workload": {"name": "set", "keys": 2, "rate": 20},
-        **fault("power", at=2, lasts=1, targets="all"),
+        "script": [{"at": 2, "lasts": 1, "power": {"targets": "all", "loses": "all"}}],
         "nodes": 3,
         "time": "15s",
         "expect": ["set-full"],
