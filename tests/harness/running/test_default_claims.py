@@ -73,7 +73,8 @@ def test_a_system_that_never_started_is_an_error(tmp_path: Path, monkeypatch: py
 def test_a_plan_with_its_own_expectations_only_gets_a_note(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     break_n1(monkeypatch, from_start=1, after_s=1.5)
     outcome = execute(resolve(plan(expect=["set-final"])), tmp_path)
-    assert outcome.verdict is Verdict.PASS and outcome.notes[0].startswith("no-crash was violated")
+    assert outcome.notes[0].startswith("no-crash was violated")
+    assert outcome.result.is_outage, "the node stays down, which is no violation of set-final"
     assert execute(resolve(plan(expect=["set-final", "no-crash"])), tmp_path).verdict is Verdict.FAIL
 
 
