@@ -29,7 +29,7 @@ from benchmarks.searching.installation import Installation
 from benchmarks.searching.outcomes import Outcome
 from benchmarks.searching.rows import CAMPAIGN
 from benchmarks.searching.summary import describe, summary
-from splitbrain.harness.batch.selftest import APART
+from splitbrain.harness.batch._selftest.selftest import APART
 
 CASES = (*systems.cases(), *mutants.cases(), *defects.cases())
 RESULTS = Path(__file__).parent / "results" / "search.csv"

@@ -8,8 +8,8 @@ from dataclasses import dataclass, field
 from hashlib import sha256
 from pathlib import Path
 
+from splitbrain.harness.batch._selftest.selftest import APART
 from splitbrain.harness.batch.campaign._recording.record import Run
-from splitbrain.harness.batch.selftest import APART
 
 SHOP, QUEUES, LEDGER, CLOCKS = "shop", "queues", "ledger", "clocks"
 MUTANTS, HELD_OUT, DEFECTS, CONTROLS = "mutants", "held-out", "defects", "controls"

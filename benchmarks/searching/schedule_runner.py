@@ -17,6 +17,7 @@ from itertools import count
 from pathlib import Path
 from zlib import crc32
 
+from splitbrain.harness.batch._selftest.selftest import APART
 from splitbrain.harness.batch._workers.worker_processes import WorkerPool
 from splitbrain.harness.batch.campaign._profiling import stored_profiles
 from splitbrain.harness.batch.campaign._recording.record import Recorder
@@ -24,7 +25,6 @@ from splitbrain.harness.batch.campaign._search.candidates import Candidates
 from splitbrain.harness.batch.campaign._search.chooser import Chooser
 from splitbrain.harness.batch.campaign._search.search_space import Bounds, menu
 from splitbrain.harness.batch.campaign.runner import Runner, Settings
-from splitbrain.harness.batch.selftest import APART
 from splitbrain.harness.running.planning._targets import target_files
 from splitbrain.harness.running.planning.plan import PluginSpec
 

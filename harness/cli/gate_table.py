@@ -23,7 +23,7 @@ def show_answer(found: dict[str, Any]) -> None:
         mark = show.verdict(case["verdict"]) + " " * (len(Verdict.INCONCLUSIVE) - len(case["verdict"]))
         name, under = f"{show.plain(case['name']):{width}}", ", ".join(case["nemeses"]) or "no faults"
         where = f"{show.plain(_where(case)):{place}}"
-        out.print(f"{mark}  {where}  {name}  ({show.plain(under)})  {show.paragraph(case['why'])}")
+        out.print(f"{mark}  {where}  {name}  ({show.plain(under)})  {show.plain(case['why'], has_lines=True)}")
     for case in found["cases"]:
         if case["verdict"] == Verdict.FAIL.value and case["shown"]:
             _counterexample(out, case)
@@ -57,7 +57,7 @@ def _counterexample(out: Console, case: dict[str, Any]) -> None:
 
 def _unclaimed(out: Console, case: dict[str, Any], violation: dict[str, Any]) -> None:
     finding = f"{case['name']}: outside the claim, seed {violation['seed']}: {violation['message']}"
-    out.print(f"{show.plain(_where(case))}: {show.paragraph(finding)}")
+    out.print(f"{show.plain(_where(case))}: {show.plain(finding, has_lines=True)}")
     if violation["run"]:
         out.print(f"  report: {show.plain(violation['run'])}/report.html")
 

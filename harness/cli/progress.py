@@ -12,8 +12,8 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Self
 
+from splitbrain.harness.batch._selftest.selftest import BugSearch, CleanRun
 from splitbrain.harness.batch._workers.parallel import Lost, Task
-from splitbrain.harness.batch.selftest import BugSearch, CleanRun
 from splitbrain.harness.cli import show
 from splitbrain.harness.cli.ticker import Ticker
 from splitbrain.harness.contracts.target import Bug

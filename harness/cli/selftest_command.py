@@ -19,7 +19,7 @@ from splitbrain.harness.cli.completion import names
 from splitbrain.harness.cli.output import echo, saving
 
 if TYPE_CHECKING:
-    from splitbrain.harness.batch.scorecard import Scorecard
+    from splitbrain.harness.batch._selftest.scorecard import Scorecard
 
 
 @click.command("selftest")
@@ -88,11 +88,10 @@ def command(
       splitbrain selftest raft --repeat 0 --clean-seeds 200
       splitbrain selftest --repeat 20 --report results.md --report selftest.html
     """
-    from splitbrain.harness.batch import selftest
-    from splitbrain.harness.batch._gate import selftest as gate_selftest
+    from splitbrain.harness.batch._selftest import default_gate, selftest
+    from splitbrain.harness.batch._selftest.scorecard import Scorecard
     from splitbrain.harness.batch._workers.parallel import processors
     from splitbrain.harness.batch._workers.spending import perform_within
-    from splitbrain.harness.batch.scorecard import Scorecard
     from splitbrain.harness.cli.progress import Progress
     from splitbrain.harness.contracts import plugins
 
@@ -100,7 +99,7 @@ def command(
     nodes = selftest.PROGRAMS if programs else selftest.OBJECTS
     if clean_seeds is None:
         clean_seeds = 1 if gate else 10  # one gate has many runs
-    make_tasks = gate_selftest.tasks if gate else partial(selftest.tasks, seeds_max=seeds_max)
+    make_tasks = default_gate.tasks if gate else partial(selftest.tasks, seeds_max=seeds_max)
     tasks = make_tasks(targets, clean_seeds=clean_seeds, repeats=repeat, only_bugs=bugs, nodes=nodes)
     if repeat and (skipped := selftest.unreachable(targets, nodes)):
         echo(f"note: skipped {', '.join(skipped)}: TCP never duplicates messages", err=True)

@@ -56,14 +56,14 @@ def verdict(name: str) -> str:
     return f"[{_STYLES[name]}]{_MARKS[name]} {name}[/]"
 
 
-def plain(text: object) -> str:
-    """Escapes Rich markup and control characters in untrusted text, and truncates the text to `SHOWN_MAX`."""
+def plain(text: object, *, has_lines: bool = False) -> str:
+    """Escapes Rich markup and control characters in untrusted text, and truncates the text to `SHOWN_MAX`.
+
+    Text that `has_lines`, such as a quoted log, keeps them. They are indented, so that none passes for other output.
+    """
+    if has_lines:
+        return escape(printable(_truncated(str(text)), keep="\n").replace("\n", "\n    "))
     return escape(bare(text))
-
-
-def paragraph(text: str) -> str:
-    """Like `plain`, for text that may quote a log. Later lines are indented, so that none passes for other output."""
-    return escape(printable(_truncated(text), keep="\n").replace("\n", "\n    "))
 
 
 def bare(text: object) -> str:

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 from cli.conftest import Splitbrain
 
-from splitbrain.harness.batch.selftest import subjects
+from splitbrain.harness.batch._selftest.selftest import subjects
 from splitbrain.harness.clusters.linux import ledger
 from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.running.planning._nemeses import nemesis_packages

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from splitbrain.harness.batch._selftest.selftest import BugSearch, CleanRun, Detection, clean, hunt
 from splitbrain.harness.batch._workers.parallel import Lost, Task
-from splitbrain.harness.batch.selftest import BugSearch, CleanRun, Detection, clean, hunt
 from splitbrain.harness.cli.progress import Progress
 from splitbrain.harness.contracts.target import Bug
 from splitbrain.harness.contracts.verdict import Verdict

@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
+from splitbrain.harness.batch._selftest.scorecard import Scorecard
+from splitbrain.harness.batch._selftest.selftest import Clean, Found, Hunt
 from splitbrain.harness.batch._workers.parallel import Lost
-from splitbrain.harness.batch.scorecard import Scorecard
-from splitbrain.harness.batch.selftest import Clean, Found, Hunt
 from splitbrain.harness.contracts.errors import RecordingError, UsageError
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.reports.selftest import BEGIN, END, markdown, page, write_selftest

@@ -14,13 +14,14 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from splitbrain.harness.batch import selftest
 from splitbrain.harness.batch._comparing.comparison import columns
 from splitbrain.harness.batch._comparing.pooling import pooled
 from splitbrain.harness.batch._gate.baseline import Accepted
 from splitbrain.harness.batch._gate.judged_run import JudgedRun, Keep, _judged, run_and_judge
 from splitbrain.harness.batch._known_failures.attempts import Attempt, try_plan
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+from splitbrain.harness.batch._selftest import selftest
+from splitbrain.harness.batch._selftest.scorecard import Scorecard
 from splitbrain.harness.batch._verify.failure_rate import FailureRate
 from splitbrain.harness.batch._verify.verification import Verification
 from splitbrain.harness.batch._workers.worker_processes import Done
@@ -28,7 +29,6 @@ from splitbrain.harness.batch.campaign._recording.record import Record, Run
 from splitbrain.harness.batch.campaign._recording.run_summary import summary
 from splitbrain.harness.batch.campaign._results import findings
 from splitbrain.harness.batch.published import reproduce
-from splitbrain.harness.batch.scorecard import Scorecard
 from splitbrain.harness.contracts.checker import Result
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging import judge

@@ -9,7 +9,7 @@ from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.observations import CRASH, NO_CRASH
 from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.judging._failures.crashes import crashes
-from splitbrain.harness.running.results import default_claims
+from splitbrain.harness.running._launch import default_claims
 from splitbrain.harness.running.results.outcome import Outcome
 
 

@@ -21,8 +21,8 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule import measuring
 from splitbrain.harness.judging._pass_rule.planned import Planned
 from splitbrain.harness.judging.judge import ClaimVerdict
+from splitbrain.harness.running._launch import default_claims
 from splitbrain.harness.running.planning._resolving.claims import claims_of
-from splitbrain.harness.running.results import default_claims
 from splitbrain.harness.running.results.outcome import Outcome
 
 _SLOWER = 2

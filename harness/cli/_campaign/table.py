@@ -40,7 +40,7 @@ def show_answer(found: dict[str, Any], runs_root: Path) -> None:
         out.print(f"not seen this time: {_named(failure)}: {_times(failure['times'])} before")
     for problem in found["problems"]:
         run = f"{show.plain(problem['target'])}, seed {problem['seed']}"
-        out.print(f"the harness failed: {run}: {show.paragraph(problem['why'])}")
+        out.print(f"the harness failed: {run}: {show.plain(problem['why'], has_lines=True)}")
     if found["claims"]:
         _claims(out, found)
     _unchecked(out, found["unchecked"])

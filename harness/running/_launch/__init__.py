@@ -1,4 +1,5 @@
 """Takes an experiment to its verdict.
 
-`run.launch` is the one way to start a run, and `run.execute` its usual use. `assessment` judges a recorded run.
+`run.launch` is the one way to start a run, and `run.execute` its usual use. `assessment` judges a recorded run,
+including the `default_claims` that every target makes.
 """

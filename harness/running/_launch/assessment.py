@@ -14,8 +14,9 @@ from splitbrain.harness.contracts.explaining import explaining
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._failures.crashes import crashes
+from splitbrain.harness.running._launch import default_claims
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
-from splitbrain.harness.running.results import default_claims, likely_mistakes, node_errors
+from splitbrain.harness.running.results import likely_mistakes, node_errors
 from splitbrain.harness.running.results.heal_failures import heal_failures
 from splitbrain.harness.running.results.outcome import Outcome
 from splitbrain.harness.running.run_directory import RunFolder

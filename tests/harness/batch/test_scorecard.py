@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
+from splitbrain.harness.batch._selftest.scorecard import Scorecard
+from splitbrain.harness.batch._selftest.selftest import BugSearch, CleanRun, Detection
 from splitbrain.harness.batch._workers.parallel import Lost
-from splitbrain.harness.batch.scorecard import Scorecard
-from splitbrain.harness.batch.selftest import BugSearch, CleanRun, Detection
 from splitbrain.harness.contracts.verdict import Verdict
 
 

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.harness.batch import selftest
+from splitbrain.harness.batch._selftest import selftest
+from splitbrain.harness.batch._selftest.selftest import BugSearch, CleanRun
 from splitbrain.harness.batch._workers.parallel import Lost, perform
-from splitbrain.harness.batch.selftest import BugSearch, CleanRun
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.errors import UnknownName, UsageError
 from splitbrain.harness.contracts.target import Bug

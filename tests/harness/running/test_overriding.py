@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch import selftest
 from splitbrain.harness.batch._gate import claims_file
+from splitbrain.harness.batch._selftest import selftest
 from splitbrain.harness.cli._options.plan_from_options import plan_from
 from splitbrain.harness.cli.run_command import command as run
 from splitbrain.harness.contracts.errors import PlanError, UsageError

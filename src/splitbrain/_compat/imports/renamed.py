@@ -68,10 +68,10 @@ RENAMED: dict[str, dict[str, str]] = {
         "Tried": "harness.batch.published.reproduce:SeedResult",
     },
     "harness.batch._workers.ray_worker": {"OtherParts": "harness.batch._workers.ray_worker:VersionMismatch"},
-    "harness.batch.selftest": {
-        "Clean": "harness.batch.selftest:CleanRun",
-        "Found": "harness.batch.selftest:Detection",
-        "Hunt": "harness.batch.selftest:BugSearch",
+    "harness.batch._selftest.selftest": {
+        "Clean": "harness.batch._selftest.selftest:CleanRun",
+        "Found": "harness.batch._selftest.selftest:Detection",
+        "Hunt": "harness.batch._selftest.selftest:BugSearch",
         "conduct": "harness.batch._workers.parallel:perform",
     },
     "harness.batch._workers.worker_processes": {"Workers": "harness.batch._workers.worker_processes:WorkerPool"},

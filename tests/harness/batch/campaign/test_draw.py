@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
+from splitbrain.harness.batch._selftest.selftest import subjects
 from splitbrain.harness.batch.campaign._search.drafting import FAMILIES_MAX
 from splitbrain.harness.batch.campaign._search.search_space import Bounds, SearchSpace, menu
-from splitbrain.harness.batch.selftest import subjects
 from splitbrain.harness.clusters.sim import SimCluster
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.errors import UsageError

@@ -8,8 +8,8 @@ from dataclasses import asdict, dataclass
 from statistics import median
 from typing import Any
 
+from splitbrain.harness.batch._selftest.selftest import BugSearch, CleanRun, Detection
 from splitbrain.harness.batch._workers.parallel import Lost
-from splitbrain.harness.batch.selftest import BugSearch, CleanRun, Detection
 from splitbrain.harness.contracts.renamed import renamed_attributes
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule.tally import Tally
@@ -120,7 +120,7 @@ class Scorecard:
 
     @classmethod
     def of(cls, results: Iterable[BugSearch | CleanRun | Lost], wall_s: float) -> Scorecard:
-        """Aggregates the results of `harness.batch.selftest` tasks, given in any order."""
+        """Aggregates the results of `harness.batch._selftest.selftest` tasks, given in any order."""
         hunts: dict[tuple[str, str], list[BugSearch]] = {}
         runs: dict[tuple[str, int], list[CleanRun]] = {}
         lost = []

@@ -9,11 +9,11 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from splitbrain.harness.batch import selftest
 from splitbrain.harness.batch._gate import claims_file, gate_scheduler
 from splitbrain.harness.batch._gate.case_status import CaseStatus
+from splitbrain.harness.batch._selftest import selftest
+from splitbrain.harness.batch._selftest.selftest import APART, BugSearch, CleanRun, Detection
 from splitbrain.harness.batch._workers.parallel import Task
-from splitbrain.harness.batch.selftest import APART, BugSearch, CleanRun, Detection
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.target import Bug
 from splitbrain.harness.contracts.verdict import Verdict

@@ -6,7 +6,7 @@ runs only one trial. No plan is tailored to the bug. Without the bug, the same t
 false alarms are both reported in full, because either makes a harness useless.
 
 The runs are simulated and independent, so they execute in parallel (`harness.batch._workers.parallel`).
-`harness.batch.scorecard` aggregates their results.
+`harness.batch._selftest.scorecard` aggregates their results.
 """
 
 from __future__ import annotations
