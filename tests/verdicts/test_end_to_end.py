@@ -23,7 +23,7 @@ BATCH_COMMANDS = ("gate", "campaign", "verify")
 SAMPLE = (
     ("dead", "class"),
     ("only-errors", "template"),
-    ("only-401", "program"),
+    ("only-401", "http"),
     ("refuses-writes", "http"),
     ("read-only", "http"),
     ("hangs", "repeated"),
@@ -36,14 +36,17 @@ SAMPLE = (
     ("contended", "class"),
     ("eventually-consistent", "program"),
 )
-"""Each system, and each load with a broken and with an awkward system.
+"""Each system and each load.
 
 test_on_histories.py judges every pair, and test_tally.py shows that the commands agree on what runs showed. The batch
 commands still need a sample, because they make their own plans.
 """
 
-RUN_ONLY = (("dead", "once"), ("only-401", "repeated"))
-"""Further pairs for `run`, in which test commands meet a server that serves nothing."""
+RUN_ONLY = (("dead", "once"), ("only-401", "repeated"), ("only-401", "program"))
+"""Further pairs for `run`, with a server that serves nothing.
+
+A client program then restarts after every request, so a batch command would spend minutes on repeating this run.
+"""
 
 _WITHOUT_FAULTS = [system for system in GENERATED if not behaviour.needs_fault(system)]
 STOPPING = [(system, load, "run") for system, load in zip(cycle(reversed(_WITHOUT_FAULTS)), LOADS)]
@@ -53,8 +56,8 @@ STOPPING = [(system, load, "run") for system, load in zip(cycle(reversed(_WITHOU
 def cases(systems: tuple[str, ...]) -> list[tuple[str, str, str]]:
     sample = [(system, load) for system, load in SAMPLE if system in systems]
     assert {system for system, _ in sample} == set(systems), "SAMPLE lacks a system"
-    assert {load for _, load in sample} == set(LOADS), "SAMPLE lacks a load"
     runs = [(system, load, "run") for system, load in (*SAMPLE, *RUN_ONLY) if system in systems]
+    assert {load for _, load, _ in runs} == set(LOADS), "a load has no run"
     return runs + [(system, load, command) for system, load in sample for command in BATCH_COMMANDS]
 
 
