@@ -7,7 +7,6 @@ import hashlib
 import io
 import json
 import logging
-import platform
 import re
 import shutil
 import subprocess
@@ -20,11 +19,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, Any, cast
 
+from splitbrain.harness.contracts import _arch
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.suggestions import listed
 from splitbrain.harness.images.unpacking import Tree
 
-ARCHITECTURE = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
+ARCHITECTURE = _arch.image_name(_arch.HOST_NAME)
 """This machine's architecture, under the name that images use, such as `amd64`."""
 
 DIGEST = re.compile(r"sha256:[0-9a-f]{64}")

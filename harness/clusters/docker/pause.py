@@ -2,18 +2,10 @@
 
 from __future__ import annotations
 
-import platform
 import struct
 
+from splitbrain.harness.contracts import _arch
 from splitbrain.harness.contracts.errors import Unsupported
-
-_MACHINES = {
-    # mov eax, 34 (pause); syscall; jmp to the start
-    "x86_64": (62, bytes.fromhex("b822000000 0f05 ebf7")),
-    # mov x0..x3, 0; mov x8, 73 (ppoll); svc 0; b to the start
-    "aarch64": (183, bytes.fromhex("000080d2 010080d2 020080d2 030080d2 280980d2 010000d4 faffff17")),
-}
-"""The ELF machine type and the program's machine code, for each architecture."""
 
 _FILE_HEADER = struct.Struct("<16sHHIQQQIHHHHHH")
 _PROGRAM_HEADER = struct.Struct("<IIQQQQQQ")
@@ -22,12 +14,10 @@ _EXECUTABLE, _LOAD, _READ_AND_EXECUTE = 2, 1, 5
 
 
 def executable() -> bytes:
-    """Returns the sleeping program as a single-segment ELF file. Raises `Unsupported` except on x86-64 and ARM64."""
-    if platform.machine() not in _MACHINES:
-        raise Unsupported(
-            f"the docker cluster runs compose files only on x86-64 and ARM64, not on {platform.machine()}"
-        )
-    machine, code = _MACHINES[platform.machine()]
+    """Returns the sleeping program as a single-segment ELF file. Raises `Unsupported` except on x86-64 and arm64."""
+    if _arch.HOST is None:
+        raise Unsupported(f"the docker cluster runs compose files only on x86-64 and arm64, not on {_arch.HOST_NAME}")
+    machine, code = _arch.HOST.elf_machine, _arch.HOST.sleep_forever
     start = _FILE_HEADER.size + _PROGRAM_HEADER.size
     size = start + len(code)
     layout = (_FILE_HEADER.size, 0, 0, _FILE_HEADER.size, _PROGRAM_HEADER.size, 1, 0, 0, 0)
