@@ -1,5 +1,6 @@
 //! A supervisor that runs unmodified programs deterministically: on virtual time, with a simulated network, and with
-//! disks that lose unsynced data. It requires Linux 5.19 on x86-64, but not root, containers or performance counters.
+//! disks that lose unsynced data. It requires Linux 5.19 on x86-64 or arm64, but not root, containers or performance
+//! counters.
 //!
 //! # Design
 //!
@@ -135,7 +136,7 @@
 //! | `programs` | `[{"name", "node", "pid", "alive", "status", "cpu_s"}]` |
 #![deny(clippy::undocumented_unsafe_blocks)]
 
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod engine;
 
 pub mod config;
@@ -160,12 +161,12 @@ pub enum Error {
     Machine(String),
 }
 
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 fn run(config: config::Config, is_interrupted: &mut dyn FnMut() -> bool) -> Result<String, String> {
     engine::supervise(config, is_interrupted).map(|report| report.to_string())
 }
 
-#[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
+#[cfg(not(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64"))))]
 fn run(_: config::Config, _: &mut dyn FnMut() -> bool) -> Result<String, String> {
     Err(format!("not available: {}", probe().unwrap_or_default()))
 }

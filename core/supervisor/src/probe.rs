@@ -15,15 +15,19 @@ pub fn probe() -> Option<String> {
 }
 
 /// Returns what simulations can do on this machine, or the reason why they cannot run.
-#[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
+#[cfg(not(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64"))))]
 pub fn support() -> Result<Support, String> {
-    Err(format!("Linux on x86-64 is required, but this is {} on {}", std::env::consts::OS, std::env::consts::ARCH))
+    Err(format!(
+        "Linux on x86-64 or arm64 is required, but this is {} on {}",
+        std::env::consts::OS,
+        std::env::consts::ARCH
+    ))
 }
 
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 pub use linux::support;
 
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod linux {
     use super::Support;
     use crate::{config::Config, engine};
@@ -44,6 +48,8 @@ mod linux {
         if (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0)) < KERNEL_MIN {
             return Err(format!("Linux 5.19 or newer is required, but this is {}", release.trim()));
         }
+        // SAFETY: the call takes no pointers.
+        check_page_size(unsafe { libc::sysconf(libc::_SC_PAGESIZE) } as usize)?;
         let report = simulate_in_child().map_err(|error| format!("a test simulation failed: {error}"))?;
         if let Some(error) = report["error"].as_str() {
             return Err(explain(error));
@@ -53,6 +59,19 @@ mod linux {
         }
         let leaks: Vec<String> = report["chance"].as_object().into_iter().flat_map(|all| all.keys()).cloned().collect();
         Ok(Support { is_isolated: !leaks.iter().any(|leak| leak == engine::NO_NAMESPACES), leaks })
+    }
+
+    fn check_page_size(size: usize) -> Result<(), String> {
+        if size == engine::PAGE {
+            return Ok(());
+        }
+        Err(format!("a kernel with 4 KiB pages is required, but this one has {} KiB pages", size >> 10))
+    }
+
+    #[test]
+    fn larger_pages_are_refused_by_their_size() {
+        assert_eq!(check_page_size(4096), Ok(()));
+        assert!(check_page_size(65536).is_err_and(|why| why.ends_with("has 64 KiB pages")));
     }
 
     /// Returns the report of the simulation, or an object with an `error`. Runs in a child process, because a

@@ -1,11 +1,12 @@
 //! Tracking of the files that programs load, read or examine. A run records their paths, because its history depends on
 //! these files.
+use super::arch::abi::*;
+use super::arch::cpu;
 use super::kernel::memory;
 use super::syscalls::Caller;
-use super::tracer::cpu::{self, sites::Sites};
 use super::tracer::mappings;
+use super::tracer::sites::Sites;
 use super::Engine;
-use libc::*;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering::SeqCst;
@@ -50,7 +51,7 @@ impl Engine {
             _ => return,
         };
         let Some(path) = absolute(c.tid, directory, memory::read_text(c.tid, address)) else { return };
-        if usage == Use::Read && !cpu::model().has_faulting && is_library(&path) {
+        if usage == Use::Read && cpu::model().needs_patches() && is_library(&path) {
             self.inputs.loading.insert(c.tid);
         }
         let is_simulated = SIMULATED.iter().any(|directory| path.starts_with(directory))
@@ -82,13 +83,9 @@ impl Engine {
     /// Returns the report's `machine` field: the reasons why the history on this host may differ from the history on
     /// other hosts.
     pub(super) fn report_machine(&self) -> Vec<String> {
-        let mut limitations = cpu::model().limitations();
-        // Of the common runtimes, only the JVM generates its `CPUID` instructions, which therefore cannot be patched.
         let mut paths = self.inputs.paths.values().flatten();
-        if !cpu::model().has_faulting && paths.any(|(path, usage)| *usage == Use::Read && path.ends_with("/libjvm.so"))
-        {
-            limitations.push("this CPU cannot make CPUID fault, so the JVM sees the real CPU".into());
-        }
+        let has_jvm = paths.any(|(path, usage)| *usage == Use::Read && path.ends_with("/libjvm.so"));
+        let mut limitations = cpu::model().limitations(has_jvm);
         if self.channel.vdso_remained.load(SeqCst) {
             limitations.push("the kernel's vDSO cannot be unmapped, so addresses depend on the kernel".into());
         }

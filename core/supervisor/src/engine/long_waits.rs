@@ -1,6 +1,7 @@
 //! Finds the threads that wait on a TCP connection for a long time, so that a report can explain a hang.
 //!
 //! The main loop looks at the blocked threads at regular times. Looking changes nothing in the run.
+use super::arch::abi;
 use super::clock::{SECOND, START};
 use super::threads::{State, Thread, WaitFor};
 use super::world::silence::{Awaited, Peer, Silence};
@@ -126,7 +127,7 @@ impl Engine {
 
     /// Returns the timeout that a blocked thread asked for. The deadline of a poll also includes the timer slack.
     fn timeout_of(&self, thread: &Thread) -> Option<u64> {
-        let is_poll = thread.is_in(&[libc::SYS_poll, libc::SYS_ppoll, libc::SYS_select, libc::SYS_pselect6]);
+        let is_poll = thread.is_in(&[abi::SYS_poll, abi::SYS_ppoll, abi::SYS_select, abi::SYS_pselect6]);
         let slack = if is_poll { self.config.slack_ns } else { 0 };
         thread.deadline.map(|deadline| deadline.saturating_sub(thread.blocked_at + slack))
     }

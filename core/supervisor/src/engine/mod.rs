@@ -10,6 +10,11 @@
 //! - Real loopback sockets delay and retransmit in real time.
 //! - Preloaded libraries are ignored by statically linked programs, which include most Go programs.
 //! - Performance counters are rarely available in virtual machines.
+
+// In a pattern, a system call that `libc` lacks on this architecture would be a variable that matches every call.
+#![deny(non_snake_case)]
+
+mod arch;
 mod changes;
 mod clock;
 mod clock_jumps;
@@ -42,13 +47,13 @@ mod syscalls;
 mod sysmon;
 mod threads;
 mod tracer;
-mod traps;
 #[allow(non_upper_case_globals)] // system call constants keep their libc names
 mod usage;
 mod waits;
 mod world;
 mod zygote;
 
+pub use clock::PAGE;
 pub use isolation::NO_NAMESPACES;
 
 use crate::config::Config;
@@ -134,9 +139,7 @@ pub fn supervise(config: Config, is_interrupted: &mut dyn FnMut() -> bool) -> Re
     let began = std::time::Instant::now();
     let mut engine = Engine::start(config)?;
     // The helper threads exist by now, so they do not inherit the traps.
-    let traps = traps::Traps::set();
-    let ending = engine.run(is_interrupted);
-    drop(traps);
+    let ending = arch::with_traps(|| engine.run(is_interrupted));
     let report = engine.report(&ending, began.elapsed());
     engine.end();
     Ok(report)

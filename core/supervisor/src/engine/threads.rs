@@ -1,4 +1,5 @@
 //! The supervisor's state for each process and thread.
+use super::arch::abi;
 use super::clock::streaks::{Streak, EXTRA_TIME_MAX};
 use super::disk::OpenFile;
 use super::kernel::{listener::Call, root::Root};
@@ -10,14 +11,8 @@ use super::sysmon::Sysmon;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-const POLLS_OR_SLEEPS: [i64; 6] = [
-    libc::SYS_poll,
-    libc::SYS_ppoll,
-    libc::SYS_select,
-    libc::SYS_pselect6,
-    libc::SYS_nanosleep,
-    libc::SYS_clock_nanosleep,
-];
+const POLLS_OR_SLEEPS: [i64; 6] =
+    [abi::SYS_poll, abi::SYS_ppoll, abi::SYS_select, abi::SYS_pselect6, abi::SYS_nanosleep, abi::SYS_clock_nanosleep];
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum State {
@@ -134,13 +129,13 @@ impl Thread {
         }
     }
     pub fn called(&mut self, call: Call) {
-        const CLONE_CALLS: [i64; 4] = [libc::SYS_clone, libc::SYS_clone3, libc::SYS_fork, libc::SYS_vfork];
+        const CLONE_CALLS: [i64; 4] = [abi::SYS_clone, abi::SYS_clone3, abi::SYS_fork, abi::SYS_vfork];
         let is_same = (call.number, call.args) == (self.call.number, self.call.args);
         let made_child = std::mem::take(&mut self.made_child);
         self.is_repeated = is_same && self.is_in(&CLONE_CALLS) && !made_child;
         (self.call, self.state) = (call, State::Called);
         self.consecutive_waits =
-            if self.is_in(&[libc::SYS_nanosleep, libc::SYS_futex]) { self.consecutive_waits + 1 } else { 0 };
+            if self.is_in(&[abi::SYS_nanosleep, abi::SYS_futex]) { self.consecutive_waits + 1 } else { 0 };
         if !self.is_in(&POLLS_OR_SLEEPS) {
             self.empty_polls = 0;
         }

@@ -49,7 +49,7 @@ impl Engine {
 
     /// Counts a call that may create a file or a thread, or allocate space.
     pub(super) fn count_growth(&mut self, c: Caller) {
-        use libc::*;
+        use super::arch::abi::*;
         let creates = |flags: u64| flags as i32 & O_CREAT != 0;
         let is_new_file = match (c.number, c.args) {
             (SYS_open, [_, flags, ..]) => creates(flags),

@@ -4,7 +4,6 @@
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
-#include <x86intrin.h>
 
 static long monotonic(void) {
     struct timespec time;
@@ -17,7 +16,15 @@ static long wall(void) {
     return time.tv_sec * 1000000000 + time.tv_usec * 1000;
 }
 static long cpu(void) { return clock() * 1000; }
-static long counter(void) { return __rdtsc(); }
+static long counter(void) {
+#ifdef __aarch64__
+    long ticks;
+    __asm__ volatile("mrs %0, cntvct_el0" : "=r"(ticks));
+    return ticks;
+#else
+    return __builtin_ia32_rdtsc();
+#endif
+}
 static long since(long (*now)(void), long began) { return now() - began; }
 
 // Only the rounds are counted, because the work itself would take no virtual time.

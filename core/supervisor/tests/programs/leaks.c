@@ -3,9 +3,15 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#ifdef __aarch64__
+#define SAVED_REGISTER "x25"
+#else
+#define SAVED_REGISTER "r15"
+#endif
+
 // The only pointer to this block is in a register.
 static void *keep(void *unused) {
-    register void *block __asm__("r15") = malloc(10);
+    register void *block __asm__(SAVED_REGISTER) = malloc(10);
     for (;;) {
         sleep(100);
         __asm__ volatile("" : "+r"(block));

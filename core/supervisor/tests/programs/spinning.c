@@ -9,6 +9,25 @@ static void *later(void *unused) {
     return NULL;
 }
 
+#ifdef __aarch64__
+static void count_down(void) {
+    static unsigned rounds = 50000000;
+    __asm__ volatile("1: ldxr w9, %0; sub w9, w9, 1; stxr w10, w9, %0; cbnz w10, 1b; cbnz w9, 1b"
+                     : "+Q"(rounds) : : "x9", "x10");
+}
+static void take_flag(void) {
+    __asm__ volatile("1: ldaxr w9, %0; stxr w10, wzr, %0; cbnz w10, 1b; cbz w9, 1b" : "+Q"(flag) : : "x9", "x10");
+}
+#else
+static void count_down(void) {
+    static unsigned rounds = 100000000;
+    __asm__ volatile("1: decl %0; jnz 1b" : "+m"(rounds));
+}
+static void take_flag(void) {
+    while (!__atomic_exchange_n(&flag, 0, __ATOMIC_ACQUIRE)) {}
+}
+#endif
+
 int main(void) {
     pthread_t thread;
     sigset_t all, before;
@@ -22,13 +41,12 @@ int main(void) {
     flag = 0;
     signal(SIGALRM, raise_flag);
     ualarm(20000, 0);
-    while (!flag) {}
+    take_flag(); // waits as a spin lock does
 
     // This loop keeps its counter in memory. A preemption would advance the clock.
-    static unsigned rounds = 100000000;
     long start = now_ms();
     pthread_create(&thread, NULL, later, NULL);
-    __asm__ volatile("1: decl %0; jnz 1b" : "+m"(rounds));
+    count_down();
     SHOW(now_ms() - start < 2);
 
     // A loop that reads the clock lets other threads run.

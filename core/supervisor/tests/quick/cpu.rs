@@ -2,6 +2,22 @@
 use crate::support::{compile, is_possible, Folder, Simulation};
 use std::process::Command;
 
+#[cfg(target_arch = "aarch64")]
+const EXPECTED: &str = "\
+main: id 413fd0c1 features 211120 frequency 1000000000 seconds 1000
+thread: id 413fd0c1 features 211120 frequency 1000000000 seconds 1000
+child: id 413fd0c1 features 211120 frequency 1000000000 seconds 1000
+library: id 413fd0c1 features 211120 frequency 1000000000 seconds 1000
+random numbers: Illegal instruction
+signed pointer 400000
+data d53be040
+capabilities 1fb 0 user 1000 aarch64
+the file matches the stack: 1
+PR_GET_AUXV: Invalid argument
+time 1767225600
+";
+
+#[cfg(not(target_arch = "aarch64"))]
 const EXPECTED: &str = "\
 splitbrain virtual CPU
 main: rdrand 0 rdseed 0 avx512 0 rdpid 0
@@ -21,9 +37,10 @@ fn programs_and_libraries_see_the_model() {
         return;
     }
     let folder = Folder::new("cpu-model");
-    let (program, library) = (compile("cpu", &folder), folder.path("libcpu.so.1"));
-    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/programs/cpu.c");
-    let status = Command::new("cc").args(["-O2", "-w", "-shared", "-fPIC", "-o", &library, source]).status();
+    let name = format!("cpu_{}", std::env::consts::ARCH);
+    let (program, library) = (compile(&name, &folder), folder.path("libcpu.so.1"));
+    let source = format!("{}/tests/programs/{name}.c", env!("CARGO_MANIFEST_DIR"));
+    let status = Command::new("cc").args(["-O2", "-w", "-shared", "-fPIC", "-o", &library, &source]).status();
     assert!(status.expect("a C compiler is installed").success());
     // The model must also survive an exec.
     let (report, text) = Simulation::of(&folder, 1, &["/bin/sh", "-c", &format!("exec {program} {library}")]).run();

@@ -118,6 +118,7 @@ paused
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 fn absolute_timeouts_follow_the_wall_clock() {
     let script = r#"
 import ctypes
@@ -125,7 +126,7 @@ c = ctypes.CDLL(None)
 def after(seconds, is_absolute): return (ctypes.c_long * 2)(*divmod(seconds * 10**9 + is_absolute * time.time_ns(), 10**9))
 def futex(is_absolute):
     operation = 9 | 256 if is_absolute else 0
-    c.syscall(202, ctypes.byref(ctypes.c_int()), 128 | operation, 0, after(10, is_absolute), None, -1)
+    c.syscall(SYS_FUTEX, ctypes.byref(ctypes.c_int()), 128 | operation, 0, after(10, is_absolute), None, -1)
 def sleep(is_absolute): c.clock_nanosleep(0, is_absolute, after(10, is_absolute), None)
 def timer(is_absolute):
     number = c.timerfd_create(0, 0)
@@ -138,7 +139,7 @@ for is_absolute, ahead_s in (1, 4), (1, -60), (1, 60), (0, 4):
         times.append(round(took(lambda: wait(is_absolute))[1]))
     print(times)
 "#;
-    let Some((_, text)) = harness("jumps", script) else { return };
+    let Some((_, text)) = harness("jumps", &format!("SYS_FUTEX = {}{script}", libc::SYS_futex)) else { return };
     assert_eq!(text, "[6, 6, 6]\n[70, 70, 70]\n[1, 1, 1]\n[10, 10, 10]\n");
 }
 

@@ -31,7 +31,7 @@ families! { job_control pidfds posix_timers robust_mutexes semaphores signal_mas
 /// Preempting a thread that spins is deterministic, and a thread that computes is not preempted.
 #[test]
 fn only_spinning_threads_are_preempted() {
-    compare("spinning", "20: sigismember(&all, SIGTRAP) = 1\n32: now_ms() - start < 2 = 1\n");
+    compare("spinning", "39: sigismember(&all, SIGTRAP) = 1\n50: now_ms() - start < 2 = 1\n");
 }
 
 /// This is no family, because the report lists every use of a terminal under `chance`.

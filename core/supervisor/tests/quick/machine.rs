@@ -29,6 +29,7 @@ fn interfaces_and_names() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 fn processors_memory_and_refusals() {
     if !is_possible() {
         return;
@@ -44,8 +45,9 @@ print(open(f"/proc/{os.getpid()}/stat").read().split()[3] == str(os.getppid()))
 print(open("/proc/self/cgroup").read().strip())
 c = ctypes.CDLL(None, use_errno=True)
 def call(number, *words): return c.syscall(number, *words), os.strerror(ctypes.get_errno())
-print(call(425, 8, 0), call(101, 0, 0, 0, 0), call(1000), call(165, 0, 0, 0, 0, 0))
+print(call(425, 8, 0), call(PTRACE, 0, 0, 0, 0), call(1000), call(MOUNT, 0, 0, 0, 0, 0))
 "#;
+    let script = &format!("PTRACE, MOUNT = {}, {}{script}", libc::SYS_ptrace, libc::SYS_mount);
     let (report, text) = Simulation::of(&folder, 1, &[&python, "-B", "-c", script]).run_twice();
     let expected = "n1 1 (0.0, 0.0, 0.0) 100\n['MemTotal:', '4194304', 'kB'] True\n1 2 True\nTrue\n0::/\n\
         (-1, 'Function not implemented') (-1, 'Operation not permitted') (-1, 'Function not implemented') \

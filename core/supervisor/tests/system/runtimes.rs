@@ -67,6 +67,9 @@ fn go_with_and_without_shortcuts() {
     let (slow, same) = Simulation::of(&folder, 1, &[&program]).with("shortcuts", false.into()).run_twice();
     assert_eq!(text, same);
     assert!(text.starts_with("child"), "{text}");
+    if cfg!(target_arch = "aarch64") {
+        return; // only x86-64 has shortcuts
+    }
     let count = |report: &Value, name: &str| report[name].as_f64().unwrap_or(0.0);
     assert!(count(&report, "shortcuts") > 0.0 && count(&slow, "shortcuts") == 0.0);
     assert!(count(&report, "calls") < count(&slow, "calls"));

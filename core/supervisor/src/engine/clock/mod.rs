@@ -24,7 +24,7 @@ pub const START: u64 = 1000 * SECOND;
 pub const PAGE: usize = 4096;
 
 // Indexes of the words in the time page.
-const NOW: usize = PAGE / 8;
+pub const NOW: usize = PAGE / 8;
 const COST: usize = NOW + 1;
 const READS: usize = NOW + 2;
 const READS_TO_STALL: usize = NOW + 3;
@@ -32,14 +32,14 @@ const SHORTCUTS_END: usize = NOW + 4;
 const CALL_COST: usize = NOW + 5;
 const SHORTCUTS: usize = NOW + 6;
 const OUTPUT_LENGTH: usize = NOW + 7;
-const MAY_BE_FREE: usize = NOW + 8;
-const FREE_READS: usize = NOW + 9;
-const STREAK: usize = NOW + 10;
-const STREAK_MAX: usize = NOW + 11;
-const EXTRA_TIME: usize = NOW + 12;
+pub const MAY_BE_FREE: usize = NOW + 8;
+pub const FREE_READS: usize = NOW + 9;
+pub const STREAK: usize = NOW + 10;
+pub const STREAK_MAX: usize = NOW + 11;
+pub const EXTRA_TIME: usize = NOW + 12;
 /// The first of two words.
-const SITES: usize = NOW + 13;
-const OUTPUT: usize = NOW + 15;
+pub const SITES: usize = NOW + 13;
+pub const OUTPUT: usize = NOW + 15;
 // Offsets of the words in a node's page.
 const OFFSET: usize = 0;
 const DRIFT: usize = 1;

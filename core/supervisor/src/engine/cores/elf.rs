@@ -1,5 +1,7 @@
 //! The ELF format of core files, as Linux writes them. See core(5) and elf(5).
+use crate::engine::arch::abi::ELF_MACHINE;
 use crate::engine::kernel::memory::u64_at;
+use crate::engine::tracer::auxv_file;
 use crate::engine::tracer::mappings::{self, Mapping};
 use crate::engine::tracer::registers::Registers;
 use std::fs::{self, File};
@@ -32,7 +34,9 @@ pub fn write(path: &Path, tid: i32, pid: i32, threads: &[(i32, Registers)]) -> R
 
     let count = mappings.len() as u64 + 1;
     let notes_at = 64 + 56 * count;
-    let mut headers = fields(&[(8, 0x0001_0102_464c_457f), (8, 0), (2, 4), (2, 62), (4, 1), (8, 0), (8, 64), (8, 0)]);
+    let machine = ELF_MACHINE.into();
+    let mut headers =
+        fields(&[(8, 0x0001_0102_464c_457f), (8, 0), (2, 4), (2, machine), (4, 1), (8, 0), (8, 64), (8, 0)]);
     headers.extend(fields(&[(4, 0), (2, 64), (2, 56), (2, count), (6, 0)]));
     headers.extend(fields(&[(4, 4), (4, 0), (8, notes_at), (8, 0), (8, 0), (8, notes.len() as u64), (8, 0), (8, 4)]));
     let mut at = (notes_at + notes.len() as u64).next_multiple_of(PAGE);
@@ -111,8 +115,11 @@ fn notes(tid: i32, pid: i32, threads: &[(i32, Registers)], mappings: &[Mapping])
     Ok(notes)
 }
 
-/// Returns the kernel's copy of the auxiliary vector, with the address of the vDSO that the program uses.
+/// Returns the auxiliary vector, with the address of the vDSO that the program uses.
 fn auxiliary_vector(tid: i32, mappings: &[Mapping]) -> Result<Vec<u8>> {
+    if let Some(vector) = auxv_file(tid) {
+        return Ok(vector);
+    }
     let mut vector = fs::read(format!("/proc/{tid}/auxv"))?;
     for entry in vector.chunks_exact_mut(16).filter(|entry| u64_at(entry, 0) == libc::AT_SYSINFO_EHDR) {
         let address = u64_at(entry, 8);

@@ -4,8 +4,8 @@
 //! pending calls fail, and kills the processes after the dump. The history remains valid up to the time of the dump.
 mod elf;
 
+use super::arch::GeneralRegisters;
 use super::clock::{code, PAGE, START};
-use super::kernel::memory;
 use super::tracer::mappings;
 use super::tracer::registers::{self, Registers};
 use super::{Ending, Engine};
@@ -69,13 +69,12 @@ impl Engine {
 }
 
 /// If a thread is in the vDSO replacement (`clock::code`), unwinds its registers to the calling function. A debugger
-/// cannot unwind through the replacement. The replacement keeps only return addresses on the stack.
+/// cannot unwind through the replacement.
 fn leave_clock_code(tid: i32, state: &mut Registers) {
     let registers = &mut state.general;
     for _ in 0..DEPTH_MAX {
-        if (code::ADDRESS..code::ADDRESS + PAGE as u64).contains(&registers.rip) {
-            registers.rip = memory::read_u64(tid, registers.rsp).unwrap_or(0);
-            registers.rsp += 8;
+        if (code::ADDRESS..code::ADDRESS + PAGE as u64).contains(&registers.instruction_pointer()) {
+            registers.unwind_clock_code(tid);
         }
     }
 }

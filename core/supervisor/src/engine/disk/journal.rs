@@ -157,7 +157,11 @@ pub struct Reverter<'a> {
     pub replaced: Vec<(FileId, Option<FileId>)>,
 }
 
-fn with_paths(first: &Path, second: &Path, call: impl FnOnce(*const i8, *const i8) -> i32) -> Result<()> {
+fn with_paths(
+    first: &Path,
+    second: &Path,
+    call: impl FnOnce(*const libc::c_char, *const libc::c_char) -> i32,
+) -> Result<()> {
     let (first, second) = (CString::new(first.as_os_str().as_bytes())?, CString::new(second.as_os_str().as_bytes())?);
     match call(first.as_ptr(), second.as_ptr()) {
         0 => Ok(()),

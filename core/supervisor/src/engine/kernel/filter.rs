@@ -1,10 +1,12 @@
 //! The seccomp filter, which decides whether the kernel or the supervisor handles a system call.
+use crate::engine::arch::{abi::AUDIT_ARCH, vdso};
 use libc::{sock_filter, sock_fprog, syscall, SYS_seccomp};
 
-const AUDIT_ARCH_X86_64: u32 = 0xc000_003e;
 const ALLOW: u32 = 0x7fff_0000;
 const USER_NOTIF: u32 = 0x7fc0_0000;
 const NO_SUCH_CALL: u32 = 0x0005_0000 | libc::ENOSYS as u32;
+const INVALID: u32 = 0x0005_0000 | libc::EINVAL as u32;
+const PR_GET_AUXV: u32 = 0x4155_5856;
 const NEW_LISTENER: u64 = 1 << 3;
 /// A seccomp flag that limits interruptions. Once the supervisor has received a system call, only a fatal signal can
 /// interrupt that call. The flag requires Linux 5.19.
@@ -24,7 +26,7 @@ pub fn program(is_free: impl Fn(i64) -> bool) -> Vec<sock_filter> {
     let argument = |number: u32| 16 + 8 * number;
     let mut program = vec![
         step(load, 0, 0, 4),
-        step(equals, 1, 0, AUDIT_ARCH_X86_64),
+        step(equals, 1, 0, AUDIT_ARCH),
         step(answer, 0, 0, NO_SUCH_CALL),
         step(load, 0, 0, 0),
         step(at_least, 0, 1, NUMBERS_MAX),
@@ -49,6 +51,16 @@ pub fn program(is_free: impl Fn(i64) -> bool) -> Vec<sock_filter> {
             step(test, 0, 1, value as u32),
         ]);
         program.extend(verdicts);
+    }
+    if vdso::OWN_ADDRESS.is_some() {
+        // `PR_GET_AUXV` fails as it does before Linux 6.4, so that programs read the simulated `/proc/self/auxv`.
+        program.extend([
+            step(equals, 0, 4, libc::SYS_prctl as u32),
+            step(load, 0, 0, argument(0)),
+            step(equals, 0, 1, PR_GET_AUXV),
+            step(answer, 0, 0, INVALID),
+            step(load, 0, 0, 0),
+        ]);
     }
     // Emit one comparison per run of consecutive numbers with the same verdict, from the highest number down.
     let verdict = |number| if is_free(number) { ALLOW } else { USER_NOTIF };

@@ -22,7 +22,7 @@ pub type Emulation = (i64, &'static str, Handler);
 /// Builds a table from rows of the form `value => SYS_first SYS_second;`.
 macro_rules! calls {
     ($($value:expr => $($name:ident)*;)*) => {
-        &[$($((libc::$name, stringify!($name), $value),)*)*]
+        &[$($(($crate::engine::arch::abi::$name, stringify!($name), $value),)*)*]
     };
 }
 pub(super) use calls;
@@ -83,7 +83,7 @@ static FOR_CONTAINERS: &[Emulation] = calls! {
 
 /// The supervisor's private system calls.
 ///
-/// They reuse the numbers of calls that x86-64 Linux does not implement. New numbers would not work in a container. Its
+/// They reuse the numbers of calls that a simulated program cannot use. New numbers would not work in a container. Its
 /// seccomp filter refuses unknown numbers, so the supervisor would never see the calls.
 const OWN: [(i64, &str); 4] = [
     (zygote::NEXT_PROGRAM, "next program"),
@@ -117,7 +117,7 @@ pub fn treatment(number: i64) -> Treatment {
 
 pub fn name(number: i64) -> String {
     let emulated = emulations().map(|call| (call.0, call.1));
-    let mut names = emulated.chain(NOT_EMULATED.iter().map(|call| (call.0, call.1))).chain(OWN);
+    let mut names = emulated.chain(OWN).chain(NOT_EMULATED.iter().map(|call| (call.0, call.1)));
     let name = names.find(|call| call.0 == number).map(|call| call.1.trim_start_matches("SYS_").to_string());
     name.unwrap_or_else(|| format!("call {number}"))
 }

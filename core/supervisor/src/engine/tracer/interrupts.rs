@@ -4,11 +4,11 @@
 //! If the interrupted thread is blocked in an emulated call, it stops when the call returns. The thread stops before it
 //! handles any signal.
 use super::channel::{Channel, Notice};
-use super::registers::before_call;
-use super::setup::{registers, set_registers};
 use super::spinning::{Finding, Inspection};
-use super::{resume, Tracer};
+use super::{registers, resume, Tracer};
+use crate::engine::arch::GeneralRegisters;
 use crate::engine::kernel::memory;
+use crate::engine::signals::bit;
 use libc::*;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicI32, Ordering::SeqCst};
@@ -124,9 +124,10 @@ impl Tracer {
                 return self.handle_interrupt(tid, signal, event);
             }
             Some(Stage::Suspended(before)) if event == 0 => {
-                // An ignored signal may be discarded before the thread has made the call.
-                if registers(tid).is_ok_and(|now| now.rip == before.rip) {
-                    let _ = set_registers(tid, &before);
+                // An ignored signal may be discarded before the thread has made the call. Only the call can deliver a
+                // signal that the thread blocks.
+                if registers::signal_mask(tid) & bit(signal) != 0 {
+                    let _ = registers::set(tid, &before);
                 } else {
                     self.enter(tid, Stage::Suspended(before));
                 }
@@ -143,21 +144,23 @@ impl Tracer {
     }
 
     fn perform(&self, tid: i32, action: Action) {
-        let Ok(before) = registers(tid) else { return };
-        let is_in_call = before.orig_rax as i64 >= 0;
+        let Ok(before) = registers::get(tid) else { return };
         match action {
             Action::Suspend(mask) => {
-                let call =
-                    user_regs_struct { rax: SYS_rt_sigsuspend as u64, rdi: mask, rsi: 8, ..before_call(&before) };
-                let _ = set_registers(tid, &call);
+                let mut call = before;
+                call.repeat_call(mask);
+                call.set_call(SYS_rt_sigsuspend, &[mask, 8]);
+                let _ = registers::set(tid, &call);
                 self.enter(tid, Stage::Suspended(Box::new(before)));
             }
             Action::Repeat { first_argument } => {
-                let _ = set_registers(tid, &user_regs_struct { rdi: first_argument, ..before_call(&before) });
+                let mut call = before;
+                call.repeat_call(first_argument);
+                let _ = registers::set(tid, &call);
             }
             Action::Clear { address, length } => drop(memory::write(tid, address, &vec![0; length])),
-            Action::Inspect(_) if !is_in_call => return self.inspect(tid, Inspection::begin(tid)),
-            Action::Preempt(_) if !is_in_call => return self.preempt(tid, false),
+            Action::Inspect(_) if !before.is_in_call(tid) => return self.inspect(tid, Inspection::begin(tid)),
+            Action::Preempt(_) if !before.is_in_call(tid) => return self.preempt(tid, false),
             _ => {}
         }
         resume(tid);

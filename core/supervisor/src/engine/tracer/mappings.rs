@@ -18,6 +18,13 @@ pub struct Mapping {
     pub name: String,
 }
 
+impl Mapping {
+    /// Returns whether this is the kernel's vDSO or its data.
+    pub fn belongs_to_vdso(&self) -> bool {
+        self.name == "[vdso]" || self.name.starts_with("[vvar")
+    }
+}
+
 pub fn of(tid: i32) -> Result<Vec<Mapping>> {
     Ok(String::from_utf8_lossy(&fs::read(format!("/proc/{tid}/maps"))?).lines().filter_map(parse).collect())
 }

@@ -1,27 +1,29 @@
 //! The tracer thread, which uses ptrace to handle events other than system calls.
 //!
-//! The tracer prepares each program after `execve` (see `setup`), emulates the time stamp counter and `CPUID`, and
+//! The tracer prepares each program after `execve` (see `setup`), emulates reads of the CPU's counter and ID, and
 //! reaps exited threads. It also stops new threads, and parents that return from `vfork`, so that only one thread runs
 //! at a time. System calls never cause a ptrace stop. The main loop communicates with the tracer through `channel`.
 pub mod channel;
-pub mod cpu;
+pub mod injector;
 pub mod interrupts;
 pub mod mappings;
 pub mod registers;
 mod setup;
-mod shortcuts;
-pub use setup::GET_CLOCK;
+pub mod sites;
 mod spinning;
 mod stack;
-mod vdso;
+pub mod vdso;
 pub mod watchdog;
 
+pub use setup::GET_CLOCK;
+pub use stack::auxv_file;
+
+use super::arch::{instructions, GeneralRegisters, KnownPrograms};
 use super::clock::Clock;
-use super::kernel::{memory, sys};
+use super::kernel::sys;
 use channel::{Channel, Notice};
-use cpu::sites::{Sites, CPUID, PATCHED};
-pub use cpu::ARCH_SET_CPUID;
 use libc::*;
+use sites::Sites;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Error, Result};
 use std::sync::Arc;
@@ -41,7 +43,7 @@ pub struct Tracer {
     pub seed: u64,
     /// The number of programs that each node has loaded so far.
     loaded: BTreeMap<usize, u64>,
-    programs: shortcuts::KnownPrograms,
+    programs: KnownPrograms,
     sites: Sites,
     /// The children of `vfork` calls. Such a child may run at once, because its parent stays blocked until the child
     /// calls `execve` or exits.
@@ -125,7 +127,7 @@ impl Tracer {
             PTRACE_EVENT_STOP if self.free.remove(&tid) || self.stopped.remove(&tid) => resume(tid),
             PTRACE_EVENT_STOP => self.channel.hold(tid),
             _ => {
-                let is_emulated = signal == SIGSEGV && self.emulate(tid);
+                let is_emulated = instructions::TRAP_SIGNALS.contains(&signal) && self.emulate(tid);
                 if !is_emulated && super::container::is_fatal_to_pid_one(tid, signal) {
                     return self.channel.report(Notice::Crashed(tid, signal));
                 }
@@ -134,28 +136,19 @@ impl Tracer {
         }
     }
 
-    /// Emulates an `RDTSC`, `RDTSCP` or `CPUID` instruction that has faulted. Returns `false` if the fault had another
-    /// cause.
+    /// Emulates a trapped instruction that has faulted. Returns `false` if the fault had another cause.
     fn emulate(&self, tid: i32) -> bool {
-        let Ok(mut r) = registers::get(tid) else { return false };
-        match memory::read(tid, r.rip, 3)[..] {
-            [0x0f, 0x31, ..] => (r.rip, [r.rax, r.rdx]) = (r.rip + 2, self.time_stamp(r.rsp)),
-            [0x0f, 0x01, 0xf9] => (r.rip, r.rcx, [r.rax, r.rdx]) = (r.rip + 3, 0, self.time_stamp(r.rsp)),
-            [first, second, ..] if [CPUID, PATCHED].contains(&[first, second]) => {
-                [r.rax, r.rbx, r.rcx, r.rdx] = cpu::model().cpuid(r.rax as u32, r.rcx as u32).map(u64::from);
-                r.rip += 2;
-            }
-            _ => return false,
-        }
-        let _ = registers::set(tid, &r);
+        let Ok(before) = registers::get(tid) else { return false };
+        let read_counter = || self.time_stamp(before.stack_pointer());
+        let Some(after) = instructions::emulate(tid, before, read_counter) else { return false };
+        let _ = registers::set(tid, &after);
         true
     }
 
-    /// Reads the time stamp counter, which counts virtual nanoseconds. Returns the low 32 bits and the high 32 bits.
-    fn time_stamp(&self, stack: u64) -> [u64; 2] {
+    /// Reads the time stamp counter, which counts virtual nanoseconds.
+    fn time_stamp(&self, stack: u64) -> u64 {
         self.clock.charge(20, stack);
-        let time = self.clock.now();
-        [time & 0xffff_ffff, time >> 32]
+        self.clock.now()
     }
 }
 

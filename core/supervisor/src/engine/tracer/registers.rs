@@ -1,17 +1,17 @@
 //! Access to the registers of traced threads. Only the tracer thread may use ptrace, and only on a stopped thread.
 use super::channel::Channel;
-use libc::*;
+use crate::engine::arch::{abi::*, GeneralRegisters};
 use std::io::{Error, Result};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 /// The maximum real time to wait for a thread to stop. Stopping normally takes microseconds.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
-const SYSCALL_LENGTH: u64 = 2;
+const FLOATING_POINT_SIZE: usize = user_regs_struct::FLOATING_POINT_SIZE;
 
 pub struct Registers {
     pub general: user_regs_struct,
-    floating_point: [u8; size_of::<user_fpregs_struct>()],
+    floating_point: [u8; FLOATING_POINT_SIZE],
 }
 
 impl Registers {
@@ -23,35 +23,60 @@ impl Registers {
     }
 }
 
-pub(super) fn get(tid: i32) -> Result<user_regs_struct> {
-    // SAFETY: `user_regs_struct` consists of integers, so all zeros is a valid value.
-    let mut registers: user_regs_struct = unsafe { std::mem::zeroed() };
-    // SAFETY: `PTRACE_GETREGS` writes one `user_regs_struct`.
-    match unsafe { ptrace(PTRACE_GETREGS, tid, 0, &mut registers) } {
+pub fn get(tid: i32) -> Result<user_regs_struct> {
+    // SAFETY: `user_regs_struct` consists of integers.
+    unsafe { read_set(tid, NT_PRSTATUS) }
+}
+
+pub fn set(tid: i32, registers: &user_regs_struct) -> Result<()> {
+    write_set(tid, NT_PRSTATUS, registers)
+}
+
+/// Returns the floating-point registers, or zeros if the thread has not stopped.
+pub(super) fn floating_point(tid: i32) -> [u8; FLOATING_POINT_SIZE] {
+    // SAFETY: the result consists of integers.
+    unsafe { read_set(tid, NT_PRFPREG) }.unwrap_or([0; FLOATING_POINT_SIZE])
+}
+
+/// Reads one of the kernel's sets of registers.
+///
+/// # Safety
+///
+/// Every bit pattern must be a valid `T`.
+unsafe fn read_set<T>(tid: i32, kind: c_int) -> Result<T> {
+    let mut registers: T = std::mem::zeroed();
+    let mut buffer = iovec { iov_base: (&raw mut registers).cast(), iov_len: size_of::<T>() };
+    match ptrace(PTRACE_GETREGSET, tid, kind as usize, &mut buffer) {
+        0 if buffer.iov_len < size_of::<T>() => Err(Error::other("it is a 32-bit program")),
         0 => Ok(registers),
         _ => Err(Error::last_os_error()),
     }
 }
 
-pub(super) fn set(tid: i32, registers: &user_regs_struct) -> Result<()> {
-    // SAFETY: `PTRACE_SETREGS` reads one `user_regs_struct`.
-    match unsafe { ptrace(PTRACE_SETREGS, tid, 0, registers) } {
+pub fn write_set<T>(tid: i32, kind: c_int, registers: &T) -> Result<()> {
+    let mut buffer = iovec { iov_base: std::ptr::from_ref(registers).cast_mut().cast(), iov_len: size_of::<T>() };
+    // SAFETY: the kernel only reads `registers`, which `buffer` describes.
+    match unsafe { ptrace(PTRACE_SETREGSET, tid, kind as usize, &mut buffer) } {
         0 => Ok(()),
         _ => Err(Error::last_os_error()),
     }
 }
 
-/// Returns the registers with which a thread that has just made a system call makes that call again.
-pub(super) fn before_call(after: &user_regs_struct) -> user_regs_struct {
-    user_regs_struct { rip: after.rip - SYSCALL_LENGTH, rax: after.orig_rax, orig_rax: u64::MAX, ..*after }
+/// Returns the signals that a thread blocks. During `rt_sigsuspend`, this is the mask from before that call.
+pub(super) fn signal_mask(tid: i32) -> u64 {
+    let mut mask = 0;
+    // SAFETY: `PTRACE_GETSIGMASK` writes 8 bytes to `mask`.
+    unsafe { ptrace(PTRACE_GETSIGMASK, tid, 8, &mut mask) };
+    mask
 }
 
 /// Stops a thread that is in a system call until `Channel::release`, and returns its registers. `end_call` must
-/// complete the call. If `repeats` is set, the thread makes the call again when it is released.
-pub fn hold(channel: &Channel, tid: i32, end_call: impl FnOnce(), repeats: bool) -> Result<Registers> {
+/// complete the call. If `repeat_with` holds the call's first argument, the thread makes the call again when released.
+pub fn hold(channel: &Channel, tid: i32, end_call: impl FnOnce(), repeat_with: Option<u64>) -> Result<Registers> {
     let registers = stop_and_read(channel, &[tid], end_call)?.remove(0);
-    if repeats {
-        let rewound = before_call(&registers.general);
+    if let Some(first_argument) = repeat_with {
+        let mut rewound = registers.general;
+        rewound.repeat_call(first_argument);
         on_tracer(channel, move || set(tid, &rewound))?;
     }
     channel.hold(tid);
@@ -96,14 +121,9 @@ pub fn stop_and_read(channel: &Channel, tids: &[i32], end_calls: impl FnOnce()) 
 
 fn read_once_stopped(tid: i32) -> Result<Registers> {
     let start = Instant::now();
-    let mut floating_point = [0; size_of::<user_fpregs_struct>()];
     loop {
         match get(tid).or_else(|error| of_vfork_parent(tid).ok_or(error)) {
-            Ok(general) => {
-                // SAFETY: `PTRACE_GETFPREGS` writes one `user_fpregs_struct`, or nothing.
-                unsafe { ptrace(PTRACE_GETFPREGS, tid, 0, floating_point.as_mut_ptr()) };
-                return Ok(Registers { general, floating_point });
-            }
+            Ok(general) => return Ok(Registers { general, floating_point: floating_point(tid) }),
             Err(error) if start.elapsed() > STOP_TIMEOUT => return Err(error),
             Err(_) => std::thread::sleep(Duration::from_micros(100)),
         }
@@ -115,9 +135,12 @@ fn of_vfork_parent(tid: i32) -> Option<user_regs_struct> {
     let line = std::fs::read_to_string(format!("/proc/{tid}/syscall")).ok()?;
     let (number, rest) = line.trim_end().split_once(' ')?;
     let words = rest.split(' ').map(|word| u64::from_str_radix(word.strip_prefix("0x")?, 16).ok());
-    let words: [u64; 8] = words.collect::<Option<Vec<_>>>()?.try_into().ok()?;
+    let [arguments @ .., stack, instruction]: [u64; 8] = words.collect::<Option<Vec<_>>>()?.try_into().ok()?;
     // SAFETY: `user_regs_struct` consists of integers, so all zeros is a valid value.
     let mut r: user_regs_struct = unsafe { std::mem::zeroed() };
-    [r.rdi, r.rsi, r.rdx, r.r10, r.r8, r.r9, r.rsp, r.rip] = words;
-    [SYS_vfork, SYS_clone, SYS_clone3].contains(&number.parse().ok()?).then_some(r)
+    let number = number.parse().ok()?;
+    r.set_call(number, &arguments);
+    r.set_stack_pointer(stack);
+    r.jump(instruction);
+    [SYS_vfork, SYS_clone, SYS_clone3].contains(&number).then_some(r)
 }

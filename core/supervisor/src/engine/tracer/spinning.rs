@@ -3,7 +3,8 @@
 //! A spinning thread repeats the same states, whereas a computation keeps reaching new ones. The tracer always stops a
 //! spinning thread at the same point of its cycle. The preemption is therefore deterministic, however many iterations
 //! have run. A loop that counts its iterations never repeats a state, so it is treated as a computation.
-use super::setup::registers;
+use super::registers;
+use crate::engine::arch::{instructions, GeneralRegisters};
 use crate::engine::kernel::memory;
 use libc::*;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -17,7 +18,6 @@ const CYCLE_MAX: usize = 600;
 const ROUNDS: usize = 3;
 /// The number of bytes on each side of the stack pointer that are included when a thread's states are compared.
 const STACK_BYTES: u64 = 128;
-const ARITHMETIC_FLAGS: u64 = 0x8d5;
 
 pub enum Finding {
     Spins,
@@ -35,9 +35,7 @@ pub struct Inspection {
 
 impl Inspection {
     pub fn begin(tid: i32) -> Self {
-        let mut signal_mask = 0u64;
-        // SAFETY: `PTRACE_GETSIGMASK` writes 8 bytes to `signal_mask`.
-        unsafe { ptrace(PTRACE_GETSIGMASK, tid, 8, &mut signal_mask) };
+        let signal_mask = registers::signal_mask(tid);
         // A step raises SIGTRAP. If that signal were blocked, the kernel would reset its handler.
         set_signal_mask(tid, signal_mask & !(1 << (SIGTRAP - 1)));
         Inspection { states: vec![], cycle: None, signal_mask }
@@ -75,22 +73,11 @@ fn set_signal_mask(tid: i32, mask: u64) {
     unsafe { ptrace(PTRACE_SETSIGMASK, tid, 8, &mask) };
 }
 
-/// Returns the state of a stopped thread. Returns `None` if the next instruction is unsafe to single-step, because it
-/// enters the kernel or exposes the trap flag.
+/// Returns the state of a stopped thread. Returns `None` if its next instruction must not be single-stepped.
 fn state_of(tid: i32) -> Option<ThreadState> {
-    let r = registers(tid).ok()?;
-    // The instructions are syscall, int3, int and pushf.
-    if matches!(memory::read(tid, r.rip, 2)[..], [0x0f, 0x05] | [0xcc | 0xcd | 0x9c, ..]) {
-        return None;
-    }
-    let mut vectors = [0u8; size_of::<user_fpregs_struct>()];
-    // SAFETY: `PTRACE_GETFPREGS` writes one `user_fpregs_struct`, for which `vectors` has room.
-    unsafe { ptrace(PTRACE_GETFPREGS, tid, 0, vectors.as_mut_ptr()) };
+    let general = instructions::prepare_step(tid)?;
     let mut hasher = DefaultHasher::new();
-    [r.rax, r.rbx, r.rcx, r.rdx, r.rsi, r.rdi, r.rbp, r.rsp, r.eflags & ARITHMETIC_FLAGS].hash(&mut hasher);
-    [r.r8, r.r9, r.r10, r.r11, r.r12, r.r13, r.r14, r.r15].hash(&mut hasher);
-    // These bytes hold the x87 and SSE registers. The others depend on the CPU model.
-    vectors[32..416].hash(&mut hasher);
-    memory::read(tid, r.rsp.wrapping_sub(STACK_BYTES), 2 * STACK_BYTES as usize).hash(&mut hasher);
-    Some((r.rip, hasher.finish()))
+    general.hash_state(&registers::floating_point(tid), &mut hasher);
+    memory::read(tid, general.stack_pointer().wrapping_sub(STACK_BYTES), 2 * STACK_BYTES as usize).hash(&mut hasher);
+    Some((general.instruction_pointer(), hasher.finish()))
 }

@@ -2,7 +2,7 @@
 //!
 //! The kernel's auxiliary vector describes the host. Newer kernels also add entries to the vector, and the extra
 //! entries shift the stack. The tracer therefore replaces the vector with a fixed list of entries.
-use super::cpu;
+use crate::engine::arch::{cpu, vdso};
 use crate::engine::kernel::memory;
 use libc::*;
 use std::collections::BTreeMap;
@@ -48,31 +48,7 @@ impl Stack {
     /// Rewrites the program's stack with a fixed auxiliary vector, and returns the new stack pointer. Programs derive
     /// stack canaries and hash seeds from the 16 bytes in `random`.
     pub fn rewrite(&self, tid: i32, vdso: u64, random: &[u8]) -> Result<u64> {
-        let kept = |kind| (kind, self.entry(kind));
-        let entries = [
-            (if vdso == 0 { AT_IGNORE } else { AT_SYSINFO_EHDR }, vdso),
-            (AT_MINSIGSTKSZ, cpu::model().signal_stack),
-            (AT_HWCAP, cpu::model().capabilities()),
-            kept(AT_PAGESZ),
-            kept(AT_CLKTCK),
-            kept(AT_PHDR),
-            kept(AT_PHENT),
-            kept(AT_PHNUM),
-            kept(AT_BASE),
-            kept(AT_FLAGS),
-            kept(AT_ENTRY),
-            (AT_UID, USER),
-            (AT_EUID, USER),
-            (AT_GID, USER),
-            (AT_EGID, USER),
-            (AT_SECURE, 0),
-            kept(AT_RANDOM),
-            (AT_HWCAP2, 0),
-            kept(AT_EXECFN),
-            kept(AT_PLATFORM), // always "x86_64"
-            (AT_NULL, 0),
-        ];
-        let words = self.arrays.iter().copied().chain(entries.into_iter().flat_map(<[u64; 2]>::from));
+        let words = self.arrays.iter().copied().chain(fixed_vector(&self.auxiliary, vdso));
         let vectors: Vec<u8> = words.flat_map(u64::to_le_bytes).collect();
         // The random bytes are the lowest of the data above the vectors. Zeros erase the rest of the kernel's vectors.
         let end = self.entry(AT_RANDOM);
@@ -85,4 +61,41 @@ impl Stack {
             .then_some(pointer)
             .ok_or_else(|| Error::other("cannot write the program's stack"))
     }
+}
+
+/// Returns the words of the vector that replaces the vector `kernels`.
+fn fixed_vector(kernels: &BTreeMap<u64, u64>, vdso: u64) -> impl Iterator<Item = u64> {
+    let kept = |kind| (kind, kernels.get(&kind).copied().unwrap_or(0));
+    let entries = [
+        (if vdso == 0 { AT_IGNORE } else { AT_SYSINFO_EHDR }, vdso),
+        (AT_MINSIGSTKSZ, cpu::model().signal_stack),
+        (AT_HWCAP, cpu::model().capabilities()),
+        kept(AT_PAGESZ),
+        kept(AT_CLKTCK),
+        kept(AT_PHDR),
+        kept(AT_PHENT),
+        kept(AT_PHNUM),
+        kept(AT_BASE),
+        kept(AT_FLAGS),
+        kept(AT_ENTRY),
+        (AT_UID, USER),
+        (AT_EUID, USER),
+        (AT_GID, USER),
+        (AT_EGID, USER),
+        (AT_SECURE, 0),
+        kept(AT_RANDOM),
+        (AT_HWCAP2, 0),
+        kept(AT_EXECFN),
+        kept(AT_PLATFORM), // the name of the architecture
+        (AT_NULL, 0),
+    ];
+    entries.into_iter().flat_map(<[u64; 2]>::from)
+}
+
+/// Returns the contents of `/proc/PID/auxv`, or `None` if the kernel's file is valid on this architecture.
+pub fn auxv_file(pid: i32) -> Option<Vec<u8>> {
+    let vdso = vdso::OWN_ADDRESS?;
+    let file = std::fs::read(format!("/proc/{pid}/auxv")).ok()?;
+    let kernels = file.chunks_exact(16).map(|entry| (memory::u64_at(entry, 0), memory::u64_at(entry, 8))).collect();
+    Some(fixed_vector(&kernels, vdso).flat_map(u64::to_le_bytes).collect())
 }

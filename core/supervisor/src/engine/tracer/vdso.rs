@@ -1,25 +1,21 @@
 //! A replacement for the kernel's vDSO. The functions of the replacement jump to `clock::code`.
 //!
 //! Kernel versions differ in the vDSO's symbols, and in the size of the vDSO and its data pages. A different size would
-//! shift every later mapping. The tracer therefore maps its own region over these pages. The region's size and contents
-//! are fixed.
-use super::mappings::Mapping;
+//! shift every later mapping. The tracer therefore replaces these pages (see `arch::vdso`) with an image whose size and
+//! contents are fixed.
+use crate::engine::arch::abi::ELF_MACHINE;
+use crate::engine::arch::vdso::{jump_to, PREFIX, VERSION, VERSION_HASH};
 use crate::engine::clock::{code, PAGE};
 
-/// The size of the region. The kernel's pages take at most half of it.
-pub const REGION: u64 = 16 * PAGE as u64;
-
 const NAME: &str = "linux-vdso.so.1";
-const VERSION: &str = "LINUX_2.6";
-const VERSION_HASH: u32 = 0x3ae_75f6;
-const FUNCTIONS: [&str; 6] = [
-    "__vdso_clock_gettime",
-    "__vdso_gettimeofday",
-    "__vdso_time",
-    "__vdso_getcpu",
-    "__vdso_getrandom",
-    "__vdso_clock_getres",
-];
+
+/// The result of replacing the vDSO in a program.
+pub struct Replacement {
+    /// The address of the image, or 0 if the program has no vDSO.
+    pub address: u64,
+    /// Whether the kernel's pages are still in their place, because they are sealed.
+    pub has_remains: bool,
+}
 
 // The offsets of the parts of the image.
 const DYNAMIC: usize = 0x100;
@@ -30,15 +26,6 @@ const VERSIONS: usize = 0x3c0;
 const STRINGS: usize = 0x400;
 const TEXT: usize = 0x500;
 const SIZE: usize = 0x600;
-
-/// Returns the start of a region that covers the kernel's vDSO and its data, and no other mapping.
-pub fn place(mappings: &[Mapping]) -> Option<u64> {
-    let is_kernels = |mapping: &Mapping| mapping.name == "[vdso]" || mapping.name.starts_with("[vvar");
-    let end = mappings.iter().filter(|mapping| is_kernels(mapping)).map(|mapping| mapping.end).max()?;
-    let start = end.checked_sub(REGION)?;
-    let fits = |m: &Mapping| if is_kernels(m) { start <= m.start } else { m.end <= start || end <= m.start };
-    mappings.iter().all(fits).then_some(start)
-}
 
 /// Returns a shared object that can be placed at any address. See elf(5) for the structures.
 pub fn image() -> Vec<u8> {
@@ -55,10 +42,11 @@ pub fn image() -> Vec<u8> {
         strings.extend(text.bytes().chain([0]));
         strings.len() - text.len() - 1
     };
-    let (name, version, count) = (string(NAME), string(VERSION), FUNCTIONS.len());
+    let (name, version, count) = (string(NAME), string(VERSION), code::ENTRIES.len());
+    let machine = ELF_MACHINE.into();
 
     // The header of a 64-bit shared object, and the program headers for the whole image and for the dynamic section.
-    put(0, &[(8, 0x0001_0102_464c_457f), (8, 0), (2, 3), (2, 62), (4, 1), (8, 0), (8, 64), (8, 0), (4, 0)]);
+    put(0, &[(8, 0x0001_0102_464c_457f), (8, 0), (2, 3), (2, machine), (4, 1), (8, 0), (8, 64), (8, 0), (4, 0)]);
     put(52, &[(2, 64), (2, 56), (2, 2), (2, 64)]);
     put(64, &[(4, 1), (4, 5), (8, 0), (8, 0), (8, 0), (8, SIZE), (8, SIZE), (8, PAGE)]);
     put(
@@ -67,12 +55,13 @@ pub fn image() -> Vec<u8> {
     );
     // A hash table with one bucket, whose chain leads from the last symbol to the first.
     put(HASH, &[(4, 1), (4, count + 1), (4, count)]);
-    for (i, function) in (1..).zip(FUNCTIONS) {
-        let (address, target) = (TEXT + 16 * i, code::entry(function).unwrap_or(0) as usize);
+    for (i, function) in (1..).zip(code::ENTRIES) {
+        let (address, jump) = (TEXT + 16 * i, jump_to(code::entry(i - 1) as usize));
+        let (symbol, size) = (string(&format!("{PREFIX}{function}")), jump.iter().map(|(width, _)| width).sum());
         put(HASH + 12 + 4 * i, &[(4, i - 1)]);
-        put(SYMBOLS + 24 * i, &[(4, string(function)), (1, 0x12), (1, 0), (2, 1), (8, address), (8, 7)]);
+        put(SYMBOLS + 24 * i, &[(4, symbol), (1, 0x12), (1, 0), (2, 1), (8, address), (8, size)]);
         put(SYMBOL_VERSIONS + 2 * i, &[(2, 2)]);
-        put(address, &[(1, 0xb8), (4, target), (2, 0xe0ff)]); // mov eax, target; jmp rax
+        put(address, &jump);
     }
     // Two version definitions, each followed by its name: the object itself, and the version of all functions.
     put(VERSIONS, &[(2, 1), (2, 1), (2, 1), (2, 1), (4, 0), (4, 20), (4, 28), (4, name), (4, 0)]);

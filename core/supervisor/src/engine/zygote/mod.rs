@@ -17,6 +17,7 @@ pub mod view;
 
 pub use limits::unmet_limits;
 
+use super::arch::abi::PRIVATE_CALLS;
 use super::kernel::listener::Listener;
 use super::kernel::{procfs, root::Root, sys};
 use libc::sock_filter;
@@ -27,10 +28,10 @@ use std::sync::atomic::{AtomicBool, AtomicI32, Ordering::SeqCst};
 use view::View;
 
 /// The private system call in which the zygote blocks until there is a program to start.
-pub const NEXT_PROGRAM: i64 = libc::SYS_epoll_wait_old;
+pub const NEXT_PROGRAM: i64 = PRIVATE_CALLS[0];
 /// The private system call with which a Maelstrom program or a container obtains simulated pipes as its standard
 /// streams before `execve`.
-pub const ATTACH_STDIO: i64 = libc::SYS_epoll_ctl_old;
+pub const ATTACH_STDIO: i64 = PRIVATE_CALLS[1];
 
 const TEXT_MAX: usize = 1 << 18;
 const WORDS_MAX: usize = 4096;

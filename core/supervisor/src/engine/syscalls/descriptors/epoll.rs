@@ -1,4 +1,5 @@
 //! The `epoll` system calls. The epoll instances themselves are implemented in `world::epoll`.
+use crate::engine::arch::abi::*;
 use crate::engine::clock::MILLISECOND;
 use crate::engine::kernel::memory;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
@@ -6,10 +7,10 @@ use crate::engine::threads::WaitFor;
 use crate::engine::world::epoll::Epoll;
 use crate::engine::world::object::Kind;
 use crate::engine::Engine;
-use libc::*;
 
-/// The size of `struct epoll_event`, which is packed.
-const EVENT: usize = 12;
+// The size of `struct epoll_event` and the offset of its data. The structure is packed only on x86-64.
+const EVENT: usize = size_of::<epoll_event>();
+const DATA: usize = std::mem::offset_of!(epoll_event, u64);
 
 impl Engine {
     pub(crate) fn epoll_create(&mut self, c: Caller) -> Answer {
@@ -40,7 +41,7 @@ impl Engine {
         }
         let event = memory::read_array::<EVENT>(c.tid, event).ok_or(EFAULT)?;
         let is_new = operation as i32 == EPOLL_CTL_ADD;
-        self.world.watch(poll, key, memory::u32_at(&event, 0), memory::u64_at(&event, 4), is_new)?;
+        self.world.watch(poll, key, memory::u32_at(&event, 0), memory::u64_at(&event, DATA), is_new)?;
         self.wake();
         Ok(Return(0))
     }
@@ -56,7 +57,9 @@ impl Engine {
         if !found.is_empty() {
             let bytes: Vec<u8> = found
                 .iter()
-                .flat_map(|(events, data)| events.to_le_bytes().into_iter().chain(data.to_le_bytes()))
+                .flat_map(|(events, data)| {
+                    u64::from(*events).to_le_bytes().into_iter().take(DATA).chain(data.to_le_bytes())
+                })
                 .collect();
             if !memory::write(c.tid, events, &bytes) {
                 return Err(EFAULT);

@@ -1,11 +1,11 @@
 //! The `poll` and `select` system calls.
+use crate::engine::arch::abi::*;
 use crate::engine::clock::MILLISECOND;
 use crate::engine::kernel::memory;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::threads::WaitFor;
 use crate::engine::world::object::{ERROR, HANG_UP, IN, OUT};
 use crate::engine::Engine;
-use libc::*;
 
 const DESCRIPTORS_MAX: u64 = 1 << 16;
 /// The events for which a regular file is always ready.

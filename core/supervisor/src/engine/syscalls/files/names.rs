@@ -2,11 +2,11 @@
 use super::inodes::Time;
 use super::paths::{read_path, Name};
 use super::waits::retry_at;
+use crate::engine::arch::abi::*;
 use crate::engine::disk::handles::id_of;
 use crate::engine::disk::{Access, Action, FileId, Moment, Removed};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::Engine;
-use libc::*;
 use std::fs::Metadata;
 use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
@@ -69,7 +69,7 @@ impl Engine {
 
     /// Handles the `mkdir`, `link`, `symlink` and `mknod` families.
     pub(crate) fn create_name(&mut self, c: Caller) -> Answer {
-        let [mkdir_path, _, _, _, flags, _] = c.args;
+        let [_, _, _, _, flags, _] = c.args;
         let (source, place) = match (c.number, c.args) {
             (SYS_mkdir | SYS_mknod, [path, ..]) => (None, (AT_FDCWD, path)),
             (SYS_mkdirat | SYS_mknodat, [directory, path, ..]) => (None, (directory as i32, path)),
@@ -81,7 +81,7 @@ impl Engine {
             return answer;
         }
         // The JVM works without its directory of performance counters, whose files `host_file` hides.
-        if c.number == SYS_mkdir && read_path(c, mkdir_path)?.starts_with(b"/tmp/hsperfdata_") {
+        if matches!(c.number, SYS_mkdir | SYS_mkdirat) && read_path(c, place.1)?.starts_with(b"/tmp/hsperfdata_") {
             return Err(EACCES);
         }
         let follows = c.number == SYS_linkat && flags as i32 & AT_SYMLINK_FOLLOW != 0;

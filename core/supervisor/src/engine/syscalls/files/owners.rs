@@ -5,12 +5,12 @@
 //!
 //! Outside a container, each process sees itself as the owner of every file.
 use super::Files;
+use crate::engine::arch::abi::*;
 use crate::engine::disk::handles::{id_of, link_to, path_of};
 use crate::engine::kernel::{memory, sys};
 use crate::engine::syscalls::host::{Capability, Identity, UNCHANGED};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::Engine;
-use libc::*;
 use std::ffi::CStr;
 use std::fs::{self, File, Metadata, Permissions};
 use std::os::unix::fs::{FileTypeExt, MetadataExt, PermissionsExt};

@@ -6,11 +6,11 @@
 use super::names::both_places;
 use super::owners::Ownership;
 use super::paths::read_path;
+use crate::engine::arch::abi::*;
 use crate::engine::kernel::{root::Root, sys};
 use crate::engine::syscalls::host::{Capability, Identity};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::Engine;
-use libc::*;
 use std::fs::File;
 use std::os::unix::fs::MetadataExt;
 use std::rc::Rc;

@@ -3,12 +3,12 @@
 //! Only a file's type, permissions and size come from the host.
 use super::inodes::{Time, Times};
 use super::paths::read_path;
+use crate::engine::arch::abi::*;
 use crate::engine::disk::handles::{file_system_of, path_of};
 use crate::engine::kernel::{memory, sys::errno};
 use crate::engine::random::mix;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::Engine;
-use libc::*;
 use std::ffi::OsStr;
 use std::fs::File;
 use std::os::unix::fs::MetadataExt;
@@ -120,8 +120,9 @@ impl Engine {
         let mut found: libc::stat = unsafe { std::mem::zeroed() };
         (found.st_dev, found.st_ino, found.st_rdev) =
             (makedev(file.device.0, file.device.1), file.number, file.represents);
-        (found.st_mode, found.st_nlink, (found.st_uid, found.st_gid)) = (file.mode, file.links, file.owner);
-        (found.st_size, found.st_blksize, found.st_blocks) = (file.size as i64, BLOCK as i64, file.sectors() as i64);
+        (found.st_mode, found.st_nlink, (found.st_uid, found.st_gid)) = (file.mode, file.links as nlink_t, file.owner);
+        (found.st_size, found.st_blksize, found.st_blocks) =
+            (file.size as i64, BLOCK as blksize_t, file.sectors() as i64);
         let [accessed, modified, changed, _] = file.times.map(|(seconds, rest)| (seconds, i64::from(rest)));
         (found.st_atime, found.st_atime_nsec) = accessed;
         (found.st_mtime, found.st_mtime_nsec) = modified;

@@ -3,10 +3,11 @@
 //! In `/proc` and `/sys`, a file is visible only if it is simulated or known to be harmless.
 use super::random::RANDOM_FILE;
 use super::system_files::SYS_FILES;
+use crate::engine::arch::abi::*;
 use crate::engine::kernel::{listener::Place, memory, sys};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
+use crate::engine::tracer::auxv_file;
 use crate::engine::Engine;
-use libc::*;
 use std::ffi::{CStr, CString};
 use std::fs::File;
 use std::io::Write;
@@ -17,7 +18,7 @@ enum Found {
     Missing,
     /// A directory that exists but cannot be listed.
     Directory,
-    Text(String),
+    Contents(Vec<u8>),
 }
 
 impl Engine {
@@ -49,19 +50,19 @@ impl Engine {
             Found::Missing => Err(ENOENT),
             Found::Directory if is_read => Err(EACCES),
             Found::Directory => self.root(c.node).open("/", O_PATH).map_err(sys::errno),
-            Found::Text(_) if flags & O_DIRECTORY != 0 => Err(ENOTDIR),
-            Found::Text(_) if flags & O_ACCMODE != O_RDONLY && !self.is_adjustable(c, &path) => Err(EACCES),
-            Found::Text(text) => {
-                self.record.received(text.as_bytes());
-                in_memory(c"file", text.as_bytes(), flags)
+            Found::Contents(_) if flags & O_DIRECTORY != 0 => Err(ENOTDIR),
+            Found::Contents(_) if flags & O_ACCMODE != O_RDONLY && !self.is_adjustable(c, &path) => Err(EACCES),
+            Found::Contents(bytes) => {
+                self.record.received(&bytes);
+                in_memory(c"file", &bytes, flags)
             }
         })
     }
 
     fn find(&mut self, c: Caller, path: &str) -> Found {
-        let text = |text: Option<String>| text.map_or(Found::Missing, Found::Text);
+        let text = |text: Option<String>| text.map_or(Found::Missing, |text| Found::Contents(text.into()));
         if let Some(name) = path.strip_prefix("/etc/") {
-            return self.configuration_file(c, name).map_or(Found::Real, Found::Text);
+            return self.configuration_file(c, name).map_or(Found::Real, |found| text(Some(found)));
         }
         if path.starts_with("/sys/") && !self.has_namespaces(c.node) {
             return text(SYS_FILES.iter().find(|file| file.0 == path).map(|file| file.1.into()));
@@ -80,6 +81,9 @@ impl Engine {
             rest = below.split_once('/').map_or("", |(_, name)| name);
         }
         match process {
+            Some(process) if rest == "auxv" && self.is_real(process, rest) => {
+                auxv_file(self.processes[process].pid).map_or(Found::Real, Found::Contents)
+            }
             Some(process) if self.is_real(process, rest) => Found::Real,
             Some(process) => text(self.process_file(c, process, rest)),
             // The node's init process and zombies have only a directory.

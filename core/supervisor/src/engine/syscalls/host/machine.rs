@@ -56,7 +56,7 @@ impl Engine {
         let [names_at, ..] = c.args;
         // `struct utsname` consists of six null-terminated strings of 65 bytes.
         let mut names = [[0u8; 65]; 6];
-        let texts = ["Linux", self.hostname(c.node), KERNEL_RELEASE, KERNEL_VERSION, "x86_64", "(none)"];
+        let texts = ["Linux", self.hostname(c.node), KERNEL_RELEASE, KERNEL_VERSION, std::env::consts::ARCH, "(none)"];
         for (name, text) in names.iter_mut().zip(texts) {
             let length = text.len().min(64);
             name[..length].copy_from_slice(&text.as_bytes()[..length]);

@@ -1,5 +1,6 @@
 //! The files in `/proc/PID`. Most of the real files hold counters or the host's IDs, so those files are replaced or
 //! hidden.
+use crate::engine::arch::abi::SMAPS_FIELDS;
 use crate::engine::kernel::procfs::Status;
 use crate::engine::syscalls::Caller;
 use crate::engine::Engine;
@@ -41,7 +42,11 @@ impl Engine {
             "status" => self.status_text(process, real("comm")?.trim_end()),
             "maps" => without_inodes(&real("maps")?),
             "statm" => "25600 4096 1024 256 0 4096 0\n".into(),
-            "smaps" | "smaps_rollup" => String::new(),
+            "smaps" => match SMAPS_FIELDS {
+                Some(fields) => self.process_file(c, process, "maps")?.replace('\n', &format!("\n{fields}")),
+                None => String::new(),
+            },
+            "smaps_rollup" => String::new(),
             "schedstat" => "0 0 0\n".into(),
             "io" => "rchar: 0\nwchar: 0\nsyscr: 0\nsyscw: 0\nread_bytes: 0\nwrite_bytes: 0\ncancelled_write_bytes: 0\n"
                 .into(),

@@ -71,7 +71,7 @@ impl Engine {
             }
             "uptime" => format!("{uptime:.2} {uptime:.2}\n"),
             "mounts" => self.mount_table(c.node, false),
-            "cpuinfo" => crate::engine::tracer::cpu::cpuinfo(),
+            "cpuinfo" => crate::engine::arch::cpu::cpuinfo(),
             _ if name.starts_with("net/") => self.world.network_file(c.node, &name["net/".len()..])?,
             _ => PROC_FILES.iter().find(|file| file.0 == name)?.1.into(),
         })

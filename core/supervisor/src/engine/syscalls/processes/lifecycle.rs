@@ -1,16 +1,16 @@
 //! System calls that create threads and processes and load programs.
+use crate::engine::arch::abi::*;
 use crate::engine::kernel::memory;
 use crate::engine::launch::Launch;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::tracer::interrupts::Action;
 use crate::engine::Engine;
-use libc::*;
 use std::sync::atomic::Ordering::SeqCst;
 
 impl Engine {
     pub(crate) fn clone(&mut self, c: Caller) -> Answer {
         let (flags, child_tid) = match (c.number, c.args) {
-            (SYS_clone, [flags, _, _, child_tid, ..]) => (flags, child_tid),
+            (SYS_clone, [flags, ..]) => (flags, c.args[CLONE_CHILD_TID_ARGUMENT]),
             (SYS_clone3, [fields_at, ..]) => {
                 let fields = memory::read(c.tid, fields_at, 24);
                 (memory::u64_at(&fields, 0), memory::u64_at(&fields, 16))

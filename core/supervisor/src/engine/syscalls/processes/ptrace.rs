@@ -2,12 +2,12 @@
 //!
 //! LeakSanitizer does this when a program exits, and makes the program fail if it cannot. The supervisor already traces
 //! every thread, so the kernel would refuse a second tracer. All other uses of `ptrace` fail with `EPERM`.
+use crate::engine::arch::abi::*;
 use crate::engine::kernel::memory;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::threads::State;
 use crate::engine::tracer::registers;
 use crate::engine::Engine;
-use libc::*;
 
 /// The state of a thread that a simulated process has stopped with `PTRACE_ATTACH`.
 pub struct Attachment {
@@ -61,7 +61,7 @@ impl Engine {
         let end_call = || _ = self.listener.answer(thread.call.id, answer.unwrap_or(Ok(0)));
         let registers = match thread.state {
             State::Held => registers::of_held(&self.channel, tid),
-            _ => registers::hold(&self.channel, tid, end_call, answer.is_none()),
+            _ => registers::hold(&self.channel, tid, end_call, answer.is_none().then_some(thread.call.args[0])),
         };
         let registers = registers.map_err(|_| ESRCH)?.bytes().0.to_vec();
         self.leave_futex(tid);

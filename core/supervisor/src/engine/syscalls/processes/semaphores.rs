@@ -6,6 +6,7 @@ use crate::engine::threads::{State, WaitFor};
 use crate::engine::Engine;
 use libc::*;
 use std::collections::BTreeMap;
+use std::mem::offset_of;
 
 // The limits are Linux's defaults.
 const VALUE_MAX: i32 = 32767;
@@ -103,12 +104,17 @@ impl Set {
         Ok(())
     }
     /// Returns the set's `struct semid_ds`.
-    fn describe(&self) -> [u8; 104] {
-        let mut bytes = [0; 104];
+    fn describe(&self) -> [u8; size_of::<semid_ds>()] {
+        let mut bytes = [0; size_of::<semid_ds>()];
         let (user, group) = self.owner;
         let permissions = [self.key as u32, user, group, user, group, self.mode].map(u32::to_le_bytes);
         bytes[..24].copy_from_slice(permissions.as_flattened());
-        for (at, word) in [(48, self.operated_s), (64, self.controlled_s), (80, self.values.len() as u64)] {
+        let words = [
+            (offset_of!(semid_ds, sem_otime), self.operated_s),
+            (offset_of!(semid_ds, sem_ctime), self.controlled_s),
+            (offset_of!(semid_ds, sem_nsems), self.values.len() as u64),
+        ];
+        for (at, word) in words {
             bytes[at..at + 8].copy_from_slice(&word.to_le_bytes());
         }
         bytes

@@ -6,7 +6,7 @@
 //!
 //! Patching happens before the program starts. Patching a running program would be unsafe, because a thread could be
 //! about to return into the replaced bytes.
-use crate::engine::clock::code;
+use super::clock_code;
 use crate::engine::kernel::memory::write_text_pages;
 use std::collections::btree_map::{BTreeMap, Entry};
 use std::fs::{self, File};
@@ -52,7 +52,7 @@ impl KnownPrograms {
         for (place, compares) in places.iter() {
             // Emit `call [pointer]`, padded with a NOP if necessary.
             let mut call = vec![0xff, 0x14, 0x25];
-            call.extend((code::shortcut(*compares) as u32).to_le_bytes());
+            call.extend((clock_code::shortcut(*compares) as u32).to_le_bytes());
             call.extend(compares.then_some(0x90));
             write_text_pages(tid, start + place - offset, &call)?;
         }

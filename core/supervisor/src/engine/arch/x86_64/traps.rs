@@ -5,7 +5,7 @@
 //!
 //! The main thread still executes both instructions now and then, for example to read the real time. A signal handler
 //! then lifts the trap for that one instruction.
-use super::tracer::ARCH_SET_CPUID;
+use super::cpu::ARCH_SET_CPUID;
 use libc::{c_int, c_void, siginfo_t, ucontext_t, REG_RAX, REG_RBX, REG_RCX, REG_RDX, REG_RIP, SIGSEGV};
 use std::arch::asm;
 use std::sync::OnceLock;
@@ -13,11 +13,17 @@ use std::sync::OnceLock;
 /// The action for `SIGSEGV` before the first simulation. It handles real faults.
 static PREVIOUS: OnceLock<libc::sigaction> = OnceLock::new();
 
+/// Calls `run` with the traps set.
+pub fn with_traps<T>(run: impl FnOnce() -> T) -> T {
+    let _traps = Traps::set();
+    run()
+}
+
 /// A guard that keeps the traps set in the calling thread. Threads and processes that it starts meanwhile inherit them.
-pub struct Traps(());
+struct Traps(());
 
 impl Traps {
-    pub fn set() -> Traps {
+    fn set() -> Traps {
         // SAFETY: all zeros is a valid `sigaction`, and `on_fault` has the signature that `SA_SIGINFO` requires.
         unsafe {
             let [mut action, mut previous]: [libc::sigaction; 2] = std::mem::zeroed();

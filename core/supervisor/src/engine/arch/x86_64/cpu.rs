@@ -6,9 +6,6 @@
 //!
 //! The tracer answers each `CPUID` instruction from this model, so the instruction must fault. Intel CPUs and the
 //! latest AMD CPUs can make it fault. On other hosts, `sites` replaces `CPUID` with an instruction that faults.
-mod decoder;
-pub mod sites;
-
 use std::sync::OnceLock;
 
 /// The `arch_prctl` operation that enables `CPUID` if its argument is 1, and makes it fault if its argument is 0.
@@ -70,7 +67,7 @@ pub struct Model {
     /// The value of `AT_MINSIGSTKSZ`.
     pub signal_stack: u64,
     /// Whether the host can make `CPUID` fault.
-    pub has_faulting: bool,
+    has_faulting: bool,
 }
 
 pub fn model() -> &'static Model {
@@ -109,6 +106,11 @@ impl Model {
             signal_stack: SIGNAL_STACK.max(signal_stack),
             has_faulting,
         }
+    }
+
+    /// Returns whether `sites` must patch each file.
+    pub fn needs_patches(&self) -> bool {
+        !self.has_faulting
     }
 
     /// Returns EAX, EBX, ECX and EDX after a `CPUID` instruction.
@@ -156,12 +158,14 @@ impl Model {
     }
 
     /// Describes how the simulated CPU on this host may differ from the simulated CPU on other hosts.
-    pub fn limitations(&self) -> Vec<String> {
+    pub fn limitations(&self, has_jvm: bool) -> Vec<String> {
         let missing = self.feature_names(false);
         let is_larger = self.xsave_size > XSAVE_SIZE || self.signal_stack > SIGNAL_STACK;
         let found = [
             (!missing.is_empty(), format!("the CPU lacks {missing}")),
             (is_larger, "the CPU has more registers than the simulated model allows for".into()),
+            // Of the common runtimes, only the JVM generates its `CPUID` instructions, which cannot be patched.
+            (has_jvm && !self.has_faulting, "this CPU cannot make CPUID fault, so the JVM sees the real CPU".into()),
         ];
         found.into_iter().filter_map(|(applies, text)| applies.then_some(text)).collect()
     }
@@ -206,7 +210,7 @@ mod tests {
                 assert_eq!(small.cpuid(leaf, subleaf), large.cpuid(leaf, subleaf));
             }
         }
-        assert_eq!((small.signal_stack, small.limitations()), (large.signal_stack, vec![]));
+        assert_eq!((small.signal_stack, small.limitations(false)), (large.signal_stack, vec![]));
         let (rdrand, rdseed, avx512) = (1 << 30, 1 << 18, 1 << 16);
         assert_eq!((large.cpuid(1, 77)[ECX] & rdrand, large.cpuid(7, 0)[EBX] & (rdseed | avx512)), (0, 0));
     }
@@ -215,6 +219,6 @@ mod tests {
     fn the_model_stays_within_the_host_and_reports_it() {
         let model = Model::within(host(!(1 << 25), 20000), 0, false);
         assert_eq!((model.cpuid(1, 0)[ECX] >> 25 & 1, model.cpuid(XSAVE_LEAF, 0)[EBX]), (0, 20000));
-        assert_eq!((model.limitations().len(), model.limitations()[0].as_str()), (2, "the CPU lacks aes"));
+        assert_eq!((model.limitations(false).len(), model.limitations(false)[0].as_str()), (2, "the CPU lacks aes"));
     }
 }

@@ -1,17 +1,13 @@
-//! Patching of `CPUID` instructions, for hosts that cannot make these instructions fault.
+//! The search for `CPUID` instructions, for hosts that cannot make these instructions fault.
 //!
-//! The first byte of each instruction becomes `HLT`, which faults in user mode. A file's code is patched after it is
-//! mapped and before it runs. Code that a program generates is not patched.
+//! The first byte of each instruction becomes `HLT`, which faults in user mode.
 //!
 //! The two bytes that encode `CPUID` also occur inside other instructions, and in data tables within the code. Patching
 //! such bytes would corrupt the program. Missing a real `CPUID` does less harm: the program merely sees the real CPU.
 //! The search therefore skips doubtful matches.
 use super::decoder::{length, LENGTH_MAX};
 use crate::engine::kernel::memory;
-use crate::engine::tracer::mappings::{self, Mapping};
-use std::collections::BTreeMap;
-use std::io::Result;
-use std::os::unix::fs::FileExt;
+use crate::engine::tracer::mappings::Mapping;
 
 pub const CPUID: [u8; 2] = [0x0f, 0xa2];
 pub const PATCHED: [u8; 2] = [0xf4, 0xa2];
@@ -24,27 +20,13 @@ const SHORT_WINDOW: usize = 24;
 /// The number of bytes that are searched at a time.
 const CHUNK: usize = 1 << 18;
 
-/// The offsets of the `CPUID` instructions in each mapping seen so far, by device, inode, file offset and length.
-#[derive(Default)]
-pub struct Sites(BTreeMap<(String, u64, u64, u64), Vec<u64>>);
-
-impl Sites {
-    /// Patches all files that are mapped as code in the process of thread `tid`, unless they are patched already.
-    pub fn patch(&mut self, tid: i32, mappings: &[Mapping]) -> Result<()> {
-        let target = mappings::open_memory(tid)?;
-        for code in mappings.iter().filter(|m| m.is_executable && !m.is_shared && m.inode != 0) {
-            let key = (code.device.clone(), code.inode, code.offset, code.end - code.start);
-            let sites = self.0.entry(key).or_insert_with(|| search(tid, code));
-            // The comparison also guards against a new file that reuses an inode.
-            for site in sites.iter().take_while(|site| memory::read_array(tid, code.start + **site) == Some(CPUID)) {
-                target.write_all_at(&PATCHED, code.start + site)?;
-            }
-        }
-        Ok(())
-    }
+/// Returns the replacement for an instruction, if it needs one.
+pub fn patched(instruction: [u8; 2]) -> Option<[u8; 2]> {
+    (instruction == CPUID).then_some(PATCHED)
 }
 
-fn search(tid: i32, code: &Mapping) -> Vec<u64> {
+/// Returns the offsets of the instructions to patch in a mapping.
+pub fn search(tid: i32, code: &Mapping) -> Vec<u64> {
     let size = (code.end - code.start) as usize;
     let mut sites = vec![];
     for start in (0..size).step_by(CHUNK) {
