@@ -177,6 +177,11 @@ class RunFolder:
         return self.path / "report.html"
 
     @property
+    def clock_flaws(self) -> Path:
+        """Lists what a real cluster could not imitate of the nodes' clocks. Most runs have no such file."""
+        return self.path / "clock-flaws.txt"
+
+    @property
     def logs(self) -> Path:
         return self.path / "logs"
 

@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from splitbrain.harness.clusters.linux import processes, sdk_output
+from splitbrain.harness.clusters.linux._clocks import gate
 from splitbrain.harness.clusters.linux.node import ServiceNode
 from splitbrain.harness.clusters.linux.programs import user_of
 from splitbrain.harness.contracts.errors import ClusterError
@@ -81,8 +82,7 @@ def isolate(node: ServiceNode, addresses: Sequence[str]) -> None:
 def wait_for_program(pid: int, *before: Sequence[str]) -> None:
     """Waits until a process has executed the node's program or has exited.
 
-    A clock patch applied before the program is executed would be lost. `before` lists the command prefixes of any other
-    launchers that run before the shell.
+    `before` lists the command prefixes of any other launchers that run before the shell.
     """
     deadline = time.monotonic() + SETTLE_TIMEOUT_S
     while time.monotonic() < deadline:
@@ -90,7 +90,7 @@ def wait_for_program(pid: int, *before: Sequence[str]) -> None:
             line = processes.command_line(pid)
         except ProcessLookupError:
             return
-        starting = any(line[: len(words)] == list(words) for words in (SHELL, UNPRIVILEGED[:1], *before))
+        starting = any(line[: len(words)] == list(words) for words in ([gate.PATH], SHELL, UNPRIVILEGED[:1], *before))
         if not processes.alive(pid) or (line and not starting):
             return
         time.sleep(POLL_S)

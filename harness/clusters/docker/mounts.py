@@ -16,6 +16,8 @@ from typing import TYPE_CHECKING, Any
 
 from splitbrain.harness.clusters.docker import engine, launch, names, pause
 from splitbrain.harness.clusters.linux import ledger, logs, sdk_output
+from splitbrain.harness.clusters.linux._clocks import gate
+from splitbrain.harness.contracts import _arch
 from splitbrain.harness.contracts.errors import ClusterError
 from splitbrain.harness.contracts.system import Container, Mount, System
 from splitbrain.harness.images import sources
@@ -56,7 +58,7 @@ def prepare(client: APIClient, system: System, record: ledger.Record) -> dict[st
             volumes = _Volumes(client, record, containers, next(iter(images.values()), ""))
             for name in system.names:
                 sdk_output.prepare(output := record.scratch / LOGS / name / logs.SDK)
-                mounts = [bind(output, launch.SDK_OUTPUT)]
+                mounts = [bind(output, launch.SDK_OUTPUT), *_gate(record.scratch)]
                 settings[name] = {"HostConfig": {"Mounts": mounts}}
                 if own := containers.get(name):
                     mounts.append(bind(_pause(record.scratch), _PAUSE, read_only=True))
@@ -109,6 +111,16 @@ def _pause(directory: Path) -> Path:
         file.write_bytes(pause.executable())
         file.chmod(0o755)
     return file
+
+
+def _gate(directory: Path) -> list[dict[str, Any]]:
+    """Returns the mount of the program that clock faults need, if this machine supports them."""
+    if _arch.HOST is None:
+        return []
+    file = directory / "gate"
+    file.write_bytes(pause.executable(_arch.HOST.abi.gate_code.code))
+    file.chmod(0o755)
+    return [bind(file, gate.PATH, read_only=True)]
 
 
 class _Volumes:

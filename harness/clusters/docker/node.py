@@ -19,6 +19,7 @@ from splitbrain.harness.clusters.docker import engine, launch, memory_mounts, na
 from splitbrain.harness.clusters.docker.execution import Execution
 from splitbrain.harness.clusters.docker.launch import DATA, LOGS, POLL_S, SETTLE_TIMEOUT_S
 from splitbrain.harness.clusters.linux import commands, logs, processes
+from splitbrain.harness.clusters.linux._clocks import gate
 from splitbrain.harness.clusters.linux.identity import Identity
 from splitbrain.harness.clusters.linux.node import Done
 from splitbrain.harness.clusters.linux.programs import user_of
@@ -191,8 +192,12 @@ class DockerNode(TrackedNode):
         else:
             user = ":".join(map(str, user_of(daemon) or ()))
             request |= {"cmd": list(daemon.argv), "workdir": daemon.directory or DATA, "user": user}
+        if self._adopt:
+            request["cmd"] = gate.command_line(request["cmd"], request["environment"], self.init)
         with engine.explained(f"starting {daemon.name} on {self.name}"):
             self._executions.append(Execution(self.client, self.container, request, None if by_script else output))
+        if self._adopt:
+            gate.let_through(self._outer(number), self._adopt)
         launch.wait_for_program(self._outer(number), _RUNTIME)
         return number
 

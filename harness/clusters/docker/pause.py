@@ -13,11 +13,11 @@ _BASE = 0x400000
 _EXECUTABLE, _LOAD, _READ_AND_EXECUTE = 2, 1, 5
 
 
-def executable() -> bytes:
-    """Returns the sleeping program as a single-segment ELF file. Raises `Unsupported` except on x86-64 and arm64."""
+def executable(code: bytes = b"") -> bytes:
+    """Returns `code`, or else the sleeping program, as an ELF file. Raises `Unsupported` except on x86-64 and arm64."""
     if _arch.HOST is None:
         raise Unsupported(f"the docker cluster runs compose files only on x86-64 and arm64, not on {_arch.HOST_NAME}")
-    machine, code = _arch.HOST.elf_machine, _arch.HOST.sleep_forever
+    machine, code = _arch.HOST.elf_machine, code or _arch.HOST.sleep_forever
     start = _FILE_HEADER.size + _PROGRAM_HEADER.size
     size = start + len(code)
     layout = (_FILE_HEADER.size, 0, 0, _FILE_HEADER.size, _PROGRAM_HEADER.size, 1, 0, 0, 0)

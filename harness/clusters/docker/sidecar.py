@@ -25,6 +25,7 @@ from typing import Any
 from splitbrain.harness.clusters.docker import launch, memory_mounts
 from splitbrain.harness.clusters.docker.launch import DATA, LOGS
 from splitbrain.harness.clusters.linux import commands, logs, nft, processes
+from splitbrain.harness.clusters.linux._clocks import gate
 from splitbrain.harness.clusters.linux.agent import beside
 from splitbrain.harness.clusters.linux.capabilities import NodeCapabilities, problems
 from splitbrain.harness.clusters.linux.cgroups import CPU, MEMORY, Group
@@ -138,6 +139,8 @@ class NeighbourNode(TrackedNode):
             request |= {"argv": launch.command_line(daemon), "directory": "/", "user": (0, 0)}
         else:
             request |= {"argv": daemon.argv, "directory": daemon.directory or DATA, "user": user_of(daemon) or (0, 0)}
+        if self._adopt:
+            request["argv"] = gate.command_line(request["argv"], request["env"], init=1)
         try:
             with Path(os.devnull if by_script else output).open("ab") as log:
                 child = subprocess.Popen(
@@ -150,6 +153,8 @@ class NeighbourNode(TrackedNode):
         except OSError as problem:
             raise ClusterError(f"cannot start {daemon.name} on {self.name}: {problem.strerror}") from problem
         self._children.append(child)
+        if self._adopt:
+            gate.let_through(child.pid, self._adopt)
         launch.wait_for_program(child.pid, _ENTER)
         return len(self._children) - 1
 

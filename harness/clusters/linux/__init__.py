@@ -1,4 +1,4 @@
-"""Fault injection on Linux, shared by all real clusters: nftables, signals, the vDSO clock, and cleanup records.
+"""Fault injection on Linux, shared by all real clusters: nftables, signals, clocks, and cleanup records.
 
 These modules do not depend on how a node was created. The `docker` cluster, for example, applies them from the host to
 the processes and bridges of its containers.

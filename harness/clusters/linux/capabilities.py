@@ -10,9 +10,10 @@ import asyncio
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
-from splitbrain.harness.clusters.linux import cgroups, disruptions, nft, packets, vdso_self_test
+from splitbrain.harness.clusters.linux import cgroups, disruptions, nft, packets
+from splitbrain.harness.clusters.linux._clocks.capability import PatchedClocks
+from splitbrain.harness.clusters.linux._clocks.self_test import self_test
 from splitbrain.harness.clusters.linux.cgroups import Group
-from splitbrain.harness.clusters.linux.clocks import PatchedClocks
 from splitbrain.harness.clusters.linux.disks import capability as disks
 from splitbrain.harness.clusters.linux.disks.volume import Volume
 from splitbrain.harness.clusters.linux.files import DataFiles
@@ -79,6 +80,6 @@ def problems(*, at_bridge: bool, has_name_server: bool = False) -> dict[str, str
         "pause": None,
         "memory": cgroups.problem("memory"),
         "cpu": cgroups.problem("cpu"),
-        "clock": vdso_self_test.self_test(),
+        "clock": self_test(),
         **disks.problems(),
     }

@@ -11,6 +11,7 @@ from collections.abc import Awaitable, Iterable, Mapping, Sequence
 from typing import TypeVar, cast
 
 from splitbrain.harness.clusters.linux.fanout import Asked, ask, check
+from splitbrain.harness.contracts._abilities.clocks import ImitatedClocks
 from splitbrain.harness.contracts.cluster import (
     Clocks,
     Corruption,
@@ -115,6 +116,9 @@ class SpreadClocks:
     async def offsets(self) -> Mapping[str, float]:
         """Returns the clock offset of each reachable node."""
         return await _answered(each.offsets() for each in self._at.values())
+
+    async def flaws(self) -> Mapping[str, Sequence[str]]:
+        return await _answered(each.flaws() for each in self._at.values() if isinstance(each, ImitatedClocks))
 
 
 class SpreadLimits:

@@ -8,6 +8,8 @@ machine takes about a millisecond.
 from __future__ import annotations
 
 import os
+import re
+import signal
 import time
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
@@ -19,6 +21,9 @@ DEAD_STATES = frozenset("ZX")
 STOPPED_STATES = frozenset("Tt")
 
 POLL_S = 0.0005
+
+_PAUSED_WHILE_TRACED = 128 << 8 | signal.SIGSTOP
+"""The status of a traced thread that SIGSTOP has paused: PTRACE_EVENT_STOP, and the signal."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -146,9 +151,22 @@ def wait_stopped(pids: Iterable[int], timeout_s: float) -> list[int]:
 
 def _runs(pid: int) -> bool:
     try:
-        return any(thread.state not in STOPPED_STATES | DEAD_STATES for thread in threads(pid))
+        return any(_thread_runs(pid, thread) for thread in threads(pid))
     except ProcessLookupError:
         return False
+
+
+def _thread_runs(pid: int, thread: Process) -> bool:
+    """Returns whether a thread is alive and not paused. One that waits for a running tracer is not paused."""
+    if thread.state != "t":
+        return thread.state not in STOPPED_STATES | DEAD_STATES
+    task = Path(f"/proc/{pid}/task/{thread.pid}")
+    try:
+        exit_code = int(_stat(task / "stat").rpartition(")")[2].split()[49])
+        [tracer] = re.findall(r"^TracerPid:\s*(\d+)", _stat(task / "status"), re.MULTILINE)
+    except ProcessLookupError:
+        return False
+    return exit_code != _PAUSED_WHILE_TRACED and state(int(tracer)) != "T"
 
 
 def stopped(pid: int) -> bool:

@@ -12,7 +12,7 @@ from signal import Signals
 from typing import Any, Protocol
 
 from splitbrain.harness.clusters.linux import processes
-from splitbrain.harness.clusters.linux.clocks import PatchedClocks
+from splitbrain.harness.clusters.linux._clocks.capability import PatchedClocks
 from splitbrain.harness.clusters.linux.limits import CgroupLimits
 from splitbrain.harness.clusters.linux.node import ServiceNode, TracksPrograms
 from splitbrain.harness.clusters.linux.tracked_node import TrackedNode
@@ -193,6 +193,9 @@ class Services:
         if not any(processes.stopped(pid) for pid in pids):
             return Evidence(Status.SKIPPED, why="the node was running")
         processes.send(pids, signal.SIGCONT)
+        deadline = time.monotonic() + SIGNAL_TIMEOUT_S
+        while any(map(processes.stopped, pids)) and time.monotonic() < deadline:
+            time.sleep(POLL_S)  # a traced process continues only once its tracer has seen the pause
         measured: dict[str, Any] = {"pids": pids, "state": "".join(processes.state(pid) for pid in pids)}
         if since is not None:
             measured["paused_ms"] = round((time.monotonic() - since) * 1000)
@@ -221,8 +224,7 @@ class Services:
         launched = node.launch()
         self._place(node)
         if self._clocks.in_use(node.name):
-            # Patch as early as possible, and again below, because the service may fork, or lose the patch through exec.
-            self._clocks.apply(node.name)
+            self._clocks.apply(node.name)  # only a `TrackedNode` starts its programs on the node's clock
         self._wait_until_it_answers(node, launched, began)
         self._place(node)
         measured: dict[str, Any] = {

@@ -6,7 +6,7 @@ import os
 import signal
 import threading
 from abc import ABC, abstractmethod
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -50,6 +50,8 @@ class TrackedNode(ABC):
     _commands: dict[int, int] = field(default_factory=dict)
     """The session ID of each running command, keyed by process handle."""
     _exits: list[Exit] = field(default_factory=list)
+    _adopt: Callable[[Sequence[int]], object] | None = None
+    """If set, `_spawn` passes it the new process or its parent before the program runs."""
 
     @abstractmethod
     def pids(self) -> list[int]:
@@ -83,6 +85,12 @@ class TrackedNode(ABC):
         """See `harness.clusters.linux.node.TracksPrograms`."""
         with self._asking:
             return [pid for pid in self.pids() if _session(pid) not in self._commands.values()]
+
+    def follow(self, adopt: Callable[[Sequence[int]], object]) -> list[int]:
+        """Lets a tracer adopt each future program and command before it runs. Returns the present processes."""
+        with self._asking:
+            self._adopt = adopt
+            return self.pids()
 
     def is_paused(self) -> bool:
         """Returns whether the node has at least one program and all of its programs are stopped by a signal."""

@@ -28,9 +28,8 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
-from splitbrain.harness.clusters.linux import cgroups, commands, nft, processes, tc, vdso
+from splitbrain.harness.clusters.linux import cgroups, commands, nft, processes, tc
 from splitbrain.harness.clusters.linux.identity import boot_id
-from splitbrain.harness.clusters.linux.vdso_image import CannotPatch
 from splitbrain.harness.contracts.errors import ClusterError
 
 Step = Mapping[str, Any]
@@ -55,11 +54,6 @@ def resume(pid: int) -> Step:
 def kill(pid: int) -> Step:
     """Returns a step that kills a helper process."""
     return _of_process("kill", pid)
-
-
-def true_clock(pid: int) -> Step:
-    """Returns a step that removes the clock patch from a process."""
-    return _of_process("true_clock", pid)
 
 
 def no_table(family: str, name: str) -> Step:
@@ -114,17 +108,6 @@ def _kill(step: Step) -> bool:
     if processes.wait_gone([step["pid"]], TIMEOUT_S):
         raise ClusterError(f"process {step['pid']} did not exit")
     return True
-
-
-def _true_clock(step: Step) -> bool:
-    if not _same(step):
-        return False
-    try:
-        return vdso.restore(step["pid"])
-    except ProcessLookupError:
-        return False
-    except CannotPatch as problem:
-        raise ClusterError(str(problem)) from problem
 
 
 def _no_table(step: Step) -> bool:
@@ -190,10 +173,9 @@ def _thaw(step: Step) -> bool:
     return True
 
 
-ACTS: Mapping[str, Callable[[Step], bool]] = {
+ACTS: dict[str, Callable[[Step], bool]] = {
     "resume": _resume,
     "kill": _kill,
-    "true_clock": _true_clock,
     "no_table": _no_table,
     "no_qdisc": _no_qdisc,
     "no_cgroups": _no_cgroups,

@@ -55,7 +55,7 @@ process id, and Java would report the name collision on standard output.
 class RelayedLines(NamespaceCluster):
     __doc__ = NamespaceCluster.__doc__
 
-    clocks: RelayedClocks
+    clocks: RemoteClocks
 
     def __init__(self, nodes: Sequence[str], streams: Streams, run_id: str) -> None:
         super().__init__(nodes, streams, run_id)
@@ -64,7 +64,6 @@ class RelayedLines(NamespaceCluster):
         self._post = Post(self.nodes, streams, self._write)
         self._starts = Starts(self._post.exchange, self.nodes)
         self.network = RelayedNetwork(self._agent, self._post)
-        self.clocks = RelayedClocks(self._agent)
         self.processes = RelayedProcesses(self._agent, self._starts, self._introduce, self._lines)
 
     @classmethod
@@ -115,7 +114,6 @@ class RelayedLines(NamespaceCluster):
         self._lines[node] = made
         await asyncio.get_running_loop().create_connection(lambda: made, sock=connected)
         await self._starts.introduce(node, made.ended, topology.logs(self._record.scratch, node) / f"{PROGRAM}.log")
-        await self.clocks.set_again(node)
 
 
 class Line(asyncio.Protocol):
@@ -156,28 +154,6 @@ class RelayedNetwork(RemoteNetwork):
 
     async def mend(self, fault: str) -> Mapping[str, Evidence]:
         return heard(await super().mend(fault), self._post.direct)
-
-
-class RelayedClocks(RemoteClocks):
-    """The capability to change the clocks of Maelstrom nodes that run behind relays. When a node restarts, its clock
-    offset is set again after the node has answered `init`."""
-
-    def __init__(self, agent: Any) -> None:
-        super().__init__(agent)
-        self._offsets_ms: dict[str, float] = {}
-
-    async def skew(self, node: str, offset_ms: float) -> Evidence:
-        self._offsets_ms[node] = offset_ms
-        return await super().skew(node, offset_ms)
-
-    async def drift(self, node: str, ppm: int) -> Evidence:
-        self._offsets_ms.pop(node, None)  # a drifting clock is set continuously
-        return await super().drift(node, ppm)
-
-    async def set_again(self, node: str) -> None:
-        """Sets the node's clock offset again, so that the offset also applies to a newly started program."""
-        if offset_ms := self._offsets_ms.get(node):
-            await self.skew(node, offset_ms)
 
 
 class RelayedProcesses(RemoteProcesses):

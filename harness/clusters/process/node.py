@@ -84,6 +84,8 @@ class RoomNode(TrackedNode):
         """Starts a program, and returns its pid inside the node."""
         for path, text in daemon.files.items():
             self._write(self.data / path, text)
+        if self._adopt:
+            self._adopt([self.init])
         user = user_of(daemon)
         self._starts += 1
         reporting = sdk_output.variables(str(self.logs / logs.SDK), daemon.name, self._starts)

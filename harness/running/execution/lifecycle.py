@@ -17,6 +17,7 @@ from typing import Any, Protocol
 from splitbrain.harness._core import Recorder
 from splitbrain.harness.contracts import payloads
 from splitbrain.harness.contracts._abilities.changes import Pacer, Signal, changes_of
+from splitbrain.harness.contracts._abilities.clocks import ImitatedClocks
 from splitbrain.harness.contracts.cluster import Cluster, SupervisedCluster
 from splitbrain.harness.contracts.errors import HarnessError, HealError, NodeError, RecordingError
 from splitbrain.harness.contracts.generators import Generator, any, concat, nemesis, phases
@@ -286,10 +287,19 @@ class _Life:
         for injector in sorted(injectors, key=lambda one: not one.affects_network):
             await _try(injector.heal_all(), problems)
         unhealed = len(problems)
+        if injectors:
+            await _try(self._collect_clock_flaws(), problems)
         await _try(self._collect_logs(), problems)
         await _try(self.cluster.destroy(), problems)
         if problems:
             raise (HealError if len(problems) == unhealed else HarnessError)("; ".join(problems))
+
+    async def _collect_clock_flaws(self) -> None:
+        clocks: object = self.cluster.clocks
+        if isinstance(clocks, ImitatedClocks):
+            lines = [f"on {node}, {flaw}\n" for node, flaws in (await clocks.flaws()).items() for flaw in flaws]
+            if lines:
+                self.folder.write(self.folder.clock_flaws, "".join(lines))
 
     async def _collect_logs(self) -> None:
         await self.cluster.collect_logs(self.folder.logs)

@@ -21,4 +21,5 @@ STAYS = GRUDGE_NODES = 3
 NODES_MIN = {"membership": 4, "pause": 2, "partition": 2, "packet": 2}
 NOT_CLAIMED = ("corruption",)
 CLOCK_FAMILY = "clock"
+DRIFT_STEP_S = 0.005
 COMMAND_POLL_S_MIN, COMMAND_POLL_S_MAX, COMMAND_POLL_SHARE = 0.002, 0.05, 0.25

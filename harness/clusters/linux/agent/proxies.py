@@ -88,6 +88,10 @@ class RemoteClocks:
         offsets: Mapping[str, float] = await self._agent.call("clocks.offsets")
         return offsets
 
+    async def flaws(self) -> Mapping[str, Sequence[str]]:
+        flaws: Mapping[str, Sequence[str]] = await self._agent.call("clocks.flaws")
+        return flaws
+
 
 class RemoteLimits:
     """A `harness.contracts.cluster.Limits` that forwards calls to an agent."""

@@ -85,6 +85,9 @@ RENAMED: dict[str, dict[str, str]] = {
     "harness.clusters.docker.cluster": {"T": "harness.clusters.linux.cluster:T"},
     "harness.clusters.docker.root_faults": {"Hands": "harness.clusters.docker.root_faults:RootFaults"},
     "harness.clusters.docker.sidecar_faults": {"Sidecars": "harness.clusters.docker.sidecar_faults:SidecarFaults"},
+    "harness.clusters.linux._clocks.capability": {"STEP_S": "_compat.constants:DRIFT_STEP_S"},
+    "harness.clusters.linux.undo": {"true_clock": "_compat.clocks.undo:true_clock"},
+    "harness.clusters.maelstrom.relayed": {"RelayedClocks": "_compat.clocks.relayed:RelayedClocks"},
     "harness.clusters.linux.agent.bundle": {"CLUSTERS": "_compat.constants:CLUSTERS"},
     "harness.clusters.linux.agent.restore": {"Undo": "harness.clusters.linux.agent.restore:Restore"},
     "harness.clusters.process.cluster": {

@@ -20,7 +20,7 @@ from storing_node import StoringNode
 from waiting import until
 
 from splitbrain.harness.clusters.linux import namespaces, processes
-from splitbrain.harness.clusters.linux.clocks import PatchedClocks
+from splitbrain.harness.clusters.linux._clocks.capability import PatchedClocks
 from splitbrain.harness.clusters.linux.disks import files, kernel, syscalls, volume
 from splitbrain.harness.clusters.linux.disks.capability import Disks, problem
 from splitbrain.harness.clusters.linux.disks.volume import Volume

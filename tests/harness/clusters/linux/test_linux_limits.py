@@ -15,7 +15,7 @@ from local_node import LocalNode
 from prerequisites import needs_groups
 
 from splitbrain.harness.clusters.linux import cgroups
-from splitbrain.harness.clusters.linux.clocks import PatchedClocks
+from splitbrain.harness.clusters.linux._clocks.capability import PatchedClocks
 from splitbrain.harness.clusters.linux.limits import CgroupLimits
 from splitbrain.harness.clusters.linux.services import Services
 from splitbrain.harness.contracts.errors import ClusterError, UsageError

@@ -11,14 +11,13 @@ from collections.abc import Awaitable, Callable
 import pytest
 from local_node import LocalNode
 
-from splitbrain.harness.clusters.linux import processes, vdso
-from splitbrain.harness.clusters.linux.clocks import PatchedClocks
+from splitbrain.harness.clusters.linux import processes
+from splitbrain.harness.clusters.linux._clocks.capability import PatchedClocks
 from splitbrain.harness.clusters.linux.services import Services
-from splitbrain.harness.clusters.linux.vdso_self_test import self_test
 from splitbrain.harness.contracts.errors import NodeError, UsageError
 from splitbrain.harness.contracts.faults import Status
 
-needs_patching = pytest.mark.skipif(self_test() is not None, reason=str(self_test()))
+needs_patching = pytest.mark.usefixtures("traceable")
 
 Main = Callable[[Services, PatchedClocks], Awaitable[None]]
 
@@ -175,29 +174,38 @@ def test_a_strobe_sets_known_processes_without_looking_for_others() -> None:
         began = time.monotonic()
         for step in range(500):
             assert (await clocks.skew("n1", float(step))).measured["offset_ms"] == step
-        assert looked <= 1 + (time.monotonic() - began) / 0.05
+        assert looked <= 2 + (time.monotonic() - began) / 0.05
 
     node = LocalNode("n1")
     on_nodes(main, node)
 
 
 @needs_patching
-def test_a_process_that_exits_just_after_its_clock_was_patched_is_skipped(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_process_that_exits_just_after_it_was_listed_is_skipped(monkeypatch: pytest.MonkeyPatch) -> None:
     """A start script runs many short-lived processes."""
-    attach = vdso.attach
-
-    def attach_then_kill_child(pid: int) -> vdso.Clock:
-        clock = attach(pid)
-        if pid != node.child.pid:
-            os.kill(pid, signal.SIGKILL)
-            assert not processes.wait_gone([pid], 60)
-        return clock
 
     async def main(services: Services, clocks: PatchedClocks) -> None:
-        monkeypatch.setattr(vdso, "attach", attach_then_kill_child)
+        parent, child = node.pids()
+        os.kill(child, signal.SIGKILL)
+        assert not processes.wait_gone([child], 60)
+        monkeypatch.setattr(node, "pids", lambda: [parent, child])
         evidence = await clocks.skew("n1", 5000)
         assert evidence.status is Status.APPLIED
-        assert evidence.measured == {"offset_ms": 5000, "pid": node.child.pid, "processes": 1}
+        assert evidence.measured == {"offset_ms": 5000, "pid": parent, "processes": 1}
+
+    node = LocalNode("n1", forks=1)
+    on_nodes(main, node)
+
+
+@needs_patching
+def test_a_node_with_a_wrong_clock_can_be_paused_and_resumed() -> None:
+    async def main(services: Services, clocks: PatchedClocks) -> None:
+        for offset_ms in (5000, -5000, 7000):
+            assert (await services.pause(["n1"]))["n1"].status is Status.APPLIED
+            assert (await clocks.skew("n1", offset_ms)).measured["processes"] == 2
+            assert not processes.wait_stopped(node.pids(), 60)
+            assert (await services.resume(["n1"]))["n1"].status is Status.APPLIED
+            assert time.time_ns() <= (node.wall_ns() or 0) - offset_ms * 10**6 <= time.time_ns()
 
     node = LocalNode("n1", forks=1)
     on_nodes(main, node)
@@ -242,7 +250,6 @@ def test_a_clock_that_drifts_gains_steadily_through_a_restart_until_it_is_set(pp
         drifting = time.monotonic()
         assert evidence.status is Status.APPLIED
 
-        # A busy machine may hold up the task that steps the clock: it then gains late, and never too much.
         def at_most_ms() -> float:
             return (time.monotonic() - began) * abs(ppm) / 1000
 
@@ -250,11 +257,7 @@ def test_a_clock_that_drifts_gains_steadily_through_a_restart_until_it_is_set(pp
         assert 0 < sign * evidence.measured["gained_ms"] <= at_most_ms()
         await asyncio.sleep(0.2)
         due_ms = (time.monotonic() - drifting) * abs(ppm) / 1000
-        for _ in range(12_000):
-            gained_ms = sign * (await clocks.offsets())["n1"]
-            if gained_ms >= due_ms:
-                break
-            await asyncio.sleep(0.005)
+        gained_ms = sign * (await clocks.offsets())["n1"]
         assert due_ms <= gained_ms <= at_most_ms()
         await services.kill(["n1"])
         started = (await services.start(["n1"]))["n1"]

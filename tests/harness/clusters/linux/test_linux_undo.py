@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import platform
 import signal
 import subprocess
 import sys
@@ -16,7 +17,6 @@ from prerequisites import needs_root, requires
 from splitbrain.harness.clusters.linux import cgroups, nft, processes, undo, vdso
 from splitbrain.harness.clusters.linux.identity import boot_id
 from splitbrain.harness.clusters.linux.undo import UndoLog, replay
-from splitbrain.harness.clusters.linux.vdso_self_test import self_test
 from splitbrain.harness.contracts.errors import ClusterError
 from tests.tiers import needs, unavailable
 
@@ -63,7 +63,7 @@ def test_a_helper_is_killed_and_nobody_who_has_its_number_now(log: UndoLog, chil
         undo.kill(2**22 + 1)
 
 
-@pytest.mark.skipif(self_test() is not None, reason=str(self_test()))
+@pytest.mark.skipif(platform.machine() != "x86_64", reason="the patch of earlier releases is x86-64 code")
 def test_a_patched_clock_is_true_again_byte_for_byte(log: UndoLog, child: subprocess.Popen[bytes]) -> None:
     log.add(undo.true_clock(child.pid))
     clock = vdso.attach(child.pid)

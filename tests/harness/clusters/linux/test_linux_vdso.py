@@ -1,8 +1,9 @@
-"""Patched clocks of real child processes. None of this needs root: a process may trace its children."""
+"""The clock patch of earlier releases, under its released names, on real child processes."""
 
 from __future__ import annotations
 
 import os
+import platform
 import subprocess
 import sys
 import time
@@ -11,15 +12,13 @@ from contextlib import closing, contextmanager
 
 import pytest
 from process_tree import children
+from splitbrain.harness.clusters.linux.vdso_image import CannotPatch, image_of, own_layout, plan
 
 from splitbrain.harness.clusters.linux import elf, processes, stub, vdso
-from splitbrain.harness.clusters.linux.vdso_image import CannotPatch, image_of, own_layout, plan
-from splitbrain.harness.clusters.linux.vdso_self_test import self_test
 
 SECOND = 10**9
 
-if (reason := self_test()) is not None and "x86-64" in reason:
-    pytest.skip(reason, allow_module_level=True)
+pytestmark = pytest.mark.skipif(sys.platform != "linux" or platform.machine() != "x86_64", reason="needs x86-64 Linux")
 
 # What a program may ask for the time, by C functions; commands come on standard input.
 CLOCK = """
@@ -81,10 +80,6 @@ def running(program: str) -> Iterator[Child]:
     with process:
         yield Child(process)
         process.kill()
-
-
-def test_the_self_test_passes_here() -> None:
-    assert self_test() is None
 
 
 def test_every_way_to_ask_for_the_time_is_shifted_and_monotonic_is_not() -> None:

@@ -6,23 +6,18 @@ from __future__ import annotations
 import os
 import platform
 import sys
-import time
 from dataclasses import dataclass
 from functools import cache
-from pathlib import Path
 
-from splitbrain.harness.clusters.linux import elf, processes, stub
+from splitbrain._compat.clocks import stub
+from splitbrain.harness.clusters.linux._clocks import elf
+from splitbrain.harness.clusters.linux._clocks.vdso import EXEC_LOOK_S as EXEC_LOOK_S
+from splitbrain.harness.clusters.linux._clocks.vdso import EXEC_LOOKS as EXEC_LOOKS
+from splitbrain.harness.clusters.linux._clocks.vdso import CannotPatch as CannotPatch
+from splitbrain.harness.clusters.linux._clocks.vdso import image_of as image_of
+from splitbrain.harness.clusters.linux._clocks.vdso import mapping as mapping
 
 JUMP_SIZE = 5
-
-EXEC_LOOKS = 25
-EXEC_LOOK_S = 0.002
-"""The interval between attempts to find a process's vDSO. The vDSO is briefly unmapped while a process executes a new
-program."""
-
-
-class CannotPatch(Exception):
-    """An error that explains why the clock of a process cannot be patched."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,46 +72,3 @@ def is_patched(image: bytes, layout: Layout) -> bool:
     """Returns whether a modified vDSO image contains splitbrain's clock patch."""
     code_at = layout.stub_at + stub.CODE_AT
     return image[layout.stub_at :].startswith(stub.MAGIC) and image[code_at:].startswith(layout.stub[stub.CODE_AT :])
-
-
-def mapping(pid: int) -> tuple[int, int]:
-    """Returns the start and end address of a process's vDSO. Raises ProcessLookupError or `CannotPatch`."""
-    for _ in range(EXEC_LOOKS):
-        found = _mapping(pid)
-        if found is not None:
-            return found
-        time.sleep(EXEC_LOOK_S)
-    raise CannotPatch(f"process {pid} has no vDSO")
-
-
-def _mapping(pid: int) -> tuple[int, int] | None:
-    try:
-        lines = Path(f"/proc/{pid}/maps").read_text(encoding="utf-8", errors="replace").splitlines()
-    except (FileNotFoundError, ProcessLookupError) as gone:
-        raise ProcessLookupError(pid) from gone
-    except PermissionError as refused:
-        raise CannotPatch(f"no ptrace access to process {pid}") from refused
-    if not lines and not processes.alive(pid):
-        raise ProcessLookupError(pid)  # a zombie has no memory
-    for line in lines:
-        words = line.split(maxsplit=5)
-        if words[-1] == "[vdso]":
-            start, end = words[0].split("-")
-            return int(start, 16), int(end, 16)
-    return None
-
-
-def image_of(pid: int) -> bytes:
-    """Returns the contents of a process's vDSO. Raises ProcessLookupError or `CannotPatch`."""
-    start, end = mapping(pid)
-    try:
-        with Path(f"/proc/{pid}/mem").open("rb", buffering=0) as memory:
-            memory.seek(start)
-            image = memory.read(end - start)
-    except FileNotFoundError as gone:
-        raise ProcessLookupError(pid) from gone
-    except PermissionError as refused:
-        raise CannotPatch(f"no ptrace access to process {pid}") from refused
-    if len(image) != end - start:
-        raise ProcessLookupError(pid)
-    return image

@@ -8,25 +8,34 @@ from __future__ import annotations
 
 import struct
 
+from splitbrain.harness.contracts import _arch
+
 _SECTION_DYNAMIC_SYMBOLS = 11
-_X86_64 = 62
 
 
 def symbols(image: bytes) -> dict[str, tuple[int, int]]:
     """Maps each defined dynamic symbol to its offset in the image and its size in bytes. Raises ValueError unless the
-    image is x86-64 ELF with a symbol table."""
+    image is ELF for this machine, with a symbol table."""
     try:
         return _symbols(image)
     except (struct.error, IndexError) as cut_short:
         raise ValueError("the ELF image is truncated") from cut_short
 
 
+def loaded_size(image: bytes) -> int:
+    """Returns the offset at which the segments of a valid image end. A running program uses nothing beyond it."""
+    (table,) = struct.unpack_from("<Q", image, 32)
+    size, count = struct.unpack_from("<HH", image, 54)
+    segments = [struct.unpack_from("<8xQ16xQ", image, table + i * size) for i in range(count)]
+    return max(int(offset + length) for offset, length in segments)
+
+
 def _symbols(image: bytes) -> dict[str, tuple[int, int]]:
     if image[:6] != b"\x7fELF\x02\x01":
         raise ValueError("not a 64-bit little-endian ELF image")
     (machine,) = struct.unpack_from("<H", image, 18)
-    if machine != _X86_64:
-        raise ValueError(f"the ELF image is for machine type {machine}, not for x86-64")
+    if _arch.HOST is None or machine != _arch.HOST.elf_machine:
+        raise ValueError(f"the ELF image is for machine type {machine}, not for {_arch.HOST_NAME}")
     (table,) = struct.unpack_from("<Q", image, 40)
     size, count = struct.unpack_from("<HH", image, 58)
     # From each section header: the type, offset, size, and index of the section's string table.

@@ -5,6 +5,9 @@ from __future__ import annotations
 import platform
 from dataclasses import dataclass
 
+from splitbrain.harness.contracts._arch import arm64, x86_64
+from splitbrain.harness.contracts._arch.abi import Abi
+
 
 @dataclass(frozen=True, slots=True)
 class Architecture:
@@ -14,6 +17,7 @@ class Architecture:
     - `kernel_name`, `image_name`: its names in `uname -m` on Linux, and in container images.
     - `elf_machine`: the machine type in the header of its ELF files.
     - `sleep_forever`: the machine code of a Linux program that never wakes.
+    - `abi`: its system calls and registers, and the machine code of clock faults.
     """
 
     name: str
@@ -21,6 +25,7 @@ class Architecture:
     image_name: str
     elf_machine: int
     sleep_forever: bytes
+    abi: Abi
 
 
 X86_64 = Architecture(
@@ -30,6 +35,7 @@ X86_64 = Architecture(
     elf_machine=62,
     # mov eax, 34 (pause); syscall; jmp to the start
     sleep_forever=bytes.fromhex("b822000000 0f05 ebf7"),
+    abi=x86_64.ABI,
 )
 ARM64 = Architecture(
     name="arm64",
@@ -38,6 +44,7 @@ ARM64 = Architecture(
     elf_machine=183,
     # mov x0..x3, 0; mov x8, 73 (ppoll); svc 0; b to the start
     sleep_forever=bytes.fromhex("000080d2 010080d2 020080d2 030080d2 280980d2 010000d4 faffff17"),
+    abi=arm64.ABI,
 )
 ALL = (X86_64, ARM64)
 

@@ -28,8 +28,8 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from splitbrain.harness.clusters.linux import processes, stub
-from splitbrain.harness.clusters.linux.vdso_image import (
+from splitbrain._compat.clocks import stub
+from splitbrain._compat.clocks.vdso_image import (
     JUMP_SIZE,
     CannotPatch,
     Layout,
@@ -38,6 +38,7 @@ from splitbrain.harness.clusters.linux.vdso_image import (
     mapping,
     own_layout,
 )
+from splitbrain.harness.clusters.linux import processes
 
 STOP_TIMEOUT_S = 2.0
 ATTEMPTS = 50

@@ -1,0 +1,166 @@
+"""The clock tracer on plain child processes. `tests/faults/test_clock_probe.py` compares whole clusters."""
+
+from __future__ import annotations
+
+import json
+import os
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from splitbrain.harness.clusters.docker import pause
+from splitbrain.harness.clusters.linux import processes
+from splitbrain.harness.clusters.linux._clocks import gate, vdso
+from splitbrain.harness.clusters.linux._clocks.handle import TracerHandle
+from splitbrain.harness.clusters.linux._clocks.self_test import self_test
+
+PROBE = str(Path(__file__).parents[3] / "faults" / "clock_probe" / "probe.py")
+PYTHON = (sys.executable, "-S")
+HOUR_S = 3600
+HOUR_NS = HOUR_S * 10**9
+
+
+class Child(subprocess.Popen[str]):
+    def __init__(self, *argv: str) -> None:
+        super().__init__(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1)
+
+    def ask(self, *words: Any) -> Any:
+        assert self.stdin and self.stdout
+        self.stdin.write(json.dumps(words) + "\n")
+        return json.loads(self.stdout.readline())
+
+
+Start = Callable[..., Child]
+
+
+@pytest.fixture
+def start() -> Iterator[Start]:
+    def started(*argv: str) -> Child:
+        child = stack.enter_context(Child(*argv))
+        stack.callback(child.kill)
+        return child
+
+    with ExitStack() as stack:
+        yield started
+
+
+@pytest.fixture
+def tracer(traceable: None) -> Iterator[TracerHandle]:
+    with closing(TracerHandle()) as made:
+        yield made
+
+
+def hours_ahead(shown_s: float) -> int:
+    return round((shown_s - time.time()) / HOUR_S)
+
+
+def assert_waits_end_on_time(probe: Child) -> None:
+    outcomes = probe.ask("end waits")
+    assert set(outcomes.values()) == {"on time"}, outcomes
+
+
+def test_the_self_test_passes(traceable: None) -> None:
+    assert self_test() is None
+
+
+def test_readings_and_waits_follow_the_clock(start: Start, tracer: TracerHandle) -> None:
+    probe = start(*PYTHON, PROBE)
+    tracer.adopt([probe.pid])
+    for hours in (5, -5):
+        assert tracer.set(hours * HOUR_NS) == ""
+        readings = probe.ask("readings")
+        assert {way: hours_ahead(shown) for way, shown in readings.items()} == dict.fromkeys(readings, hours)
+        probe.ask("begin waits", 0.05)
+        assert_waits_end_on_time(probe)
+    probe.ask("begin waits", HOUR_S)
+    tracer.set(0)
+    assert_waits_end_on_time(probe)
+    assert tracer.flaws() == []
+
+
+def test_waits_that_began_before_a_pause_and_the_first_fault_follow_a_step(start: Start, tracer: TracerHandle) -> None:
+    probe = start(*PYTHON, PROBE)
+    probe.ask("begin waits", HOUR_S, "posix_timer")
+    probe.send_signal(signal.SIGSTOP)
+    assert not processes.wait_stopped([probe.pid], 60)
+    probe.send_signal(signal.SIGCONT)
+    tracer.adopt([probe.pid])
+    tracer.set(2 * HOUR_NS)
+    assert_waits_end_on_time(probe)
+
+
+def test_a_change_of_rate_never_steps_back_or_ends_a_wait_early(start: Start, tracer: TracerHandle) -> None:
+    probe = start(*PYTHON, PROBE)
+    probe.ask("begin reading")
+    tracer.adopt([probe.pid])
+    for _ in range(100):
+        tracer.set(None, 900_000)
+        tracer.set(None, -900_000)
+    probe.ask("begin waits", 0.02)
+    assert_waits_end_on_time(probe)
+    assert probe.ask("backward steps") == 0
+
+
+BUSY = """
+import os, subprocess, sys, threading, time
+def churn():
+    while True:
+        thread = threading.Thread(target=subprocess.run, args=(["true"],))
+        thread.start()
+        thread.join()
+        for _ in range(500): time.time()
+for _ in range(2): threading.Thread(target=churn, daemon=True).start()
+for line in sys.stdin:
+    if "exec" in line:
+        threading.Thread(target=os.execvp, args=("date", ["date", "+%s"])).start()
+    else:
+        print(time.time(), flush=True)
+"""
+
+
+def test_a_process_is_adopted_while_it_starts_threads_and_programs(start: Start, tracer: TracerHandle) -> None:
+    tracer.set(HOUR_NS)
+    for _ in range(3):
+        busy = start(*PYTHON, "-c", BUSY)
+        assert hours_ahead(busy.ask()) == 0
+        tracer.adopt([busy.pid])
+        assert hours_ahead(busy.ask()) == 1
+        assert hours_ahead(busy.ask("exec")) == 1
+        assert busy.wait() == 0
+    assert tracer.flaws() == []
+
+
+def test_the_gate_holds_a_program_until_it_is_adopted(start: Start, tracer: TracerHandle, tmp_path: Path) -> None:
+    program = tmp_path / "gate"
+    program.write_bytes(pause.executable(vdso.host_abi().gate_code.code))
+    program.chmod(0o755)
+
+    def through_gate(*argv: str) -> Child:
+        _, *arguments = gate.command_line(argv, {"PATH": "/nowhere:/bin:/usr/bin"}, os.getpid())
+        child = start(str(program), *arguments)
+        gate.let_through(child.pid, tracer.adopt)
+        return child
+
+    tracer.set(HOUR_NS)
+    assert hours_ahead(int(through_gate("date", "+%s").communicate()[0])) == 1
+    assert through_gate("no-such-program").wait() == 127
+
+
+def test_a_program_that_cannot_follow_prevents_the_fault(start: Start, tracer: TracerHandle) -> None:
+    debugged, other = start("cat"), start("cat")
+    assert debugged.ask() == other.ask() == []
+    with closing(TracerHandle()) as debugger:
+        debugger.adopt([debugged.pid])
+        tracer.adopt([debugged.pid, other.pid])
+        assert tracer.set(HOUR_NS) == "the clock of 'cat' cannot be changed: another program traces it"
+        assert tracer.read([other.pid]) == {other.pid: 0}
+    assert debugged.wait() == -signal.SIGKILL, "no process outlives its tracer"
+    assert tracer.set(HOUR_NS) == ""
+    assert tracer.flaws() == []
