@@ -99,6 +99,8 @@
 //! | `{"do": "hits", "fault": "f4"}`, `disarm` | Returns the file at which each node was paused. `disarm` also removes the fault, but leaves the nodes paused. |
 //! | `{"do": "impair", "fault": "f3", "node": "n1", "kind": "slow", "delay_ms": 200}` | Injects a disk fault: `full`, `read-only`, `hang`, `slow`, or `error` with `"error": "EIO"`. A disk can have one fault at a time. |
 //! | `{"do": "repair", "fault": "f3"}` | Removes a disk fault. Returns `{"hits": 3}`, the number of affected calls. |
+//! | `{"do": "capacity", "nodes": {"db": 50}}` | Sets the number of requests that each node answers in a second; null removes the limit. Returns the nanoseconds for which each has been busy. From then on, replies are counted. See `engine::capacity`. |
+//! | `{"do": "traffic"}` | Returns `dependencies`, each with a `caller`, a `callee` and its `sent`, `answered`, `late` and `rejected` requests, and the `busy_ns` of each node with a capacity. All are objects whose keys are seconds since the wall-clock time `origin_ns`. |
 //! | `{"do": "reseed", "seed": 7}` | Derives all later random choices from this seed. |
 //! | `{"do": "take part"}` | Switches this connection from commands to Maelstrom messages (see below). |
 //! | `{"do": "lines"}` | Returns `{"sent": 12, "direct": 9, "leader": "n1", "unfinished": {"n1": "{..."}}`. `sent` counts the Maelstrom messages that involve no client, and `direct` counts the messages between nodes. `leader` is the likely leader, and `unfinished` holds unterminated output lines. |
@@ -132,6 +134,7 @@
 //! | `machine` | The reasons why the history on this host may differ from the history on other hosts. These reasons do not affect a replay on this host. |
 //! | `paths` | `{"n1": {"/usr/bin/etcd": "executed"}}`: the paths that each node `executed`, `read` or `examined`, whether or not they exist. |
 //! | `waits` | `{"found": [...], "omitted": 0}`: the waits of a second or more on TCP connections. Each has `node`, `pid`, `command`, `peer`, `port`, `is_caller`, `keepalive_s`, and the wall-clock times `since_ns` and `until_ns`. `awaited` is `connection`, `reply`, `data` or `room`. `limit` is `timeout` (with `timeout_ns`), `none`, `loop` or `loop-without-timer`. `peer_states` lists `[ns, state]`, where the state is `gone`, `unreachable`, `paused`, `not-reading` or `silent`. |
+//! | `traffic` | The result of the command `traffic`, for the first five minutes. |
 //! | `request_kinds` | `[{"caller", "callee", "request", "seen", "behaviours"}]`: the kinds of request that an order selected, and the behaviours that could apply to each. |
 //! | `programs` | `[{"name", "node", "pid", "alive", "status", "cpu_s"}]` |
 #![deny(clippy::undocumented_unsafe_blocks)]

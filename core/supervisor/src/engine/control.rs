@@ -60,6 +60,8 @@ impl Engine {
                 self.world.sweep_command(command)
             }
             "clock" => self.set_clock(command),
+            "capacity" => self.set_capacities(command),
+            "traffic" => Ok(self.report_traffic(u64::MAX)),
             "reseed" => {
                 self.reseed(command["seed"].as_u64().ok_or("seed: expected an integer")?);
                 Ok(json!({}))

@@ -15,6 +15,7 @@
 #![deny(non_snake_case)]
 
 mod arch;
+mod capacity;
 mod changes;
 mod clock;
 mod clock_jumps;
@@ -112,6 +113,7 @@ pub struct Engine {
     record: Record,
     inputs: inputs::Inputs,
     changes: changes::Changes,
+    capacities: capacity::Capacities,
     /// What each node has added to the host.
     growth: BTreeMap<usize, usage::Growth>,
     long_waits: long_waits::LongWaits,

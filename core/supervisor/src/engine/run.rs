@@ -200,6 +200,7 @@ impl Engine {
                 Event::ConnectFailure { socket, error } => self.world.fail_connect(socket, error),
                 Event::Tcp { socket, timer } => self.world.fire_tcp_timer(socket, timer),
                 Event::Disk => self.run_disks(),
+                Event::Cpu { node, due } => self.fire_cpu_event(node, due),
                 Event::Start(program) => self.launch(program),
                 Event::Command { client, line } => self.handle_command(client, &line),
             }
@@ -252,7 +253,7 @@ impl Engine {
                 };
                 interrupted
             }
-            Ok(Gone) => return false,
+            Ok(Gone | Suspended) => return false,
             decided => decided,
         };
         let result = match &outcome {

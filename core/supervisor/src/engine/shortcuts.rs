@@ -53,7 +53,7 @@ impl Engine {
 
     /// Sets the `BUFFERED` hint if `object` is the standard output of a Maelstrom program.
     pub(super) fn hint_if_output(&mut self, c: Caller, object: usize) {
-        if self.world.maelstrom_stdio(c.node).is_some_and(|(_, output)| output == object) {
+        if self.world.is_maelstrom_output(c.node, object) && !self.capacities.limits(c.node) {
             self.hint(c, object, BUFFERED);
         }
     }

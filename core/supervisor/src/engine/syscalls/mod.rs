@@ -33,6 +33,8 @@ pub enum Outcome {
     ExitGroup,
     /// The caller was killed.
     Gone,
+    /// The handler has paused the thread. The call is handled again when the thread resumes.
+    Suspended,
 }
 use Outcome::*;
 

@@ -34,6 +34,11 @@ pub enum Event {
     /// A disk has work to do at this time.
     #[allow(dead_code)]
     Disk,
+    /// The first job of a node's virtual CPU ends, unless the CPU has changed since.
+    Cpu {
+        node: usize,
+        due: u64,
+    },
     Start(crate::engine::zygote::Program),
     /// A control command arrives from a program.
     Command {

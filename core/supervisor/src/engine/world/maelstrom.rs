@@ -85,6 +85,9 @@ impl World {
     pub fn maelstrom_stdio(&self, node: usize) -> Option<(usize, usize)> {
         self.maelstrom.programs.get(&node).map(|stdio| (stdio.input, stdio.output))
     }
+    pub fn is_maelstrom_output(&self, node: usize, object: usize) -> bool {
+        self.maelstrom_stdio(node).is_some_and(|(_, output)| output == object)
+    }
     /// Returns the output that the node's program has written since its last newline, or `None` if there is none.
     pub fn unfinished_line(&self, node: usize) -> Option<&[u8]> {
         Some(&self.maelstrom.programs.get(&node)?.unfinished[..]).filter(|text| !text.is_empty())

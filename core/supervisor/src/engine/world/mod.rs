@@ -31,6 +31,7 @@ pub mod stream;
 pub mod tcp;
 pub mod terminal;
 mod topology;
+pub mod traffic;
 mod unix;
 
 use super::clock::Clock;
@@ -53,6 +54,7 @@ pub struct World {
     pub nodes: Vec<Node>,
     pub links: Links,
     dependencies: Dependencies,
+    pub traffic: traffic::Traffic,
     pub ports: Ports,
     /// The TCP sockets that are retransmitting, including those that have been closed.
     pub stalls: BTreeMap<usize, Stall>,
@@ -86,6 +88,7 @@ impl World {
             nodes,
             links,
             dependencies: Dependencies::default(),
+            traffic: Default::default(),
             ports: Ports::default(),
             stalls: BTreeMap::new(),
             fifos: Fifos::default(),

@@ -156,6 +156,9 @@ impl Engine {
             self.refused(c, feature);
             return Err(EOPNOTSUPP);
         }
+        if self.waits_for_cpu(c, object, &message.buffers) {
+            return Ok(Suspended);
+        }
         let sent =
             if is_datagram { self.send_datagram(c, object, message) } else { self.send_bytes(c, object, message) };
         self.wake();

@@ -64,6 +64,11 @@ impl World {
         self.dependencies.calls.is_command = is_command;
     }
 
+    /// Returns whether the current system call belongs to a command or a client program.
+    pub(in crate::engine::world) fn is_in_command(&self) -> bool {
+        self.dependencies.calls.is_command
+    }
+
     /// Notes that the client of `flow` has written something.
     pub(super) fn begin_call(&mut self, flow: Flow) {
         let (now, is_command) = (self.clock.now(), self.dependencies.calls.is_command);

@@ -51,6 +51,7 @@ pub struct Connection {
     /// The identity of the connection, unless it stays within a network namespace.
     pub(super) flow: Option<Flow>,
     pub(super) turn: Turn,
+    pub(super) conversation: super::traffic::Conversation,
     /// The time of a client's first write since it last received something.
     pub(super) call_began: Option<u64>,
     /// Whether a command made that write.
@@ -165,6 +166,7 @@ impl World {
         }
         stream.tcp.in_flight += bytes.len();
         stream.tcp.bytes_sent += bytes.len() as u64;
+        self.count_requests(object, to, &bytes);
         self.watch_write(object, to, &bytes);
         self.send(link, Packet::Data(Segment { from: object, to, bytes, is_end }));
     }
@@ -238,6 +240,7 @@ impl World {
 
     pub(super) fn close_tcp(&mut self, object: usize) {
         self.end_call(object, None);
+        self.count_failed_connection(object);
         let Some(stream) = self.find_stream(object) else { return };
         let link = (stream.socket.node, stream.tcp.remote_node);
         let resets = !stream.received.is_empty() || stream.socket.options.linger == (true, 0);
