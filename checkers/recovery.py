@@ -14,12 +14,14 @@ count as such requests. With `within`, the same holds once such a request was se
 
 A node that is down at the end of the run violates the claim, whether or not it has clients: it could not restart after
 a fault, or it exited after a fault and was not started again. A fault that was never healed prevents a pass.
+
+With `share`, one answer is not enough: see `checkers._liveness.served_share`.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from splitbrain.checkers._failures.failures import Failure, failures, stopping_fault
@@ -29,17 +31,18 @@ from splitbrain.checkers._liveness.heals import Stretch as Stretch
 from splitbrain.checkers._liveness.heals import measured_stretches
 from splitbrain.checkers._liveness.heals import stretches as stretches
 from splitbrain.checkers._liveness.interference import Interference
+from splitbrain.checkers._liveness.served_share import ServedShare, Untested
 from splitbrain.checkers._liveness.service_time import regular_answers
 from splitbrain.checkers.findings import at
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import Effect, FaultSpan, Status, load_end_ns, spans
 from splitbrain.harness.contracts.observations import NO_RECOVERY
-from splitbrain.harness.contracts.option_signatures import DURATION, OPERATION, Takes, declared
+from splitbrain.harness.contracts.option_signatures import DURATION, OPERATION, SHARE, Takes, declared
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._failures.crashes import crashes
-from splitbrain.harness.judging.answers import NO_NODE, Answers
+from splitbrain.harness.judging.answers import NO_NODE, Answers, client_answers
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -54,6 +57,8 @@ class Recovery:
     Args:
         within: time limit for answering after a heal, such as `5s`; by default, a node only has to answer eventually.
         of: the kind of operation that every node must answer, such as `write`; any kind by default.
+        share: the part of its service before the first fault, such as 0.9, that the system must reach again and keep
+            while the load goes on.
     """
 
     covered_by_invocations = True
@@ -65,8 +70,12 @@ class Recovery:
         *,
         within: Annotated[float | str | None, Takes(DURATION)] = None,
         of: Annotated[str | None, Takes(OPERATION)] = None,
+        share: Annotated[float | None, Takes(SHARE)] = None,
     ) -> None:
+        if share == 0:
+            raise UsageError("recovers: share must be above zero, such as 0.9")
         self.of = of
+        self.share = share
         self.within_s = None if within is None else duration_s(within)
         if self.within_s == 0:
             raise UsageError("recovers: within must be a duration above zero, such as 5s")
@@ -75,10 +84,24 @@ class Recovery:
         """Measures the recovery time after every heal.
 
         `stats` has `heals` (one object each), `measured`, `not_measured`, `worst_s`, `worst_node` and `worst_faults`.
-        `worst_s_by_f` has the longest time until any node served each kind of operation.
+        `worst_s_by_f` has the longest time until any node served each kind of operation. With the option `share`,
+        the statistic `share` has the times until that share was served.
         """
-        every = regular_answers(history)
         faults = [span for span in spans(history) if span.status is not Status.SKIPPED]
+        answered = self._first_answers(history, faults)
+        if self.share is None:
+            return answered
+        answers = client_answers(history).of(self.of) if self.of else client_answers(history)
+        down = [anomaly for anomaly in answered.anomalies if anomaly.details.get("down")]
+        try:
+            served = ServedShare(history, answers, faults, self.share, self.within_s).result()
+        except Untested as why:
+            return answered if down else Result(Verdict.INCONCLUSIVE, "recovers", (), answered.stats, str(why))
+        is_decided_by_nodes = down or (served.verdict is Verdict.PASS and answered.verdict is Verdict.FAIL)
+        return replace(answered if is_decided_by_nodes else served, stats={**answered.stats, "share": served.stats})
+
+    def _first_answers(self, history: History, faults: Sequence[FaultSpan]) -> Result:
+        every = regular_answers(history)
         within_ns = None if self.within_s is None else round(self.within_s * 1e9)
         asked = Asked(every, self.of, Interference(faults, every.nodes), load_end_ns(history))
         recoveries = [_recovery(asked, stretch, within_ns) for stretch in measured_stretches(faults, asked.load_end_ns)]

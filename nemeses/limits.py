@@ -16,6 +16,7 @@ from splitbrain.harness.contracts.cluster import Cluster, Limits
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection, Status
 from splitbrain.harness.contracts.nemesis import FaultImpact
+from splitbrain.harness.contracts.system import System
 from splitbrain.harness.contracts.units import size_bytes
 from splitbrain.nemeses import down
 from splitbrain.nemeses.targeted import Targeted
@@ -32,8 +33,11 @@ class Limit(Targeted):
     Suitable limits depend on the service and its load. If the service never reaches the limit, the fault is reported as
     `indeterminate`; choose a lower limit. With much less than 0.05 CPUs, real stores do not start in time.
 
+    In the simulator, a node with a `capacity` has one CPU, so `cpus: 0.1` leaves it a tenth of that capacity. Only
+    such nodes are affected.
+
     Args:
-        kinds: `memory`, `cpu` or both; both by default.
+        kinds: `memory`, `cpu` or both; both by default, but `cpu` if a node has a `capacity`.
         memory: memory limits to choose from, one or more sizes such as `64MB`; at least 1 MiB.
         cpus: CPU limits to choose from, one or more numbers of CPUs from 0.01 to 1024; 0.1 is a tenth of a CPU.
     """
@@ -59,6 +63,21 @@ class Limit(Targeted):
         self.needs = frozenset(self.kinds)
         self.memory = tuple(_size(one) for one in _several("memory", memory))
         self.cpus = tuple(options.number(own, "cpus", one, min=0.01, max=1024) for one in _several("cpus", cpus))
+        self._has_own_kinds = kinds is not None
+        self._limited: Sequence[str] = ()
+
+    def meet_system(self, system: System) -> None:
+        """Adapts to simulated capacities, which stand in for the capability `cpu`."""
+        limited = [node.name for node in system.nodes if node.capacity and not node.is_spared(self.family)]
+        if not limited:
+            return
+        if not self._has_own_kinds:
+            self.kinds = ("cpu",)
+        self.needs = frozenset(self.kinds) - {"cpu"}
+        for spec in self.victims.specs:
+            if not isinstance(spec, str) and set(spec) <= set(system.names) - set(limited):
+                raise UsageError(f"limits: {spec[0]} has no capacity to lower: add it to `capacity`")
+        self._limited = limited
 
     def draw(self, random: _random.Random) -> Mapping[str, Any]:
         kind = self.kinds[random.randrange(len(self.kinds))]
@@ -79,7 +98,8 @@ class Limit(Targeted):
         return FaultImpact(down=frozenset(resolve(draw, nodes))) if draw["kind"] == "memory" else FaultImpact()
 
     async def inject(self, cluster: Cluster, fault: Fault) -> Injection:
-        draw, nodes = fault.draw, resolve(fault.draw, cluster.nodes)
+        candidates = [node for node in cluster.nodes if node in self._limited] or cluster.nodes
+        draw, nodes = fault.draw, resolve(fault.draw, candidates)
         name = _AMOUNT[draw["kind"]]
         evidence = await _limits(cluster).limit(fault.id, nodes, **{name: draw[name]})
         return Injection({"nodes": nodes, name: draw[name]}, evidence)

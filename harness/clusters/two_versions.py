@@ -104,6 +104,11 @@ class TwoVersions:
         if isinstance(self._inner, FillsVolumes):
             await self._inner.fill_volumes(self.running(node), volumes)
 
+    def set_capacities(self, capacities: Mapping[str, float]) -> None:
+        """See `harness.contracts._abilities.capacity.ProvidesCapacity`."""
+        of_twins = {twin: capacities[node] for node, twin in self._twins.items() if node in capacities}
+        self._inner.set_capacities({**capacities, **of_twins})
+
     def upgraded(self, node: str) -> SystemNode | None:
         """See `harness.contracts._abilities.containers.KnowsVersions`."""
         is_new = self.running(node) != node or node in self._replaced

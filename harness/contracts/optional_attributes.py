@@ -121,6 +121,9 @@ class OfNemesis(_View):
     faults_max: int | None = None
     """The number of faults after which a rolling schedule ends."""
 
+    load_factor: float = 1.0
+    """The most by which a fault multiplies the rate of requests. The run gets as many more clients."""
+
 
 class OfChecker(_View):
     """The optional class attributes of a checker."""

@@ -227,6 +227,8 @@ class SystemNode:
       they are killed.
     - `ports`: the ports on which the node is declared to listen, if any are known.
     - `idle`: whether the node only waits for commands to be run on it.
+    - `capacity`: the number of requests that the node answers in a second, if that is limited.
+    - `restarts_unhealthy`: whether the node is restarted during the load if its health check keeps failing.
     """
 
     name: str
@@ -251,6 +253,8 @@ class SystemNode:
     stop_grace_s: float = 10.0
     ports: tuple[int, ...] = ()
     idle: bool = False
+    capacity: float | None = None
+    restarts_unhealthy: bool = False
 
     @property
     def names(self) -> tuple[str, ...]:

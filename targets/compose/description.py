@@ -10,6 +10,7 @@ from typing import Any
 from pydantic import ValidationError
 
 from splitbrain.harness.contracts.suggestions import listed, no_such
+from splitbrain.harness.running.planning._loads import capacity
 from splitbrain.harness.running.planning._reading import documents
 from splitbrain.harness.running.planning._reading.documents import Document
 from splitbrain.harness.running.planning._secrets import withholding
@@ -79,6 +80,10 @@ def of(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
     _check_names(chosen, project, document)
     images = service_images.of(project, chosen.images, folder)
     services = suite_planning.with_templates(project, planning.planned(project, images, chosen.one_shot))
+    try:
+        chosen.check_health((name, role_of(name)) for name, service in services.items() if not service.health)
+    except ValidationError as problem:
+        raise documents.explain(problem, document, Settings) from None
     described = {
         "folder": str(folder),
         "files": list(dict.fromkeys(str(one.resolve()) for one in (project.files[0], file))),
@@ -103,7 +108,9 @@ def of(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
         described["start_date"] = date
     described, origins = provenance.stored(described)
     kept = withheld(described, [*project.files, file])
-    target = {"name": _name(chosen, project, file, document), target_files.COMPOSE: kept}
+    name = _name(chosen, project, file, document)
+    capacity.origins_in_targets[name] = capacity.Origin.within(document)
+    target = {"name": name, target_files.COMPOSE: kept}
     return withholding.with_secrets(target, secret_mounts.of(services.values(), project.files[0].parent), origins)
 
 

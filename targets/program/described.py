@@ -29,6 +29,7 @@ from splitbrain.harness.contracts.suggestions import listed
 from splitbrain.harness.contracts.system import Command, Place, SetupStep, System, SystemNode
 from splitbrain.harness.contracts.target import Bug, CommandService, Trial
 from splitbrain.harness.contracts.workload import Workload
+from splitbrain.harness.running.planning._loads import capacity
 from splitbrain.harness.running.planning._reading import documents
 from splitbrain.targets.program import readiness, start_dates, suite
 from splitbrain.targets.program._api import tokens
@@ -149,6 +150,7 @@ class Described:
         except ValidationError as problem:
             raise documents.explain(problem, None, type(fields)) from None
         system = replace(system, nodes=tuple(map(self._completed_node, system.nodes)))
+        system = capacity.applied(fields.capacity or None, system)
         steps = [
             SetupStep(
                 system.select([step.node])[0] if step.node else system.serving[0],
@@ -172,6 +174,7 @@ class Described:
             spared=node.spared.union(*(fields.spare.get(name, ()) for name in names)),
             serves_clients=not names.isdisjoint(fields.clients) if fields.clients else node.serves_clients,
             start_timeout_s=fields.ready_timeout or node.start_timeout_s,
+            restarts_unhealthy=not {*names, capacity.ALL}.isdisjoint(fields.restart_unhealthy),
         )
 
     def placeholders(self, place: Place) -> Placeholders:
@@ -299,6 +302,7 @@ class Described:
         described = {name: installed_description(name) for name in plugins.names("nemeses")}
         faults = [name for name, one in described.items() if one.claimed_by_default and not one.on_request]
         faults += ["operator"] * bool(self._fields.operator) + ["upgrade"] * self._has_upgrade
+        faults += ["surge"] * (name == "recovers" and "share" in expect.options)
         return [
             Claim(promise.id or name, expect, workload, frozenset(promise.nemeses or faults))
             for workload in ([promise.workload] if promise.workload else able or self.workloads[:1])

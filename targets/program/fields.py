@@ -5,7 +5,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Annotated, Any, Literal, Self
 
 from pydantic import AfterValidator, BeforeValidator, Field, ValidationInfo, model_validator
@@ -17,6 +17,7 @@ from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.scalars import JsonText
 from splitbrain.harness.contracts.suggestions import did_you_mean, listed, no_such
 from splitbrain.harness.contracts.system import ALL_FAULTS
+from splitbrain.harness.running.planning._loads.capacity import ALL, Capacity
 from splitbrain.harness.running.planning._reading.documents import Location
 from splitbrain.harness.running.planning._reading.plugin_types import EXPECTATION
 from splitbrain.targets.program import result_paths, start_dates, templates
@@ -370,6 +371,8 @@ class TestFields(Strict):
     operator: OperatorEntries = {}
     membership: MembershipFields | None = None
     replica: Annotated[Replica | None, BeforeValidator(with_command)] = None
+    capacity: Capacity = {}
+    restart_unhealthy: Names = []
     recovery_time: Seconds | None = None
     max_delay: Seconds | None = None
     reuse_disks: bool = False
@@ -398,6 +401,8 @@ class TestFields(Strict):
         """Yields each mention of a role or a node in these fields, as `(location, name)`."""
         yield from ((("clients",), name) for name in self.clients)
         yield from ((("spare", name), name) for name in self.spare)
+        yield from ((("capacity", name), name) for name in self.capacity if name != ALL)
+        yield from ((("restart_unhealthy",), name) for name in self.restart_unhealthy if name != ALL)
         yield from ((("setup", place, "node"), step.node) for place, step in enumerate(self.setup) if step.node)
         yield from ((("test", place, "node"), entry.node) for place, entry in enumerate(self.test) if entry.node)
         operated = {key: one.node for key, one in self.operator.items() if one.node not in LEADERSHIP}
@@ -414,6 +419,12 @@ class TestFields(Strict):
             if name not in known:
                 hint = f"{did_you_mean(name, known)}expected one of {listed(known)}"
                 raise invalid(location, f"there is no role or node {name!r}: {hint}")
+
+    def check_health(self, unchecked: Iterable[tuple[str, str]]) -> None:
+        """Raises `ValidationError` if one of the `unchecked` nodes, given with its role, needs a health check."""
+        for name, role in unchecked:
+            if {name, role, ALL}.intersection(self.restart_unhealthy):
+                raise invalid(("restart_unhealthy",), f"{name} has no health check: add one, or leave the node out")
 
 
 class Fields(TestFields, NodeFields):
@@ -455,6 +466,7 @@ class Fields(TestFields, NodeFields):
         known = [*self.roles, *(node.name for node in nodes)]
         if self.roles or self.count:
             self.check_names(known)
+        self.check_health((node.name, node.role) for node in nodes if not node.fields.health)
         if isinstance(self.leader, str) and self.leader not in (node.name for node in nodes):
             example = f"such as {nodes[0].name}, or {{request: GET /leader}}"
             raise invalid(("leader",), f"write the name of a node, {example}, not {self.leader!r}")

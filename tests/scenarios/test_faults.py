@@ -66,8 +66,8 @@ FAULTS = {
     "upgrade": {},
     "corruption": {"targets": ["db"]},
 }
-NOT_IN_THIS_SYSTEM = {"limits", "membership"}
-"""The simulator has no resource limits, and only a replicated system has members (see the test of etcd)."""
+NOT_IN_THIS_SYSTEM = {"limits", "surge", "membership"}
+"""The system has no capacity, a scenario has no rate, and only a replicated system has members (see the etcd test)."""
 
 
 def test_the_table_of_faults_is_complete() -> None:

@@ -13,6 +13,8 @@ from pathlib import Path
 from types import FrameType
 from typing import Any, ClassVar, TypeVar
 
+from splitbrain.harness.clusters._capacity.limits import NO_CPU, SimulatedLimits
+from splitbrain.harness.clusters._capacity.stores import Cpus
 from splitbrain.harness.clusters.sim.clock import SimClocks
 from splitbrain.harness.clusters.sim.connection import SimConnection
 from splitbrain.harness.clusters.sim.cpu_watchdog import Pulse, Stuck
@@ -72,6 +74,7 @@ class SimCluster(Cluster):
     processes: SimProcesses
     clocks: SimClocks
     disks: SimDisks
+    limits: SimulatedLimits
 
     def __init__(
         self,
@@ -120,7 +123,8 @@ class SimCluster(Cluster):
             stream=streams.stream("net"),
         )
         self._wire(Link)
-        self.limits = None
+        self._cpus = Cpus(self._machines)
+        self.limits = SimulatedLimits(self._cpus.set_rates)
         self.files = None
         self.disks = SimDisks(self._machines)
         self.processes = SimProcesses(self._machines, self.disks.allowed_failure)
@@ -129,9 +133,7 @@ class SimCluster(Cluster):
     @classmethod
     def probe(cls) -> Mapping[str, str | None]:
         missing = dict.fromkeys(CAPABILITIES, "not supported by the simulator")
-        missing |= dict.fromkeys(
-            ("memory", "cpu"), "simulated nodes use no virtual CPU time and share one process's memory"
-        )
+        missing |= {"memory": "simulated nodes share one process's memory", "cpu": NO_CPU}
         missing["reject"] = "messages in the simulator have no connections that could be reset"
         missing |= dict.fromkeys(
             (*DISRUPTION_CAPABILITIES, EXCHANGES),
@@ -177,6 +179,14 @@ class SimCluster(Cluster):
     def enforce(self, quotas: Quotas) -> None:
         """See `harness.contracts.quotas.EnforcesQuotas`."""
         self._quotas = quotas
+
+    def set_capacities(self, capacities: Mapping[str, float]) -> None:
+        """See `harness.contracts._abilities.capacity.ProvidesCapacity`."""
+        self.limits.set_capacities(capacities)
+
+    def traffic(self) -> Mapping[str, Any]:
+        """See `harness.contracts._abilities.capacity.ProvidesCapacity`."""
+        return self._cpus.traffic()
 
     def state(self, node: str) -> str:
         """Returns `running`, `paused` or `killed`."""

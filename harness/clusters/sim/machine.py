@@ -20,6 +20,7 @@ from splitbrain.harness.contracts.system import Exit
 from splitbrain.harness.node import Body, Node
 
 if TYPE_CHECKING:
+    from splitbrain.harness.clusters._capacity.stores import Cpu
     from splitbrain.harness.clusters.sim.link import Link
 
 T = TypeVar("T")
@@ -87,6 +88,8 @@ class Process:
     # The `Host` interface
 
     def send(self, dest: str, body: Body) -> None:
+        if self._machine.cpu is not None and self.alive:
+            self._machine.cpu.note_sent(dest, body)
         link = self._links.get(dest)
         if link is not None:
             link.send(body)
@@ -119,7 +122,9 @@ class Process:
         killed."""
         loop = self.loop
         held = loop.held
-        if held is None:
+        if self._machine.cpu is not None:
+            self._machine.cpu.receive(self, source, body)
+        elif held is None:
             if self.node is not None:
                 loop.enter(self.node.receive, source, body)
         elif len(held) < HELD_MAX:
@@ -195,6 +200,7 @@ class Machine:
         self.lines: deque[str] = deque()
         self._logged = 0
         self.process: Process | None = None
+        self.cpu: Cpu | None = None
         self.incarnation = 0
         self.timers_s: Counter[float] = Counter()
         self.exits = [] if exits is None else exits

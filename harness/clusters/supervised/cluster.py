@@ -18,6 +18,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
 
+from splitbrain.harness.clusters._capacity.limits import NO_CPU, SimulatedLimits
 from splitbrain.harness.clusters.linux import dialing, logs, sdk_output
 from splitbrain.harness.clusters.linux.client_programs import FOLDER as CLIENTS
 from splitbrain.harness.clusters.linux.client_programs import ClientPrograms
@@ -31,9 +32,10 @@ from splitbrain.harness.clusters.supervised.control import Control
 from splitbrain.harness.clusters.supervised.disks import Disks
 from splitbrain.harness.clusters.supervised.layout import lay_out
 from splitbrain.harness.clusters.supervised.network import Network
-from splitbrain.harness.clusters.supervised.nodes import Node
+from splitbrain.harness.clusters.supervised.nodes import HARNESS, Node
 from splitbrain.harness.clusters.supervised.processes import Processes
 from splitbrain.harness.clusters.supervised.view import View, is_native
+from splitbrain.harness.contracts import dependencies
 from splitbrain.harness.contracts._abilities.volumes import Volumes
 from splitbrain.harness.contracts.cluster import CAPABILITIES, IMPAIRMENTS, Cluster, Connection
 from splitbrain.harness.contracts.dependencies import DISRUPTION_CAPABILITIES, EXCHANGES
@@ -51,9 +53,6 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.service import Deployable
 
 T = TypeVar("T")
-
-_SCARCE = ("memory", "cpu")
-"""The capabilities that are available only if each node has its own machine."""
 
 _CLEAN_SYNC_S_MAX = 0.001
 """The maximum duration of a sync when the file has no unsynced data.
@@ -138,7 +137,7 @@ class ProgramsCluster(Cluster):
         self.clocks = Clocks(control, self.nodes)
         self.disks = Disks(control, self.processes)
         self.files = DataFiles(self._nodes)
-        self.limits = None
+        self.limits: SimulatedLimits = SimulatedLimits(lambda rates: control.ask("capacity", nodes=rates))
 
     @classmethod
     def probe(cls) -> Mapping[str, str | None]:
@@ -147,7 +146,7 @@ class ProgramsCluster(Cluster):
     @classmethod
     def capabilities(cls) -> Mapping[str, str | None]:
         """Returns the part of `probe` that is the same on every machine."""
-        missing = dict.fromkeys(_SCARCE, "simulated programs share this machine's memory and use no virtual CPU time")
+        missing = {"memory": "simulated programs share this machine's memory", "cpu": NO_CPU}
         return dict.fromkeys((*CAPABILITIES, *DISRUPTION_CAPABILITIES, EXCHANGES, "aimed-faults")) | missing
 
     @classmethod
@@ -239,6 +238,17 @@ class ProgramsCluster(Cluster):
         _refilling.refill(images, node, places, volumes)
         for at in volumes:
             self._control.ask("replaced", path=str(places[at]))
+
+    def set_capacities(self, capacities: Mapping[str, float]) -> None:
+        """See `harness.contracts._abilities.capacity.ProvidesCapacity`."""
+        self.limits.set_capacities(capacities)
+
+    def traffic(self) -> Mapping[str, Any]:
+        """See `harness.contracts._abilities.capacity.ProvidesCapacity`."""
+        counts = self._control.ask("traffic")
+        for calls in counts["dependencies"]:
+            calls.update({end: dependencies.CLIENTS for end in ("caller", "callee") if calls[end] == HARNESS})
+        return {**counts, "origin_ns": counts["origin_ns"] - time.time_ns() + self.now()}
 
     def reseed(self, seed: int) -> None:
         """See `harness.contracts.cluster.Reseeds`."""

@@ -18,6 +18,9 @@ class LoadTraits:
     has_clients: ClassVar[bool] = True
     """Whether the harness's clients send the requests. If not, the load keeps its own pace, and cannot be probed."""
 
+    clients_per_request: ClassVar[int] = 1
+    """The number of clients that a hanging request keeps from sending, because their requests depend on it."""
+
     injects_faults: ClassVar[bool] = False
     """Whether the load may inject faults that the plan does not have."""
 

@@ -34,6 +34,8 @@ class Effect(StrEnum):
     """The node's wall clock is wrong."""
     OPERATES = "operates"
     """An operator command runs while the fault is injected."""
+    SURGES = "surges"
+    """The clients send more requests."""
 
 
 STOPPING = frozenset({Effect.RESTARTS, Effect.PAUSES, Effect.REMOVES})

@@ -151,6 +151,14 @@ class System:
         """
         return self.fault("sweep", callers=caller, callees=callee, containing=containing, behaviours=action)
 
+    def requests(self, caller: str, callee: str) -> int:
+        """Returns the number of requests that `caller` has sent to `callee` since the system started.
+
+        Both are nodes or roles, and the caller `clients` is the test itself. A failed attempt to connect counts too.
+        """
+        __tracebackhide__ = True
+        return int(self._call("count_requests", caller=str(caller), callee=str(callee)))
+
     def rounds(self, pause: float = 0.2) -> Iterator[int]:
         """Yields 0, 1, 2 and so on, with `pause` seconds in between, until the plan's `time` is up.
 

@@ -168,7 +168,7 @@ class _Life:
         async with background() as spawn:
             client = self._clients(in_force, spawn)
             journal = Journal(self.recorder, now, hide, -3 - len(injectors), on_event)  # after the nemeses below
-            monitors = Monitors(self.experiment, self.cluster, journal, spawn, epoch)
+            monitors = Monitors(self.experiment, self.cluster, journal, spawn, epoch, in_force)
             watchdog = Watchdog(self.cluster, in_force, now, restart=plan.watchdog, is_crash=monitors.exits.is_crash)
             stage = Stage(
                 self.experiment,

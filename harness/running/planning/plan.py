@@ -17,8 +17,11 @@ from pydantic import (
     BeforeValidator,
     Field,
     PlainSerializer,
+    PrivateAttr,
+    SerializerFunctionWrapHandler,
     ValidationError,
     field_validator,
+    model_serializer,
     model_validator,
 )
 
@@ -31,6 +34,7 @@ from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.quotas import Quotas
 from splitbrain.harness.contracts.units import format_size, size_bytes
 from splitbrain.harness.downloads.package import Package
+from splitbrain.harness.running.planning._loads.capacity import Capacity, Origin
 from splitbrain.harness.running.planning._reading import documents, earlier_plans, overriding
 from splitbrain.harness.running.planning._reading.plugin_types import CLUSTER, EXPECTATION, NEMESIS, TARGET, WORKLOAD
 from splitbrain.harness.running.planning._reading.spellings import name_and_options as name_and_options
@@ -114,6 +118,7 @@ class Plan(Strict):
     - `first_node`: the number in the first node's name. Programs written for Maelstrom may expect n0.
     - `names`: the node names of a target that names its own nodes. Set when the plan is resolved.
     - `regions`: the nodes or roles of each region, and the round trips between regions.
+    - `capacity`: the requests a second that each role or node answers in a simulation. It replaces the target's.
     - `arrivals`: `fixed` sends requests at times that do not depend on the target, and counts a request that finds no
       free client as unserved. With `adaptive`, a request waits for any free client. `sustained` adds temporary
       clients to a node whose own clients all hang.
@@ -146,6 +151,7 @@ class Plan(Strict):
     first_node: int = Field(1, ge=0, le=1)
     names: list[str] = []
     regions: _regions.Regions = {}
+    capacity: Capacity | None = None
     workload: Annotated[NamedPart, WORKLOAD] = PluginSpec(name="register")
     arrivals: Arrivals = "sustained"
     value_size: Size = 0
@@ -173,6 +179,12 @@ class Plan(Strict):
     infer_leader: bool = False
     reuse_disks: bool = False
     packages: list[Annotated[Package, PlainSerializer(Package.plain)]] = []
+    _capacity_origin: Origin = PrivateAttr(Origin())
+
+    @model_serializer(mode="wrap")
+    def _without_absent_capacity(self, serialize: SerializerFunctionWrapHandler) -> Any:
+        """Keeps the text of a plan without a capacity, by whose hash a gate recognizes its stored plans."""
+        return {name: value for name, value in serialize(self).items() if name != "capacity" or value is not None}
 
     @model_validator(mode="before")
     @classmethod
@@ -271,6 +283,8 @@ class Plan(Strict):
             entries.remember_lines(plan.script, document)
             if "nemeses" in overrides:
                 _check_overridden_script(plan)
+        if "capacity" not in overrides:
+            plan._capacity_origin = Origin.within(document)
         if "regions" not in overrides:
             _regions.remember_lines(plan.regions, document)
         return plan

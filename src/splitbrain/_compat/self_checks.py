@@ -9,6 +9,7 @@ from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.generators import Generator
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.running.execution._clients.guessed_client import until_rejected
+from splitbrain.harness.running.execution._faults.active_faults import InForce
 from splitbrain.harness.running.execution._faults.injector import FaultInjector
 from splitbrain.harness.running.execution._loads.commands.suite import SuiteRun
 from splitbrain.harness.running.execution._observing.monitors import Monitors
@@ -20,7 +21,7 @@ from splitbrain.harness.running.planning._resolving.experiment import Experiment
 class SelfChecks:
     def __init__(self, experiment: Experiment, cluster: Cluster, journal: Journal, spawn: Spawn, epoch_ns: int) -> None:
         self._is_load = experiment.plan.workload.name == WORKLOAD
-        self._monitors = Monitors(experiment, cluster, journal, spawn, epoch_ns)
+        self._monitors = Monitors(experiment, cluster, journal, spawn, epoch_ns, InForce(cluster.nodes))
         self._commands = SuiteRun(experiment, cluster, journal, self._monitors, is_load=self._is_load)
         self._experiment = experiment
         self.exits = self._monitors.exits

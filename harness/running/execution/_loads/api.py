@@ -38,6 +38,7 @@ _SETTING, _LEARNED = "api", "learned"
 
 class ApiLoad(ClientLoad):
     needs_preparation = True
+    clients_per_request = 3  # the clients of an episode
 
     @classmethod
     def lint(cls, experiment: Experiment) -> None:

@@ -13,6 +13,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from splitbrain.harness.contracts._load.arrivals import UNSERVED
+from splitbrain.harness.contracts._load.demand import Demand
 from splitbrain.harness.contracts.generators.context import NEVER, Context
 from splitbrain.harness.contracts.generators.protocol import Answer, Generator, Pending, node
 from splitbrain.harness.contracts.operation import Operation, Type
@@ -25,15 +26,19 @@ _REGULARS_PER_NODE = 2
 """Few clients have long sessions. Many would rarely return to a key, and so hide violations of session guarantees."""
 
 
-def fixed_arrivals(workload: Generator, *, rate: float, concurrency: int, nodes: int, streams: Streams) -> Generator:
+def fixed_arrivals(
+    workload: Generator, *, rate: float, concurrency: int, streams: Streams, demand: Demand
+) -> Generator:
     """Returns a generator that offers the operations of `workload` at fixed times, `rate` times a second.
 
-    Client thread i belongs to node `i % nodes`. An unserved request is returned as its failed completion.
+    The client threads take turns among the nodes of `demand`, whose surges shorten the slots. An unserved request is
+    returned as its failed completion.
     """
+    nodes = len(demand.nodes)
     is_even = concurrency % nodes == 0  # otherwise all take turns, so that each node's share suits its clients
     regulars = min(concurrency, _REGULARS_PER_NODE * nodes) if is_even else concurrency
     turns = streams.stream("arrivals").sample(range(regulars), regulars)
-    return _NotStarted(_Timetable(1e9 / rate, turns, concurrency, nodes, streams), workload)
+    return _NotStarted(_Timetable(1e9 / rate, turns, concurrency, nodes, streams, demand), workload)
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,6 +50,7 @@ class _Timetable:
     concurrency: int
     nodes: int
     streams: Streams
+    demand: Demand
 
     def offset_ns(self, number: int) -> int:
         return int((number + self.streams_now().stream(f"arrivals/{number}").random()) * self.slot_ns)
@@ -95,6 +101,8 @@ class _Arrivals(Generator):
     def update(self, ctx: Context, event: Operation) -> Generator:
         if (event.process or 0) < 0:
             return self
+        if event.type is Type.INVOKE:
+            self.timetable.demand.sent[event.node] += 1
         workload = self.workload.update(ctx.only(ctx.crew.clients), event)
         if workload is self.workload:
             return self
@@ -114,7 +122,10 @@ class _Arrivals(Generator):
             return request, None
         number = self.number + 1
         due_ns = self.start_ns + self.timetable.offset_ns(number)
-        return request, _Arrivals(self.timetable, self.start_ns, number, due_ns, workload, workload_ns)
+        gained_ns = round((due_ns - self.due_ns) * (1 - 1 / self.timetable.demand.factor))
+        return request, _Arrivals(
+            self.timetable, self.start_ns - gained_ns, number, due_ns - gained_ns, workload, workload_ns
+        )
 
     def _draw(self, ctx: Context, thread: int) -> tuple[Operation | None, Generator | None, int]:
         """Asks the workload for an operation of `thread`. Also returns the workload's next state and its clock."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 
+from splitbrain.harness.contracts._load.demand import demand_on
 from splitbrain.harness.contracts._load.traits import traits_of
 from splitbrain.harness.contracts.generators import Generator, clients, on
 from splitbrain.harness.contracts.operation import Operation
@@ -55,7 +56,8 @@ class ClientLoad(Load):
 
     def generator(self) -> Generator:
         operations = self._probes.remembering(self._experiment.workload.generator())
-        load = load_of(self._experiment, self.stage.injectors, self._recorder, operations, self.stand_ins)
+        demand = demand_on(self.stage.cluster)
+        load = load_of(self._experiment, self.stage.injectors, self._recorder, operations, self.stand_ins, demand)
         return until_rejected(load, self._experiment)
 
     def after_heal(self) -> list[Generator]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from splitbrain.harness.contracts._load.demand import Demand
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.generators import Generator, any, clients, concat, time_limit
 from splitbrain.harness.contracts.history import History
@@ -47,6 +48,7 @@ def load_of(
     recorded: Recorded,
     workload: Generator | None = None,
     stand_ins: StandIns | None = None,
+    demand: Demand | None = None,
 ) -> Generator:
     """Returns the generator of the load phase, which ends after the plan's `time` and any extension.
 
@@ -54,7 +56,8 @@ def load_of(
     """
     plan = experiment.plan
     faults = [_faults(experiment, injector) for injector in injectors]
-    load = any(_requests(experiment, injectors, workload or experiment.workload.generator(), stand_ins), *faults)
+    workload = workload or experiment.workload.generator()
+    load = any(_requests(experiment, injectors, workload, stand_ins, demand or Demand()), *faults)
     keys = OfWorkload(experiment.workload).keys_to_write
 
     def is_covered() -> bool:
@@ -64,13 +67,17 @@ def load_of(
 
 
 def _requests(
-    experiment: Experiment, injectors: Sequence[FaultInjector], workload: Generator, stand_ins: StandIns | None
+    experiment: Experiment,
+    injectors: Sequence[FaultInjector],
+    workload: Generator,
+    stand_ins: StandIns | None,
+    demand: Demand,
 ) -> Generator:
     """Returns the clients' operations. The timing of a fault may pause them, unless their arrivals are fixed."""
     plan = experiment.plan
     if rate := fixed_rate(plan, experiment.workload):
-        nodes, streams = len(experiment.system.serving), experiment.load_streams
-        return fixed_arrivals(workload, rate=rate, concurrency=plan.concurrency, nodes=nodes, streams=streams)
+        demand.nodes, streams = experiment.system.serving, experiment.load_streams
+        return fixed_arrivals(workload, rate=rate, concurrency=plan.concurrency, streams=streams, demand=demand)
     operations = clients(workload)
     if stand_ins:
         operations = StandingIn(stand_ins, operations)

@@ -19,9 +19,12 @@ from splitbrain.harness.contracts.observations import HEALTHY
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.system import SystemNode
+from splitbrain.harness.running.execution._faults.active_faults import InForce
 from splitbrain.harness.running.execution._loads.commands.generators import POLL_NS, Until
+from splitbrain.harness.running.execution._observing.capacities import Capacities
 from splitbrain.harness.running.execution._observing.exits import ExitObserver
 from splitbrain.harness.running.execution._observing.health import HealthObserver
+from splitbrain.harness.running.execution._observing.liveness import Liveness
 from splitbrain.harness.running.execution._observing.sdk_messages import POLL_S, SdkObserver
 from splitbrain.harness.running.execution._observing.watchdog import LOOK_S
 from splitbrain.harness.running.execution.background import Spawn
@@ -37,7 +40,9 @@ _FOREVER_S = 1e9
 class Monitors:
     """The observers of one run. `epoch_ns` is the start of the history on the cluster's clock."""
 
-    def __init__(self, experiment: Experiment, cluster: Cluster, journal: Journal, spawn: Spawn, epoch_ns: int) -> None:
+    def __init__(
+        self, experiment: Experiment, cluster: Cluster, journal: Journal, spawn: Spawn, epoch_ns: int, in_force: InForce
+    ) -> None:
         self._plan = plan = experiment.plan
         self._cluster = cluster
         self._changes = changes_of(cluster)
@@ -59,6 +64,9 @@ class Monitors:
             has_watchdog=plan.watchdog,
             restarting=[node for node in _restarting(experiment) if node not in watched],
         )
+        self._capacities = Capacities(experiment, cluster, journal, epoch_ns)
+        restarted = [node for node in experiment.system.nodes if node.restarts_unhealthy]
+        self._liveness = [Liveness(node, cluster, in_force, journal) for node in restarted]
         self._last_checks: Callable[[], Awaitable[None]] | None = None
         self._finishing: asyncio.Task[None] | None = None
 
@@ -90,7 +98,14 @@ class Monitors:
 
     async def follow(self, op: Operation) -> None:
         """Handles an operation of the harness's own thread, such as the start of a phase."""
-        if op.value == "end":
+        self._capacities.follow(op)
+        if op.value == "load":
+            for liveness in self._liveness:
+                self.spawn(liveness.watch())
+        elif op.value == "settle":
+            for liveness in self._liveness:
+                await liveness.end()
+        elif op.value == "end":
             await self.exits.look()
             if self.sdk is not None:
                 await self.sdk.look(last=True)

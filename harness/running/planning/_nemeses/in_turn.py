@@ -10,6 +10,7 @@ from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.faults import Evidence, Fault, Injection
 from splitbrain.harness.contracts.faults.description import FaultDescription, description_of
 from splitbrain.harness.contracts.nemesis import ChecksNodes, ChoosesLate, FaultImpact, MeetsTarget, Nemesis
+from splitbrain.harness.contracts.optional_attributes import OfNemesis
 from splitbrain.harness.contracts.target import Target
 
 TURN = "turn"
@@ -22,6 +23,7 @@ class InTurn:
     def __init__(self, nemeses: Sequence[Nemesis], order: Sequence[int]) -> None:
         self.family, self.interval_s = nemeses[0].family, nemeses[0].interval_s
         self.description = description_of(nemeses[0])
+        self.load_factor = max(OfNemesis(nemesis).load_factor for nemesis in nemeses)
         self._nemeses = nemeses
         self._order = order
 

@@ -34,7 +34,7 @@ from splitbrain.harness.contracts.versions import Successor, Upgrades
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.judging import judge
 from splitbrain.harness.judging._pass_rule.planned import Planned
-from splitbrain.harness.running.planning._loads import fixed_load, large_values
+from splitbrain.harness.running.planning._loads import capacity, fixed_load, large_values, open_load
 from splitbrain.harness.running.planning._loads.offer import Offer
 from splitbrain.harness.running.planning._loads.scenario.description import Scenario
 from splitbrain.harness.running.planning._nemeses import nemesis_packages
@@ -102,8 +102,8 @@ class Experiment:
 
     @property
     def system(self) -> System:
-        """The roles of the plan's nodes."""
-        return system_of(self.target, self.plan.node_names)
+        """The roles and capacities of the plan's nodes."""
+        return capacity.applied(self.plan.capacity, system_of(self.target, self.plan.node_names))
 
     @property
     def layout(self) -> Layout:
@@ -169,6 +169,7 @@ def resolve(plan: Plan) -> Experiment:
     _check_cluster(plan, target, offer.nodes_needed)
     with about("target"):
         system = system_of(target, plan.node_names)
+    system = _with_capacities(plan, system, found)
     layout = _layout(plan, system, found)
     if layout and isinstance(target, FollowsLayout):
         target = target.for_layout(layout, plan.target.options)
@@ -179,6 +180,7 @@ def resolve(plan: Plan) -> Experiment:
             raise UsageError(
                 f"{field}: {fault} does not match any nemesis of this plan; its nemeses are {listed(plan.families)}"
             )
+    keeps_clients = "concurrency" in plan.model_fields_set
     with about("workload"):
         plan, workload = _with_workload(plan, layout, system, found)
     with about("workload", "target"):
@@ -202,6 +204,10 @@ def resolve(plan: Plan) -> Experiment:
     with about("expect"):
         claims = claims_of(plan, target)
         judge.validate(claims, workload, checker_factory)
+    with about("arrivals", "workload"):
+        opened = open_load.opened(plan, workload, system, nemeses, claims, keeps_clients=keeps_clients)
+    if opened is not plan:  # the workload depends on the number of clients
+        return resolve(opened)
     load = (BranchingStreams if plan.branch else Streams)(plan.seed if plan.load_seed is None else plan.load_seed)
 
     def cluster(run_id: str) -> Cluster:
@@ -241,6 +247,16 @@ def _prepared(scenario: Scenario | None, target: Target) -> list[Nemesis]:
         if isinstance(nemesis, MeetsTarget):
             nemesis.meet(target)
     return nemeses
+
+
+def _with_capacities(plan: Plan, system: System, cluster: type[Cluster]) -> System:
+    """Checks and applies the capacities of the plan, or else those of its target."""
+    in_target = capacity.origins_in_targets.get(plan.target.name, capacity.Origin())
+    origin = in_target if plan.capacity is None else plan._capacity_origin
+    capacity.check_names(plan.capacity or {}, system, origin)
+    system = capacity.applied(plan.capacity, system)
+    capacity.check_cluster(system, cluster, plan.cluster.name, origin)
+    return system
 
 
 def _layout(plan: Plan, system: System, cluster: type[Cluster]) -> Layout:

@@ -29,6 +29,7 @@ from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.scalars import Numeral, Record
+from splitbrain.harness.running.planning._loads import capacity
 from splitbrain.harness.running.planning._loads.scenario import collecting
 from splitbrain.harness.running.planning._loads.scenario.description import SCENARIO
 from splitbrain.harness.running.planning._reading import documents, spellings
@@ -167,6 +168,7 @@ def _of_file(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
     name = fields.pop("name", file.stem)
     if not isinstance(name, str) or not name or name != Path(name).name:
         raise document.error(f"invalid name {name!r}; expected one like `kv`", ("name",))
+    capacity.origins_in_targets[name] = capacity.Origin.within(document)
     return {"name": name, PROGRAM: withheld(_checked(fields, file.parent, document), [file])}
 
 

@@ -213,6 +213,7 @@ class ScenarioLoad(Load):
             "stop_faults": self._stop_faults,
             "load_left_s": self._load_left_s,
             "run": self._services.run,
+            "count_requests": self._services.count_requests,
             "logs": self._services.logs,
         }
 

@@ -10,9 +10,12 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
+from splitbrain.harness.contracts._abilities.capacity import ProvidesCapacity
 from splitbrain.harness.contracts._abilities.containers import as_running
 from splitbrain.harness.contracts.cluster import Cluster, RunsCommands
-from splitbrain.harness.contracts.errors import NodeError, Unsupported
+from splitbrain.harness.contracts.dependencies import CLIENTS
+from splitbrain.harness.contracts.errors import NodeError, Unsupported, UsageError
+from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.contracts.system import Command, Finished, HealthCheck, SystemNode
 from splitbrain.harness.contracts.target import ReportsReadiness
 from splitbrain.harness.running.execution._observing.health import accepts
@@ -63,6 +66,20 @@ class Services:
         finished = await self._execute(node, Command(tuple(argv), timeout_s=timeout_s, log=_COMMAND_LOG))
         self.commands.append((began_ns, finished.status == 0))
         return asdict(finished)
+
+    async def count_requests(self, caller: str, callee: str) -> int:
+        if not isinstance(self._cluster, ProvidesCapacity):
+            raise Unsupported(f"cluster {self._cluster.name} does not count requests: use the cluster sim")
+        callers, callees = [CLIENTS] if caller == CLIENTS else self._select(caller), self._select(callee)
+        dependencies = self._cluster.traffic()["dependencies"]
+        chosen = (calls for calls in dependencies if calls["caller"] in callers and calls["callee"] in callees)
+        return sum(sum(calls["sent"].values()) for calls in chosen)
+
+    def _select(self, name: str) -> list[str]:
+        known = {*self._system.names, *filter(None, self._system.roles)}
+        if name not in known:
+            raise UsageError(no_such("role or node", name, known))
+        return self._system.select([name])
 
     async def logs(self, node: str) -> str:
         """Returns what the node's programs have logged so far."""

@@ -1,0 +1,80 @@
+"""The requests that clients offered in an interval, and those that were served. Each counts at its invocation."""
+
+from __future__ import annotations
+
+from array import array
+from itertools import accumulate, pairwise
+from statistics import median
+from typing import NamedTuple
+
+from splitbrain.harness.judging.answers import OPEN, Answers
+
+SECOND_NS = 1_000_000_000
+
+_GROWTH_MIN = 0.01
+"""The growth of the latency, in seconds a second, of a queue that gets 1 % more than it can serve."""
+
+_LATENCIES_MIN = 5
+"""The number of latencies without which a median says nothing."""
+
+
+class Interval(NamedTuple):
+    """The time `[start_ns, end_ns)` of a history."""
+
+    start_ns: int
+    end_ns: int
+
+    @property
+    def seconds(self) -> float:
+        return max(self.end_ns - self.start_ns, 0) / SECOND_NS
+
+    def parts(self, count: int) -> list[Interval]:
+        bounds = [self.start_ns + (self.end_ns - self.start_ns) * step // count for step in range(count + 1)]
+        return [Interval(*pair) for pair in pairwise(bounds)]
+
+    def __str__(self) -> str:
+        return f"from {self.start_ns / SECOND_NS:.0f} s to {self.end_ns / SECOND_NS:.0f} s"
+
+
+class Service:
+    """The counts of any interval of a history, each in logarithmic time."""
+
+    def __init__(self, answers: Answers) -> None:
+        self.answers = answers
+        last_ns = max(answers.completed_ns, default=0)
+        ends_ns = (last_ns if end_ns == OPEN else end_ns for end_ns in answers.completed_ns)
+        times = zip(answers.invoked_ns, ends_ns, strict=True)
+        self._latencies_s = array("d", (max(end_ns - start_ns, 0) / SECOND_NS for start_ns, end_ns in times))
+        self._waited_s = array("d", accumulate(self._latencies_s, initial=0.0))
+        self._served = array("q", accumulate(answers.served, initial=0))
+
+    def offered(self, interval: Interval) -> int:
+        return len(self.answers.between(*interval))
+
+    def served(self, interval: Interval) -> int:
+        rows = self.answers.between(*interval)
+        return self._served[rows.stop] - self._served[rows.start] if rows else 0
+
+    def waiting(self, interval: Interval) -> float:
+        """Returns the mean number of clients that were waiting for an answer."""
+        rows = self.answers.between(*interval)
+        return (self._waited_s[rows.stop] - self._waited_s[rows.start]) / interval.seconds if rows else 0.0
+
+    def before_fault(self, interval: Interval) -> Interval:
+        """Shortens an interval that ends with a fault, so that it has no request which that fault made fail."""
+        answers = self.answers
+        rows = answers.between(*interval)
+        hit = (row for row in rows if not answers.served[row] and answers.completed_ns[row] > interval.end_ns)
+        return Interval(interval.start_ns, next((answers.invoked_ns[row] for row in hit), interval.end_ns))
+
+    def growth(self, interval: Interval) -> str:
+        """Describes the latency if it grew throughout an interval, as behind a growing backlog. Else returns ""."""
+        medians_s = []
+        for part in interval.parts(4):
+            latencies_s = [self._latencies_s[row] for row in self.answers.between(*part) if self.answers.served[row]]
+            if len(latencies_s) < _LATENCIES_MIN:
+                return ""
+            medians_s.append(median(latencies_s))
+        if any(later - earlier < _GROWTH_MIN * interval.seconds / 4 for earlier, later in pairwise(medians_s)):
+            return ""
+        return f"the median latency grew steadily from {medians_s[0] * 1000:,.0f} ms to {medians_s[-1] * 1000:,.0f} ms"
