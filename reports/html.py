@@ -19,6 +19,7 @@ from splitbrain.harness.judging.answers import client_answers
 from splitbrain.harness.running._timeline.diagnosis.selection import Diagnosis
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.reports import figures, lanes
+from splitbrain.reports._overload import overload_charts
 from splitbrain.reports.affected_nodes import whom
 from splitbrain.reports.backdrop import OUTCOME_LOOKS, Backdrop
 from splitbrain.reports.clocks import clock_offsets
@@ -60,6 +61,7 @@ def report(run: RunData, *, embed_ops_max: int = OPS_MAX, embed_lines_max: int |
     counted = series(run.history, run.faults, answers=answers)
     back = Backdrop.of(counted, run.faults)
     charts = [figures.throughput(counted, back), figures.latency(counted, back), lanes.service(counted, back)]
+    charts[:0] = overload_charts(run, back)
     if reported := observed(run.history, back):
         charts.insert(0, reported)
     if run.faults:
