@@ -7,9 +7,10 @@ WRONG_LIST = "wrong-list"
 REVIVED_ITEM = "revived-item"
 LOST_UPDATE = "lost-update"
 PARTIAL_WRITE = "partial-write"
+SERVER_ERROR = "server-error"
 STALE_READ = "stale-read"
 
 LASTING = (LOST_ITEM, WRONG_LIST, REVIVED_ITEM, LOST_UPDATE, PARTIAL_WRITE)
 """The anomalies that remain after the system has settled. Even an eventually consistent system must avoid them."""
 
-ALL = (*LASTING, STALE_READ)
+ALL = (*LASTING, SERVER_ERROR, STALE_READ)

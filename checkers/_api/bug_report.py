@@ -6,8 +6,8 @@ import json
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
-from splitbrain.checkers._api.operations import LIST, error_of
-from splitbrain.checkers._api.violations import Violation
+from splitbrain.checkers._api.operations import LIST, error_of, is_abandoned
+from splitbrain.checkers._api.violation import Violation
 from splitbrain.checkers.collection import count
 from splitbrain.checkers.requests import Request
 from splitbrain.harness.contracts.checker import Anomaly
@@ -26,16 +26,24 @@ _FAULTS_SHOWN = 3
 def anomaly_of(history: History, faults: Sequence[FaultSpan], resource: str, found: Sequence[Violation]) -> Anomaly:
     """Returns one anomaly for the violations of one kind in a resource. It shows the one that was seen first."""
     violation = min(found, key=lambda violation: history[violation.shown_by.end].time)
-    proof = sorted({request.start: request for request in violation.proof}.values(), key=lambda request: request.start)
     items = count(len({violation.life.number for violation in found}), "item")
+    message = f"{violation.sentence} ({items}); {_need(history, faults, violation)}"
+    return quoting(history, violation.anomaly, resource, message, violation.proof, violation.life.number)
+
+
+def quoting(
+    history: History, anomaly: str, resource: str, message: str, proof: Sequence[Request], number: int = 0
+) -> Anomaly:
+    """Returns an anomaly that quotes its proof. A list in it is described by what it shows of the item `number`."""
+    proof = sorted({request.start: request for request in proof}.values(), key=lambda request: request.start)
     return Anomaly(
-        violation.anomaly,
-        f"{resource}: {violation.sentence} ({items}); {_need(history, faults, violation)}",
+        anomaly,
+        f"{resource}: {message}",
         tuple(sorted(op for request in proof for op in request.ops)),
         details={
-            "subject": f"{violation.anomaly} in {resource}",
+            "subject": f"{anomaly} in {resource}",
             "resource": resource,
-            "requests": [_line(history, request, violation.life.number) for request in proof],
+            "requests": [_line(history, request, number) for request in proof],
         },
     )
 
@@ -66,23 +74,30 @@ def _need(history: History, faults: Sequence[FaultSpan], violation: Violation) -
 def _line(history: History, request: Request, number: int) -> str:
     end = f"{history[request.end].time / 1e9:.3f}" if request.end >= 0 else "..."
     body = f" {_json(request.asked['body'])}" if "body" in request.asked else ""
+    if request.asked.get("first", {}).get("copies"):
+        body += " (the other fields as just read)"
+    if request.ok and "if_match" in request.got:
+        body += f" If-Match: {request.got['if_match']}"
     sent = f"{request.start_ns / 1e9:.3f}-{end} s {request.node}: {request.asked['request']}{body}"
     return f"{sent} -> {_answer(history, request, number)}" + (" (a new item)" if "control" in request.asked else "")
 
 
 def _answer(history: History, request: Request, number: int) -> str:
+    if is_abandoned(request):
+        return "no response (the client hung up)"
     if request.end < 0 or history[request.end].type is not Type.OK:
         error = error_of(history, request)
         if "status" not in error:
             return f"no response ({error.get('type', 'pending')})"
         return f"{error['status']} {' '.join(str(error.get('text', '')).split())[:_CHARS_MAX]}".rstrip()
     status = str(request.got.get("status", "ok"))
-    if request.f == LIST:
+    if request.f == LIST and number:
         times = request.got["items"].count(number)
         presence = {0: "without the item", 1: "with the item"}.get(times, f"with the item {times} times")
         pages = f" on {request.got['pages']} pages" if request.got["pages"] > 1 else ""
         return f"{status}, {count(len(request.got['items']), 'row')}{pages}, {presence}"
-    return f"{status} {_json(request.got['answer'])}" if request.got.get("answer") else status
+    answer = {**request.got.get("differs", {}), **request.got.get("answer", {})}
+    return f"{status} {_json(answer)}" if answer else status
 
 
 def _json(value: Any) -> str:

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Annotated, Any
 
 from splitbrain.checkers._api import anomalies, bug_report, deferred_writes, evidence
-from splitbrain.checkers._api.evidence import Extent
+from splitbrain.checkers._api.extent import PREREQUISITES, Extent
 from splitbrain.checkers._api.operations import CREATE, LIST, Usage, parse, shows_service
 from splitbrain.checkers._api.registers import Undecided
-from splitbrain.checkers._api.violations import Violation, Violations
+from splitbrain.checkers._api.server_errors import ServerErrors
+from splitbrain.checkers._api.violation import Violation
+from splitbrain.checkers._api.violations import Violations
 from splitbrain.checkers.requests import Request
 from splitbrain.harness.contracts._load.learning import OUTDATED
 from splitbrain.harness.contracts.checker import Budget, Result
@@ -34,7 +36,7 @@ _ACCEPTED = Kind(
     lambda value: isinstance(value, Mapping) and all(isinstance(names, list | tuple) for names in value.values()),
 )
 _EXTENT = Kind(
-    "left to the workload", lambda value: isinstance(value, Mapping) and value.keys() == vars(Extent()).keys()
+    "left to the workload", lambda value: isinstance(value, Mapping) and value.keys() <= vars(Extent()).keys()
 )
 
 
@@ -42,8 +44,8 @@ class Api:
     """The resources of an HTTP API keep their acknowledged creates, updates and deletes.
 
     The anomalies are `lost-item`, `wrong-list`, `revived-item`, `lost-update` and `partial-write`. They count only if
-    they remain after the system has settled. `stale-read` is a read that was wrong for a while. Each resource has at
-    most one anomaly of each kind.
+    they remain after the system has settled. `server-error` is the status 500 before any fault. `stale-read` is a read
+    that was wrong for a while. Each resource has at most one anomaly of each kind.
 
     Args:
         check: the anomalies to look for; all except `stale-read` by default.
@@ -55,13 +57,14 @@ class Api:
     def __init__(
         self,
         *,
-        check: Annotated[str | Sequence[str], Takes(_ANOMALIES)] = anomalies.LASTING,
+        check: Annotated[str | Sequence[str] | None, Takes(_ANOMALIES)] = None,
         accepted: Annotated[Mapping[str, Sequence[str]] | None, Takes(_ACCEPTED)] = None,
         extent: Annotated[Mapping[str, Any] | None, Takes(_EXTENT)] = None,
     ) -> None:
+        self._extent = Extent(**(extent or {}))
+        check = check or self._extent.usual_anomalies
         self._anomalies = (check,) if isinstance(check, str) else tuple(dict.fromkeys(check))
         self._accepted = accepted or {}
-        self._extent = Extent(**(extent or {}))
 
     def check(self, history: History, *, budget: Budget) -> Result:
         """Checks each resource. `stats` has `items`, `resources`, and the violating items of each anomaly."""
@@ -69,21 +72,32 @@ class Api:
         usages = parsed.usages
         faults = [fault for fault in spans(history) if fault.status is not Status.SKIPPED]
         judged = _judged(history, usages, faults, budget)
+        of_items = [anomaly for anomaly in self._anomalies if anomaly != anomalies.SERVER_ERROR]
         try:
-            found = {(anomaly, name): judged[name].of(anomaly) for anomaly in self._anomalies for name in judged}
+            found = {(anomaly, name): judged[name].of(anomaly) for anomaly in of_items for name in judged}
         except Undecided as problem:
             return Result(Verdict.INCONCLUSIVE, "api", why=str(problem))
-        accepted = [(anomaly, name) for anomaly, name in found if name in self._accepted.get(anomaly, ())]
-        remarks = [f"`allow` accepts {anomaly} in {name}" for anomaly, name in accepted if found[anomaly, name]]
+        errors = ServerErrors(history, faults)
+        failing = {
+            name: errors.unprovoked(usages[name]) for name in judged if anomalies.SERVER_ERROR in self._anomalies
+        }
+        occurring = [subject for subject in found if found[subject]]
+        occurring += [(anomalies.SERVER_ERROR, name) for name in failing if failing[name]]
+        accepted = [(anomaly, name) for anomaly, name in occurring if name in self._accepted.get(anomaly, ())]
+        remarks = [f"`allow` accepts {anomaly} in {name}" for anomaly, name in accepted]
         is_first_claim = anomalies.LOST_ITEM in self._anomalies  # facts about the whole run are stated once
         change = self._extent.change(parsed.digest)
         remarks += [change] if is_first_claim else []
         stats = self._stats(usages, found) | ({OUTDATED: change} if change else {})
+        stats |= {"server_error": sum(map(len, failing.values()))} if failing else {}
         found = {subject: violations for subject, violations in found.items() if subject not in accepted}
         reported = [
             bug_report.anomaly_of(history, faults, name, settled)
             for (_, name), violations in found.items()
             if (settled := [violation for violation in violations if violation.is_settled])
+        ]
+        reported += [
+            errors.anomaly(usages[name]) for name in self._bound(anomalies.SERVER_ERROR, failing) if failing[name]
         ]
         if reported:
             subjects = [anomaly.details["subject"] for anomaly in reported]
@@ -91,18 +105,28 @@ class Api:
         if gaps := list(self._gaps(history, usages, judged, found)):
             is_outage = any(map(_has_stopped, usages.values()))
             return Result(Verdict.INCONCLUSIVE, "api", (), stats, _joined(*_first(gaps), *remarks), is_outage)
-        shown = [self._tested(anomaly, usages, judged) for anomaly in self._anomalies]
-        share = self._extent.share(usages) if is_first_claim else ""
-        return Result(Verdict.PASS, "api", (), stats, _joined(*shown, share, *remarks))
+        shown = [part for anomaly in self._anomalies for part in self._tested(anomaly, usages, judged, errors)]
+        if is_first_claim:
+            shown += [self._extent.uncompared(usages), self._extent.share(usages)]
+        return Result(Verdict.PASS, "api", (), stats, _joined(*shown, *remarks))
 
-    def _tested(self, anomaly: str, usages: Mapping[str, Usage], judged: Mapping[str, Violations]) -> str:
-        names = [name for name in usages if name not in self._accepted.get(anomaly, ())]
-        omissions = self._omissions(anomaly)
+    def _bound(self, anomaly: str, names: Iterable[str]) -> list[str]:
+        """Returns those resources in which an anomaly is not accepted."""
+        return [name for name in names if name not in self._accepted.get(anomaly, ())]
+
+    def _tested(
+        self, anomaly: str, usages: Mapping[str, Usage], judged: Mapping[str, Violations], errors: ServerErrors
+    ) -> Iterator[str]:
+        names = self._bound(anomaly, usages)
+        exemptions = self._extent.exemptions(anomaly, names)
         if not any(self._extent.can_show(anomaly, name) for name in names):
-            return _joined(f"{anomaly} was checked for no resource of this run", omissions)
-        lives = [life for name in names for life in judged[name].lives]
-        lists = [listing for name in names for listing in _final_lists(usages[name])]
-        return _joined(evidence.tested(anomaly, lives, lists), omissions)
+            yield "" if exemptions else f"{anomaly} was checked for no resource of this run"
+        elif anomaly == anomalies.SERVER_ERROR:
+            yield errors.tested([usages[name] for name in names])
+        else:
+            lives = [life for name in names for life in judged[name].lives]
+            yield evidence.tested(anomaly, lives, [one for name in names for one in _final_lists(usages[name])])
+        yield from (exemptions, self._omissions(anomaly))
 
     def _omissions(self, anomaly: str) -> str:
         return self._extent.omissions(anomaly, self._accepted.get(anomaly, ()))
@@ -111,13 +135,36 @@ class Api:
         """Yields the anomalies that no run can show. Among several, one that the API cannot have needs no check."""
         known = self._extent.functions
         for anomaly in self._anomalies:
-            if not known or any(self._extent.can_show(anomaly, name) for name in known):
+            if not known or any(self._extent.applies(anomaly, name) for name in known):
                 continue
-            lack = f"no resource has a usable {evidence.NEEDED[anomaly]}"
+            lack = f"no resource has {PREREQUISITES[anomaly]}"
             if omissions := self._omissions(anomaly):
                 yield f"{lack}: {omissions}. Repair the service and learn again, correct that file, or use `allow`"
             elif len(self._anomalies) == 1:
                 yield f"{lack}, so {anomaly} cannot be checked"
+
+    def _suspicions(self, usages: Mapping[str, Usage]) -> Iterator[str]:
+        for anomaly in self._anomalies:
+            suspected = self._extent.suspected.get(anomaly, {})
+            for name in self._bound(anomaly, (name for name in usages if name in suspected)):
+                yield (
+                    f"{name}: learning suspected {anomaly}, because {suspected[name]}. Repair the service and learn "
+                    f"again; if it is meant to do that, delete the note in {self._extent.file}"
+                )
+
+    def _unexercised(self, usages: Mapping[str, Usage], judged: Mapping[str, Violations]) -> Iterator[str]:
+        extent = self._extent
+        if extent.is_legacy:
+            lives = [life for name in judged if name in extent.concurrent for life in judged[name].lives]
+            if lives and anomalies.LOST_UPDATE in self._anomalies:
+                yield evidence.unexercised(anomalies.LOST_UPDATE, lives, ())
+        for anomaly in self._anomalies:
+            if extent.is_legacy and anomaly != anomalies.WRONG_LIST:
+                continue
+            for name in self._bound(anomaly, usages):
+                applies = name in extent.functions and extent.applies(anomaly, name)
+                if applies and (why := evidence.unexercised(anomaly, judged[name].lives, _final_lists(usages[name]))):
+                    yield f"{name}: {why}"
 
     def _gaps(
         self,
@@ -131,6 +178,7 @@ class Api:
         if lockout := evidence.lockout(history, usages.values()):
             yield lockout
             return  # it causes all other gaps
+        yield from self._suspicions(usages)
         yield from self._impossible_checks()
         for name, usage in usages.items():
             functions = self._extent.functions.get(name, (CREATE,))
@@ -140,14 +188,12 @@ class Api:
         for (_, name), violations in unsettled.items():
             if fields := sorted({violation.unseen_field for violation in violations} - {""}):
                 yield (
-                    f"{name}: no read has ever shown a written value of {', '.join(fields)}. Either the name, `update` "
-                    f"or `reads` is wrong in the learned file, or the service ignores the update"
+                    f"{name}: no read has ever shown a written value of {', '.join(fields)}. Either its entry in the "
+                    "learned file is wrong, or the service ignores the value"
                 )
             elif violations:
                 yield f"{name}: perhaps {violations[0].sentence}, but the audit could not confirm that"
-        concurrent = [life for name in judged if name in self._extent.concurrent for life in judged[name].lives]
-        if anomalies.LOST_UPDATE in self._anomalies and concurrent and not evidence.concurrent_updates(concurrent):
-            yield "no two updates of an item overlapped: raise --time or --concurrency"
+        yield from filter(None, self._unexercised(usages, judged))
 
     def _stats(
         self, usages: Mapping[str, Usage], found: Mapping[tuple[str, str], Sequence[Violation]]

@@ -12,14 +12,14 @@ from splitbrain.checkers.requests import NEVER_NS, Request
 from splitbrain.harness.contracts.faults import FaultSpan
 from splitbrain.harness.contracts.operation import Type
 
-_ACCEPTED = 202
+ACCEPTED = 202
 
 
 def withdraw(life: Life, faults: Sequence[FaultSpan]) -> None:
     """Makes those writes of an item indeterminate that a fault may have discarded."""
     for writes in (life.creates, life.updates, life.deletes):
         for position, write in enumerate(writes):
-            if write.ok and write.got.get("status") == _ACCEPTED and _was_at_risk(life, write, faults):
+            if write.ok and write.got.get("status") == ACCEPTED and _was_at_risk(life, write, faults):
                 writes[position] = write._replace(outcome=Type.INFO, end_ns=NEVER_NS)
 
 

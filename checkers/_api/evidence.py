@@ -1,21 +1,18 @@
-"""What a pass needs, and how much of the API it covers."""
+"""What a pass needs, and what it has shown."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Collection, Iterator, Sequence
 from itertools import permutations
 from typing import TYPE_CHECKING
 
 from splitbrain.checkers._api import anomalies
 from splitbrain.checkers._api.operations import (
     CREATE,
-    DELETE,
-    LIST,
-    UPDATE,
     Life,
     Usage,
     error_of,
+    is_abandoned,
     overlap,
     shows_service,
 )
@@ -25,63 +22,7 @@ from splitbrain.checkers.requests import Request
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
-NEEDED = {anomalies.WRONG_LIST: LIST, anomalies.REVIVED_ITEM: DELETE, anomalies.LOST_UPDATE: UPDATE}
-"""The kind of operation without which a resource cannot show an anomaly."""
-
-_NAMES_SHOWN = 3
 _UNAUTHORIZED = (401, 403)
-
-
-@dataclass(frozen=True)
-class Extent:
-    """What was learned of an API, and the size of its description.
-
-    `functions` has the kinds of operation of each resource, and `writes` its writing operations in the description.
-    `concurrent` lists the resources with several fields. `unchecked` has, for each anomaly, the resources in which a
-    failed experiment keeps it from being looked for.
-    """
-
-    functions: Mapping[str, Sequence[str]] = field(default_factory=dict)
-    writes: Mapping[str, Sequence[str]] = field(default_factory=dict)
-    concurrent: Sequence[str] = ()
-    unchecked: Mapping[str, Sequence[str]] = field(default_factory=dict)
-    candidates: int = 0
-    operations: int = 0
-    digest: str = ""
-    file: str = ""
-
-    def operations_of(self, names: Collection[str]) -> int:
-        return len({write for name in names for write in self.writes.get(name, ())})
-
-    def share(self, names: Collection[str]) -> str:
-        """Returns how much of the API the resources of a run are."""
-        if not self.candidates:
-            return ""
-        unreached = len(self.functions) - len(names)
-        rest = f" ({unreached} more were learned, but not reached)" if unreached > 0 else ""
-        return f"the run covers {self.reach(names, rest)}"
-
-    def reach(self, names: Collection[str], remark: str = "") -> str:
-        resources = f"{len(names)} of {count(self.candidates, 'resource')}{remark}"
-        return f"{resources} and {self.operations_of(names)} of {count(self.operations, 'writing operation')}"
-
-    def can_show(self, anomaly: str, name: str) -> bool:
-        return anomaly not in NEEDED or name not in self.functions or NEEDED[anomaly] in self.functions[name]
-
-    def omissions(self, anomaly: str, accepted: Collection[str]) -> str:
-        """Names the resources in which a failed experiment hides an anomaly that is not accepted there."""
-        names = [name for name in self.unchecked.get(anomaly, ()) if name not in accepted]
-        if not names:
-            return ""
-        shown = ", ".join(f"part of {name}" if self.can_show(anomaly, name) else name for name in names[:_NAMES_SHOWN])
-        more = f" and {len(names) - _NAMES_SHOWN} more" if names[_NAMES_SHOWN:] else ""
-        return f"{anomaly} was not checked for {shown}{more}, which failed while learning (see `notes` in {self.file})"
-
-    def change(self, digest: str | None) -> str:
-        """Returns what to do if the service's description is not the one that was learned."""
-        if not digest or not self.digest or digest == self.digest:
-            return ""
-        return f"the description has changed: to learn again and keep your corrections, delete `digest` in {self.file}"
 
 
 def gaps(history: History, usage: Usage, functions: Sequence[str]) -> Iterator[str]:
@@ -99,6 +40,27 @@ def gaps(history: History, usage: Usage, functions: Sequence[str]) -> Iterator[s
         yield f"no item of {usage.name} was read after the load"
     if unread := [life.audits[-1] for life in audited if not life.audits[-1].ok]:
         yield f"{count(len(unread), 'item')} of {usage.name} could not be read in the end{_last_error(history, unread)}"
+
+
+def unexercised(anomaly: str, lives: Sequence[Life], lists: Sequence[Request]) -> str:
+    """Returns why a run has not put one resource to the test for an anomaly, if it has not."""
+    if anomaly == anomalies.LOST_UPDATE and not concurrent_updates(lives):
+        return "no two updates of an item overlapped: raise --time or --concurrency"
+    if anomaly == anomalies.PARTIAL_WRITE and not any(life.interrupted and _is_examined(life, lists) for life in lives):
+        return "no interrupted create or delete could be examined: raise --time, or add faults"
+    if anomaly == anomalies.WRONG_LIST and (omitted := sum(_is_cut_off(life, lists) for life in lives)):
+        return (
+            f"the list omits {count(omitted, 'item')}, but may have reached a limit: "
+            "add its `paging` to the learned file, or lower --time"
+        )
+    return ""
+
+
+def _is_cut_off(life: Life, lists: Sequence[Request]) -> bool:
+    if not life.is_acknowledged or life.deletes:
+        return False
+    later = [listing for listing in _lists_of(life, lists) if listing.start > life.creates[-1].end]
+    return any(not listing.got["complete"] and life.number not in listing.got["items"] for listing in later)
 
 
 def lockout(history: History, usages: Collection[Usage]) -> str:
@@ -145,16 +107,19 @@ def tested(anomaly: str, lives: Sequence[Life], lists: Sequence[Request]) -> str
     """Returns what a run without the anomaly has shown."""
     if anomaly == anomalies.LOST_ITEM:
         audited = sum(life.is_acknowledged and _is_examined(life, lists) for life in lives)
-        return f"{count(audited, 'acknowledged item')}, none lost"
+        compared = sum(
+            any(read.ok and read.got["found"] and "expects" in read.asked for read in life.audits) for life in lives
+        )
+        content = f", {compared} compared with their creates" if compared else ""
+        return f"{count(audited, 'acknowledged item')}, none lost{content}"
     if anomaly == anomalies.REVIVED_ITEM:
         return f"{count(sum(life.is_deleted for life in lives), 'deleted item')}, none came back"
     if anomaly == anomalies.WRONG_LIST:
-        cut = sum(not listing.got["complete"] for listing in lists)
-        limit = f" ({cut} may have been cut off, and so cannot show that an item is missing)" if cut else ""
-        return f"{count(len(lists), 'final list')} showed each item once, and no deleted one{limit}"
+        return f"{count(len(lists), 'final list')} showed each item once, and no deleted one"
     if anomaly == anomalies.LOST_UPDATE:
         updates = count(sum(update.ok for life in lives for update in life.updates), "acknowledged update")
-        return f"{updates}, none lost; updates overlapped on {count(concurrent_updates(lives), 'item')}"
+        overlaps = concurrent_updates(lives)
+        return f"{updates}, none lost" + (f"; updates overlapped on {count(overlaps, 'item')}" if overlaps else "")
     if anomaly == anomalies.PARTIAL_WRITE:
         return _interruptions([life for life in lives if life.interrupted], lists)
     return f"{count(sum(len(life.reads) for life in lives), 'read')}, none outdated"
@@ -165,10 +130,17 @@ def _interruptions(lives: Sequence[Life], lists: Sequence[Request]) -> str:
         return "no create or delete was interrupted"
     examined = sum(_is_examined(life, lists) for life in lives)
     rest = f" ({len(lives) - examined} more could be neither read nor listed)" if examined < len(lives) else ""
-    return f"{count(examined, 'interrupted write')} left nothing half done{rest}"
+    abandoned = sum(any(map(is_abandoned, (*life.creates, *life.deletes))) for life in lives)
+    cause = f"; the client interrupted {abandoned} by hanging up" if abandoned else ""
+    return f"{count(examined, 'interrupted write')} left nothing half done{rest}{cause}"
 
 
 def _is_examined(life: Life, lists: Sequence[Request]) -> bool:
     """Returns whether the audit saw if an item exists. One whose create got no response may have no address."""
-    own = (listing for listing in lists if (listing.key, listing.asked.get("parents")) == (life.resource, life.parents))
-    return any(read.ok for read in life.audits) or any(listing.got["complete"] for listing in own)
+    return any(read.ok for read in life.audits) or any(listing.got["complete"] for listing in _lists_of(life, lists))
+
+
+def _lists_of(life: Life, lists: Sequence[Request]) -> list[Request]:
+    return [
+        listing for listing in lists if (listing.key, listing.asked.get("parents")) == (life.resource, life.parents)
+    ]

@@ -7,8 +7,12 @@ A successful completion adds the `status`. The other fields depend on the operat
     create   parents                    values: the parts of the response that later requests use
     update   field, writes
     delete
-    read                                found; fields: for each field, the `writes` that it shows; answer
-    list     parents, item (optional)   items, pages, complete
+    read     expects (optional)         found; fields: for each field, the `writes` that it shows; answer;
+                                        differs: what it shows at the places where it contradicts `expects`
+    list     parents, item (optional)   items, pages, complete; rows: their number, if there is no paging
+
+An update or a delete with `first` begins with that read. During a write with `hangs_up_s`, the client closes the
+connection. That is no failure of the service, so the operation succeeds, but it is `abandoned` and has no status.
 
 `parents` lists the numbers of the items under which an item is created or listed. A write that was sent but not
 acknowledged is indeterminate, whatever its status.
@@ -26,7 +30,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
-from splitbrain.checkers.requests import Request, requests
+from splitbrain.checkers.requests import NEVER_NS, Request, requests
 from splitbrain.harness.contracts.operation import Type
 
 if TYPE_CHECKING:
@@ -37,7 +41,7 @@ CREATE, UPDATE, DELETE, READ, LIST = FUNCTIONS = ("create", "update", "delete", 
 DESCRIPTION = "description"
 """The key of the read that fetches the service's description. Its completion has the `digest`."""
 
-CONFIRM = "confirm"
+CONFIRM, ABANDONED = "confirm", "abandoned"
 
 
 def key_of(resource: str, number: int) -> str:
@@ -104,6 +108,8 @@ def parse(history: History) -> Parsed:
     parsed = Parsed()
     for request in requests(history, *FUNCTIONS):
         _check(request)
+        if request.ok and ABANDONED in request.got:
+            request = request._replace(outcome=Type.INFO, end_ns=NEVER_NS)
         if request.key == DESCRIPTION:
             parsed.digest = request.got.get("digest") if request.ok else parsed.digest
             continue
@@ -116,7 +122,15 @@ def parse(history: History) -> Parsed:
             _add(usage, int(number), request)
         elif request.ok:
             usage.lists.append(request)
+    for usage in parsed.usages.values():
+        longest = max((listing.got.get("rows", 0) for listing in usage.lists), default=0)
+        usage.lists = [one._replace(got={**one.got, "complete": is_whole(one.got, longest)}) for one in usage.lists]
     return parsed
+
+
+def is_whole(result: Mapping[str, Any], longest: int) -> bool:
+    """Returns whether the end of a list was seen. No limit has cut a list that is shorter than the `longest`."""
+    return bool(result["complete"] or result.get("rows", longest) < longest)
 
 
 _REQUIRED = {UPDATE: ("field", "writes")}
@@ -152,6 +166,10 @@ def error_of(history: History, request: Request) -> Mapping[str, Any]:
     """Returns the error of an operation. It has a `status` if the server answered."""
     error = history[request.end].error if request.end >= 0 and request.outcome is not Type.OK else None
     return error if isinstance(error, Mapping) else {}
+
+
+def is_abandoned(request: Request) -> bool:
+    return isinstance(request.got, Mapping) and ABANDONED in request.got
 
 
 def shows_service(request: Request) -> bool:

@@ -9,8 +9,9 @@ from __future__ import annotations
 from itertools import pairwise
 from typing import TYPE_CHECKING
 
+from splitbrain.checkers._api.deferred_writes import ACCEPTED
 from splitbrain.checkers._api.operations import Life, Usage, error_of
-from splitbrain.checkers.requests import Request
+from splitbrain.checkers.requests import NEVER_NS, Request
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -48,5 +49,7 @@ def _address(life: Life) -> str:
 
 def _end_ns(history: History, write: Request) -> int:
     """A server that has refused a write as the client's error is done with it. Any other may still be pending."""
+    if write.ok and write.got.get("status") == ACCEPTED:
+        return NEVER_NS
     is_refused = 400 <= error_of(history, write).get("status", 0) < 500
     return history[write.end].time if is_refused else write.end_ns

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 from splitbrain.checkers._api import anomalies
+from splitbrain.checkers._api.content import damaged
 from splitbrain.checkers._api.operations import CONFIRM, LIST, Life, Usage, error_of, overlap
 from splitbrain.checkers._api.registers import Access, Register, contradicted
 from splitbrain.checkers._api.reused_ids import undisturbed
+from splitbrain.checkers._api.violation import Violation, final_reads, first_alike, is_settled, latest
 from splitbrain.checkers.requests import Request
 from splitbrain.harness.contracts.checker import Budget
 
@@ -20,23 +22,6 @@ if TYPE_CHECKING:
 
 _BUSY = (429, 503)
 """The statuses of rate limits, which say nothing about an item."""
-
-
-@dataclass(frozen=True)
-class Violation:
-    """A violation by one item. `proof` holds the operations to show, and `shown_by` is the first that looked wrong.
-
-    A violation is not `settled` if the audit could not repeat the read, so that the server may only have been slow.
-    Nor is it if it concerns an `unseen_field`, of which no read has shown any update: its name may be mistyped.
-    """
-
-    anomaly: str
-    life: Life
-    sentence: str
-    proof: Sequence[Request]
-    shown_by: Request
-    is_settled: bool = True
-    unseen_field: str = ""
 
 
 class Violations:
@@ -52,7 +37,7 @@ class Violations:
         self._budget = budget
         self._lives = undisturbed(history, usage)
         self._rows = {listing.start: Counter(listing.got["items"]) for listing in usage.lists}
-        self._audited_lists = _latest(
+        self._audited_lists = latest(
             (listing for listing in usage.lists if listing.asked.get("audit")),
             lambda listing: (listing.node, str(listing.asked.get("parents"))),
         )
@@ -64,11 +49,16 @@ class Violations:
 
     def of(self, anomaly: str) -> list[Violation]:
         finders: dict[str, Callable[[], Iterable[Violation]]] = {
-            anomalies.LOST_ITEM: lambda: [*self._existence, *self._unreadable()],
+            anomalies.LOST_ITEM: lambda: [*self._existence, *self._unreadable(), *self._damaged],
             anomalies.REVIVED_ITEM: lambda: self._existence,
             anomalies.LOST_UPDATE: self._lost_updates,
             anomalies.WRONG_LIST: lambda: [*self._wrong_lists(), *self._duplicates()],
-            anomalies.PARTIAL_WRITE: lambda: [*self._half_listed(), *self._unreadable(), *self._unusable()],
+            anomalies.PARTIAL_WRITE: lambda: [
+                *self._half_listed(),
+                *self._unreadable(),
+                *self._unusable(),
+                *self._damaged,
+            ],
             anomalies.STALE_READ: self._stale_reads,
         }
         return [violation for violation in finders[anomaly]() if violation.anomaly == anomaly]
@@ -79,8 +69,12 @@ class Violations:
 
     @cached_property
     def _existence(self) -> list[Violation]:
-        cases = [(life, self._existence_of(life, [read])) for life in self._lives for read in _final_reads(life)]
+        cases = [(life, self._existence_of(life, [read])) for life in self._lives for read in final_reads(life)]
         return [_wrong_existence(life, read, self._serving) for life, read in self._contradicted(cases)]
+
+    @cached_property
+    def _damaged(self) -> list[Violation]:
+        return list(damaged(self._lives))
 
     def _existence_of(self, life: Life, reads: Iterable[Request]) -> Register:
         writes = [*(Access(create, 1) for create in life.creates), *(Access(delete, None) for delete in life.deletes)]
@@ -100,7 +94,7 @@ class Violations:
             ((life, field), _field_of(life, field, [read]))
             for life in self._lives
             if not life.is_deleted
-            for read in _final_reads(life)
+            for read in final_reads(life)
             if read.got["found"]
             for field in _updated_fields(life)
         ]
@@ -134,8 +128,8 @@ class Violations:
         for life, listing in self._contradicted(cases):
             is_listed = self._shows(listing, life)
             sentence = "a deleted item is still listed" if is_listed else "an acknowledged item is not listed"
-            proof = [*life.creates, *life.deletes, *_final_reads(life)[-1:], listing]
-            yield Violation(anomalies.WRONG_LIST, life, sentence, proof, listing, _is_settled(listing))
+            proof = [*life.creates, *life.deletes, *final_reads(life)[-1:], listing]
+            yield Violation(anomalies.WRONG_LIST, life, sentence, proof, listing, is_settled(listing))
 
     def _duplicates(self) -> Iterator[Violation]:
         for life in self._lives:
@@ -145,15 +139,15 @@ class Violations:
                     first = next((other for other in earlier if other.got["pages"] == 1), listing)
                     sentence = f"an item is listed {times} times"
                     proof = [*life.creates, first, listing]
-                    yield Violation(anomalies.WRONG_LIST, life, sentence, proof, first, _is_settled(listing))
+                    yield Violation(anomalies.WRONG_LIST, life, sentence, proof, first, is_settled(listing))
 
     def _half_listed(self) -> Iterator[Violation]:
         for life in self._lives:
-            reads = [read for read in _final_reads(life) if _is_settled(read)]
+            reads = [read for read in final_reads(life) if is_settled(read)]
             if not (write := life.interrupted) or not reads:
                 continue
             read = reads[-1]
-            for listing in filter(_is_settled, self._lists_of(life)):
+            for listing in filter(is_settled, self._lists_of(life)):
                 is_listed = self._shows(listing, life)
                 if is_listed is not None and is_listed != read.got["found"]:
                     state = "is listed, but cannot be read" if is_listed else "can be read, but is not listed"
@@ -192,7 +186,7 @@ class Violations:
 
     def _is_refused(self, request: Request) -> bool:
         """Returns whether the server answered the last repetition of a request with an error."""
-        return _is_settled(request) and error_of(self._history, request).get("status") not in (None, *_BUSY)
+        return is_settled(request) and error_of(self._history, request).get("status") not in (None, *_BUSY)
 
     def _control(self, life: Life, refused: Request) -> Request | None:
         """Returns the same request for a new item, if it succeeded. Otherwise the whole resource may be down."""
@@ -224,19 +218,6 @@ _STATES = {
 """What it means if a step of the audit keeps failing."""
 
 
-def _is_settled(request: Request) -> bool:
-    return bool(request.asked.get("settled"))
-
-
-def _latest(requests: Iterable[Request], group: Callable[[Request], Any]) -> list[Request]:
-    return list({group(request): request for request in requests}.values())
-
-
-def _final_reads(life: Life) -> list[Request]:
-    """Returns the last answer of each node that the audit asked."""
-    return _latest((read for read in life.audits if read.ok), lambda read: read.node)
-
-
 def _updated_fields(life: Life) -> list[str]:
     return list(dict.fromkeys(update.asked["field"] for update in life.updates if update.ok))
 
@@ -255,16 +236,6 @@ def _value(read: Request, field: str) -> Any:
     return read.got.get("fields", {}).get(field)
 
 
-def _first_alike(life: Life, read: Request, after: Request, aspect: Callable[[Request], Any]) -> Request:
-    """Returns the first of the reads that follow a write and, without exception, look like the wrong `read`."""
-    first = read
-    for earlier in reversed([other for other in life.reads if after.end < other.start < read.start]):
-        if aspect(earlier) != aspect(read):
-            break
-        first = earlier
-    return first
-
-
 def _is_next_read(life: Life, read: Request, write: Request) -> bool:
     """Returns whether no earlier read has shown the write. Otherwise, concurrent requests are not to blame."""
     return not any(write.end < other.start < read.start for other in life.reads)
@@ -273,25 +244,25 @@ def _is_next_read(life: Life, read: Request, write: Request) -> bool:
 def _wrong_existence(life: Life, read: Request, serving: range) -> Violation:
     is_found = read.got["found"]
     write = next(write for write in (life.deletes if is_found else life.creates) if write.ok)
-    first = _first_alike(life, read, write, lambda other: other.got["found"])
+    first = first_alike(life, read, write, lambda other: other.got["found"])
     proof = [*life.creates, first, read]
     if not is_found:
         # During an outage, or once a token has expired, every request may get the status of an absent item.
-        is_settled = _is_settled(read) and read.start in serving
-        return Violation(anomalies.LOST_ITEM, life, "an acknowledged item is gone", proof, first, is_settled)
+        is_certain = is_settled(read) and read.start in serving
+        return Violation(anomalies.LOST_ITEM, life, "an acknowledged item is gone", proof, first, is_certain)
     rivals = [update for update in life.updates if update.end < 0 or update.end > write.start]
     rivals = rivals if _is_next_read(life, first, write) else []
     sentence = "a deleted item exists again" + (" after a concurrent update" if rivals else "")
-    return Violation(anomalies.REVIVED_ITEM, life, sentence, [*proof, write, *rivals], first, _is_settled(read))
+    return Violation(anomalies.REVIVED_ITEM, life, sentence, [*proof, write, *rivals], first, is_settled(read))
 
 
 def _lost_update(life: Life, field: str, read: Request) -> Violation:
     lost = [update for update in life.updates if update.ok and update.asked["field"] == field][-1]
     rivals = [update for update in life.updates if update is not lost and overlap(update, lost)]
-    first = _first_alike(life, read, lost, lambda other: _value(other, field))
+    first = first_alike(life, read, lost, lambda other: _value(other, field))
     rivals = rivals if _is_next_read(life, first, lost) else []
     sentence = f"an acknowledged update of {field} was lost"
     if rivals:
         sentence += f" while {' and '.join(rival.asked['field'] for rival in rivals)} changed"
     proof = [*life.creates, lost, *rivals, first, read]
-    return Violation(anomalies.LOST_UPDATE, life, sentence, proof, first, _is_settled(read))
+    return Violation(anomalies.LOST_UPDATE, life, sentence, proof, first, is_settled(read))

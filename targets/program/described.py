@@ -33,6 +33,7 @@ from splitbrain.harness.running.planning._loads import capacity
 from splitbrain.harness.running.planning._reading import documents
 from splitbrain.targets.program import readiness, start_dates, suite
 from splitbrain.targets.program._api import tokens
+from splitbrain.targets.program._api.settings import HOST_REFUSALS, LOCAL_HOST
 from splitbrain.targets.program._api.settings import WORKLOAD as API
 from splitbrain.targets.program.fields import DELETE, Leader, Promise, Ready, TestFields
 from splitbrain.targets.program.http import Answer, Requests
@@ -320,7 +321,10 @@ class Described:
         connection = self._connection(cluster, node, port)
         try:
             async with asyncio.timeout(ANSWER_S_MAX):
-                return await connection.ask("GET", path)
+                answer = await connection.ask("GET", path)
+                if self._api and answer.status in HOST_REFUSALS:
+                    return await connection.ask("GET", path, headers={"Host": LOCAL_HOST})
+                return answer
         except (Unanswered, TimeoutError):
             return None
         finally:

@@ -199,7 +199,7 @@ def judged(
     workload.use(learned, description="", accepted=accepted or {}, file="api.learned.yaml")
     service = kind(frozenset(traits), is_killed, Random(seed))
     loop = SimLoop()
-    history = loop.run_until_complete(_run(workload, learned, service, Random(seed)))
+    history = loop.run_until_complete(history_of(workload, learned, service, Random(seed)))
     loop.close()
     [verdict] = judge(
         history,
@@ -213,7 +213,7 @@ def judged(
     return verdict
 
 
-async def _run(workload: Api, learned: Learned, service: Service, random: Random) -> History:
+async def history_of(workload: Api, learned: Learned, service: Any, random: Random, load_s: float = LOAD_S) -> History:
     script, now = Script(), asyncio.get_running_loop().time
     invocations: dict[int | None, Operation] = {}
 
@@ -238,7 +238,7 @@ async def _run(workload: Api, learned: Learned, service: Service, random: Random
 
     recorder = Recorder()
     script.phase("load", 0)
-    await perform(time_limit(LOAD_S, workload.generator()))
+    await perform(time_limit(load_s, workload.generator()))
     script.phase("heal", now()).phase("settle", now())
     await asyncio.sleep(1)
     script.phase("final", now() - 0.001)

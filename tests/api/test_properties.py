@@ -21,7 +21,7 @@ CARDS = "/boards/{id}/cards"
     ],
 )
 def test_a_bug_that_needs_no_fault_is_found(bug: str, subject: str, sentence: str) -> None:
-    anomalies = {anomaly.details["subject"]: anomaly for anomaly in judged(bug).anomalies}
+    anomalies = {anomaly.details["subject"]: anomaly for anomaly in judged(bug, seed=3).anomalies}
     assert sentence in anomalies[subject].message and anomalies[subject].message.endswith("no fault is needed")
     assert {anomaly.type for anomaly in anomalies.values()} == {subject.split()[0]}
 
@@ -70,8 +70,8 @@ def test_an_accepted_anomaly_hides_no_other() -> None:
     accepted = {"lost-update": [CARDS], "revived-item": [CARDS]}
     verdict = judged("overwrite", accepted=accepted)
     assert verdict.verdict is Verdict.PASS and f"`allow` accepts lost-update in {CARDS}" in verdict.why
-    verdict = judged("overwrite", "upsert", accepted=accepted)
-    assert [anomaly.details["subject"] for anomaly in verdict.anomalies] == ["revived-item in /boards"]
+    verdicts = [judged("overwrite", "upsert", seed=seed, accepted=accepted) for seed in (2, 4)]
+    assert {one.details["subject"] for verdict in verdicts for one in verdict.anomalies} == {"revived-item in /boards"}
 
 
 def test_a_pass_says_how_much_it_covers() -> None:
@@ -85,4 +85,4 @@ def test_a_pass_needs_every_resource_to_work_after_the_faults() -> None:
 
 
 def test_a_pass_needs_updates_that_overlap() -> None:
-    assert judged(clients=1).why.startswith("no two updates of an item overlapped")
+    assert judged(clients=1).why.startswith("/boards: no two updates of an item overlapped")

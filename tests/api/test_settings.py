@@ -58,6 +58,7 @@ def test_an_api_is_learned_once_and_its_plan_needs_no_file(shop: Shop) -> None:
         "no-revived-item",
         "no-lost-update",
         "no-partial-write",
+        "no-server-error",
     ]
     assert experiment.plan.nodes == 1
     shop.file.unlink()
@@ -70,7 +71,7 @@ def test_a_property_that_no_resource_has_is_not_claimed(shop: Shop) -> None:
     for resource in shop.result["resources"].values():
         del resource["delete"], resource["list"]
     claims = [claim.id for claim in shop.experiment(fresh_reads=True).claims]
-    assert claims == ["no-lost-item", "no-lost-update", "no-partial-write", "no-stale-read"]
+    assert claims == ["no-lost-item", "no-lost-update", "no-server-error", "no-stale-read"]
 
 
 def test_learning_again_keeps_corrections(shop: Shop) -> None:

@@ -44,7 +44,7 @@ def test_a_claim_that_failed_for_every_resource_is_inconclusive_unless_it_is_all
 def test_an_api_without_deletes_shows_nothing_about_them() -> None:
     learned = changed("/boards", CARDS, delete=None, notes=("the description has no delete",))
     verdict = judged(learned=learned)
-    assert verdict.verdict is Verdict.PASS and "revived-item was checked for no resource" in verdict.why
+    assert verdict.verdict is Verdict.PASS and "revived-item does not apply to /boards" in verdict.why
     assert judged(learned=learned, expect=REVIVED).verdict is Verdict.INCONCLUSIVE
 
 
@@ -62,17 +62,15 @@ def test_a_note_counts_until_it_is_corrected(note: str, changes: dict[str, Any],
     assert list(notes.unchecked(changed("/boards", notes=(note,), **changes))) == anomalies
 
 
-@pytest.mark.parametrize(
-    ("defect", "anomaly"),
-    [
-        ({"soft_delete": True}, "revived-item"),
-        ({"lag_s": 600}, "wrong-list"),
-        ({"paging": "ignored"}, "wrong-list"),
-        ({"update": "PUT"}, "lost-update"),
-    ],
-)
-def test_the_notes_that_learning_writes_are_understood(defect: dict[str, Any], anomaly: str) -> None:
-    assert notes.unchecked(Service(Collection("/notes", **defect)).learned()) == {anomaly: ["/notes"]}
+@pytest.mark.parametrize("defect", [{"lag_s": 600}, {"paging": "ignored"}])
+def test_the_notes_that_learning_writes_are_understood(defect: dict[str, Any]) -> None:
+    assert notes.unchecked(Service(Collection("/notes", **defect)).learned()) == {"wrong-list": ["/notes"]}
+
+
+def test_a_suspicion_in_one_resource_prevents_a_pass_unless_it_is_allowed() -> None:
+    learned = changed(CARDS, delete=None, notes=(notes.suspicion("revived-item", "it stays"),))
+    assert judged(learned=learned).why.startswith(f"{CARDS}: learning suspected revived-item, because it stays.")
+    assert judged(learned=learned, accepted={"revived-item": [CARDS]}).verdict is Verdict.PASS
 
 
 @pytest.mark.parametrize(("place", "sent"), [("titel", "title"), ("title", "titel")])

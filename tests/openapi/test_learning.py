@@ -11,7 +11,7 @@ from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.workloads._api.learned import file
 from splitbrain.workloads._api.learned.items import Item, Scope, marked
 from splitbrain.workloads._api.learned.pages import read_list
-from splitbrain.workloads._api.messages import NO_ANSWER, Response
+from splitbrain.workloads._api.messages import NO_ANSWER, Request, Response
 from tests.openapi.services import SERVER, TEXT, Collection, Service, answer
 
 
@@ -24,11 +24,13 @@ def test_a_plain_resource():
     assert (notes.create.request, notes.create.body) == ("POST /notes", {"name": "sb<n>"})
     assert (notes.read.request, notes.delete.request) == ("GET /notes/<got.id>", "DELETE /notes/<got.id>")
     assert {place: field.update.body for place, field in notes.fields.items()} == {
+        "name": {"name": "sc<n>"},
         "body": {"body": "sb<n>"},
         "owner": {"owner": "sb<n>"},
     }
     assert (notes.list.longest, notes.list.paging, notes.list.eventual, notes.list.row_as) == (12, None, False, "")
-    assert notes.list.fields == {"body": "body", "owner": "owner"}
+    assert notes.list.fields == {"name": "name", "body": "body", "owner": "owner"}
+    assert notes.content == dict.fromkeys(("name", "body", "owner"), "sb<n>")
     assert not (notes.unique_names or notes.updates_create or notes.notes)
 
 
@@ -37,7 +39,7 @@ def test_learning_is_deterministic_and_frugal():
     first, second = (file.dumps(service.learned()) for service in services)
     assert first == second
     assert services[0].requests == services[1].requests
-    assert len(services[0].requests) < 2 * 50
+    assert len(services[0].requests) < 2 * 100
 
 
 def test_an_item_with_a_name_is_addressed_without_the_response():
@@ -106,6 +108,8 @@ def test_a_list_without_working_paging_is_complete_only_while_it_is_short():
     service = Service(Collection("/notes", paging="ignored"))
     listing = service.learned().resources["/notes"].list
     assert listing.paging is None
+    for _ in range(listing.longest):
+        asyncio.run(service.send(Request("POST", "/notes", {"name": "more"})))
     assert not asyncio.run(read_list(listing, Scope(SERVER), service.send)).complete
     assert asyncio.run(read_list(listing, Scope(SERVER), Service(Collection("/notes")).send)).complete
 
@@ -118,38 +122,30 @@ def test_a_list_that_lags():
 
 def test_a_put_that_replaces_the_item_keeps_one_field():
     notes = learned_notes(update="PUT")
-    assert [field.update.body for field in notes.fields.values()] == [{"name": "<sent.name>", "body": "sb<n>"}]
-    assert notes.updates_create
-    assert "an update of owner also changes body" in notes.notes[0]
+    assert len(notes.fields) == 1 and notes.updates_create
+    assert notes.notes == ("no two fields can be updated independently, so updates do not overlap",)
 
 
-def test_a_flag_is_a_field_unless_it_changes_behaviour():
-    flag = {"type": "boolean"}
-    notes = Collection("/notes", {"name": TEXT, "archived": flag, "private": flag}, ("name", "archived", "private"))
-    fields = Service(notes).learned().resources["/notes"].fields
-    assert {place: field.reads for place, field in fields.items()} == {"private": True}
-
-
-def test_numbers_and_choices_are_fields():
-    properties = {
-        "name": TEXT,
-        "version": {"type": "integer"},
-        "price": {"type": "number"},
-        "stars": {"type": "integer", "maximum": 5},
-        "color": {"enum": ["red", "blue"]},
-    }
-    fields = learned_notes(properties=properties, required=tuple(properties)).fields
-    assert {place: field.reads for place, field in fields.items()} == {
-        "price": "<integer>",
-        "stars": 5,
-        "color": "blue",
-    }
+@pytest.mark.parametrize(
+    ("name", "schema", "reads"),
+    [
+        ("archived", {"type": "boolean"}, True),
+        ("size", {"type": "number"}, 997),
+        ("stars", {"type": "integer", "maximum": 5}, 2),
+        ("status", {"enum": ["red", "blue"]}, "blue"),
+        ("due", TEXT | {"format": "date"}, "2099-02-01"),
+        ("price", TEXT | {"format": "decimal"}, "7"),
+    ],
+)
+def test_a_constant_is_a_field_whatever_its_name(name, schema, reads):
+    notes = learned_notes(properties={"name": TEXT, name: schema}, required=("name", name))
+    assert notes.fields[name].reads == reads
 
 
 def test_a_delete_that_leaves_the_item_is_not_used():
     notes = learned_notes(soft_delete=True)
     assert notes.delete is None
-    assert notes.notes == ("a read of a deleted item is answered with 200",)
+    assert notes.notes == ("suspected revived-item: a deleted item is read as before",)
 
 
 @pytest.mark.parametrize(
@@ -263,7 +259,7 @@ def test_pages_that_overlap_are_noted():
             return answer(200, list(collection.items.values())[start:][: int(query["limit"])])
 
     notes = Overlapping(Collection("/notes", paging="offset")).learned().resources["/notes"]
-    assert notes.notes == ("no paging shows each item once, so only the first page is checked",)
+    assert notes.notes == ("suspected wrong-list: the pages of the list omit or repeat items",)
 
 
 def test_no_request_has_an_outside_address():

@@ -15,7 +15,9 @@ _SUMMARY_CHARS = 300
 JSON = "application/json"
 NO_ANSWER = 0
 """The status of a request that got no response. The content of such a `Response` says why."""
-THROTTLED = 429
+ACCEPTED, SEE_OTHER, THROTTLED, SERVER_ERROR = 202, 303, 429, 500
+DEFERRAL_S = 2.0
+"""The time that an update or a delete gets to take effect, if it is answered with 202."""
 
 
 @dataclass(frozen=True)
@@ -29,6 +31,7 @@ class Request:
     path: str
     body: Any = None
     media_type: str = JSON
+    headers: Mapping[str, str] = field(default_factory=dict)
 
     def __str__(self) -> str:
         line = f"{self.method} {self.path}"
@@ -47,6 +50,16 @@ class Response:
     def ok(self) -> bool:
         return 200 <= self.status < 300
 
+    @property
+    def acknowledges(self) -> bool:
+        """Whether this may be the response to a successful write."""
+        return self.ok or self.status == SEE_OTHER
+
+    @property
+    def redirection(self) -> str:
+        """The URL to which the response redirects, if it does."""
+        return self.headers.get("location", "") if 300 <= self.status < 400 else ""
+
     @cached_property
     def body(self) -> Any:
         """The content as a JSON value, or as text if it is not JSON."""
@@ -58,6 +71,7 @@ class Response:
     def summary(self) -> str:
         """Returns the status and the start of the content, on one line."""
         text = " ".join(self.content[: 4 * _SUMMARY_CHARS].decode(errors="replace").split())
+        text = f"to {self.redirection} {text}" if self.redirection else text
         text = text if len(text) <= _SUMMARY_CHARS else f"{text[:_SUMMARY_CHARS]}..."
         return printable(f"{self.status or 'no answer:'} {text}".strip())
 

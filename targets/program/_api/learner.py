@@ -4,18 +4,18 @@ from __future__ import annotations
 
 import asyncio
 import json
-from functools import partial
 from pathlib import Path
 
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.targets.program._api.sending import Sender
+from splitbrain.targets.program._api.settings import HOST_REFUSALS, LOCAL_HOST
 from splitbrain.workloads._api.description.loading import read_file, read_service
 from splitbrain.workloads._api.description.operations import Description
 from splitbrain.workloads._api.learned.file import as_data
 from splitbrain.workloads._api.learning.learner import learn
 from splitbrain.workloads._api.learning.options import Options, Progress
-from splitbrain.workloads._api.messages import Send
+from splitbrain.workloads._api.messages import Request, Response, Send
 
 _ANSWER_S_MAX = 30.0
 """The first requests after a start may be slow, and a resource whose request times out is left out for good."""
@@ -30,6 +30,7 @@ class Learner:
         self._options = options
         self._news: asyncio.Queue[dict[str, str]] = asyncio.Queue()
         self._task: asyncio.Task[None] | None = None
+        self._has_served = False
 
     async def open(self) -> None:
         await self._sender.connection.open()
@@ -48,7 +49,7 @@ class Learner:
         return op.ok(news)
 
     async def _learn(self) -> None:
-        send, source = partial(self._sender.attempt, timeout_s=_ANSWER_S_MAX), self._description
+        send, source = self._send, self._description
         try:
             description = read_file(source) if isinstance(source, Path) else await self._download(source, send)
             server = self._sender.server
@@ -56,7 +57,25 @@ class Learner:
         except UsageError as problem:
             self._news.put_nowait({"problem": str(problem)})
         else:
-            self._news.put_nowait({"result": json.dumps(as_data(learned) | {"digest": description.digest})})
+            more = {"digest": description.digest, "host": self._sender.host}
+            self._news.put_nowait({"result": json.dumps(as_data(learned) | more)})
+
+    async def _send(self, request: Request) -> Response:
+        """Repeats a request with a local name if the node's name may have been refused, and keeps one that helps."""
+        sender = self._sender
+        response = await sender.attempt(request, _ANSWER_S_MAX)
+        # Some servers check the name only when they build a link.
+        may_be_host = not self._has_served or isinstance(response.body, str)
+        if response.status in HOST_REFUSALS and may_be_host and not sender.host:
+            sender.host = LOCAL_HOST
+            local = await sender.attempt(request, _ANSWER_S_MAX)
+            is_json_now = isinstance(response.body, str) and not isinstance(local.body, str)
+            if local.ok or local.redirection or is_json_now:
+                response = local
+            else:
+                sender.host = ""
+        self._has_served |= response.ok
+        return response
 
     async def _download(self, path: str, send: Send) -> Description:
         try:

@@ -19,7 +19,7 @@ from splitbrain.targets.program._api import corrections, summary
 from splitbrain.targets.program._api.settings import WORKLOAD, ApiFields
 from splitbrain.workloads._api.description.loading import read_file
 from splitbrain.workloads._api.learned import file as learned_file
-from splitbrain.workloads._api.learned.model import Learned
+from splitbrain.workloads._api.learned.model import VERSION, Learned
 from splitbrain.workloads._api.learned.templates import in_url
 
 _LEARNING_SETTINGS = ("openapi", "base", "examples", "skip")
@@ -84,7 +84,7 @@ class ApiNotebook:
 
         A `${NAME}` that came from the service must not be taken for a variable of this machine, so all are escaped.
         """
-        data = learned_file.as_data(learned.model_copy(update={"unusable": {}, "checksums": {}}))
+        data = learned_file.as_data(learned.model_copy(update={"version": VERSION, "unusable": {}, "checksums": {}}))
         data["skipped"] = [*learned.skipped, *learned.unusable]
         data["skipped"] += [name for name in corrections.removed_from(learned) if name not in data["skipped"]]
         data = references.replaced(data, lambda found: f"${{{found[0][1:]}}}")

@@ -22,9 +22,9 @@ from splitbrain.targets.program._api.notebook import ApiNotebook
 from splitbrain.targets.program._api.sending import Sender
 from splitbrain.targets.program._api.settings import EVERYWHERE, TOKEN, WORKLOAD, ApiFields
 from splitbrain.targets.program.http import Requests
-from splitbrain.workloads._api.learned import notes
 from splitbrain.workloads._api.learned.model import Learned
 from splitbrain.workloads._api.learning.options import Options, names
+from splitbrain.workloads._api.load.extent import extent_of
 from splitbrain.workloads._api.load.workload import Api
 
 
@@ -58,22 +58,16 @@ class ApiService:
     def expectations(self) -> dict[str, Any]:
         """Returns the expectation of each claim, by its ID. An API without deletes, say, claims nothing about them.
 
-        If its deletes failed while learning, the claim stays, so that each run reports that it cannot be checked.
+        The first claim then names that anomaly, and still fails if a run happens to show it. If the deletes failed
+        while learning, their claim stays, so that each run reports that it cannot be checked.
         """
-        unchecked = notes.unchecked(self._learned)
-        failed = {anomaly for anomaly, some in unchecked.items() if set(some) - set(self._accepted.get(anomaly, ()))}
-        resources = self._learned.resources.values()
-        is_possible = {
-            anomalies.WRONG_LIST: any(resource.list for resource in resources),
-            anomalies.REVIVED_ITEM: any(resource.delete for resource in resources),
-            anomalies.LOST_UPDATE: any(resource.fields for resource in resources),
-        }
-        checked = anomalies.ALL if self._settings.fresh_reads else anomalies.LASTING
-        return {
-            f"no-{anomaly}": {WORKLOAD: {"check": anomaly}}
-            for anomaly in checked
-            if is_possible.get(anomaly, True) or anomaly in failed or not resources
-        }
+        extent = extent_of(self._learned, self._file.name)
+        checked = [*extent.usual_anomalies, *([anomalies.STALE_READ] if self._settings.fresh_reads else [])]
+        claimed = [anomaly for anomaly in checked if extent.is_claimed(anomaly, self._accepted.get(anomaly, ()))]
+        checks: dict[str, str | list[str]] = {anomaly: anomaly for anomaly in claimed}
+        if claimed != checked and not extent.is_legacy:
+            checks[anomalies.LOST_ITEM] = [anomalies.LOST_ITEM, *(one for one in checked if one not in claimed)]
+        return {f"no-{anomaly}": {WORKLOAD: {"check": check}} for anomaly, check in checks.items()}
 
     def meet(self, workload: Workload) -> None:
         if isinstance(workload, Api) and self._settings.learned:
@@ -84,9 +78,8 @@ class ApiService:
         """Returns the client that learns, or the one that tests once that is done."""
         settings = self._settings
         token = {TOKEN: _issued_token.current()}
-        sender = Sender(
-            connection, server, {name: templates.fill(text, token) for name, text in settings.headers.items()}
-        )
+        headers = {name: templates.fill(text, token) for name, text in settings.headers.items()}
+        sender = Sender(connection, server, headers, self._learned.host)
         if settings.learned:
             return ApiClient(sender, self._learned, self._used)
         from splitbrain.targets.program._api.learner import Learner  # large, and needed only once

@@ -23,6 +23,10 @@ TOKEN = "token"
 
 EVERYWHERE = "*"
 
+LOCAL_HOST = "localhost"
+HOST_REFUSALS = (400, 403, 421)
+"""The statuses with which a server may refuse a `Host` header. By default, Django accepts only local names."""
+
 _PATH = re.compile(r"/(?!/)[!-~]*")
 _HEADER = re.compile(r"[\w!#$%&'*+.^`|~-]+: [^\r\n\0]*", re.ASCII)
 

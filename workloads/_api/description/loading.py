@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from pathlib import Path
-from urllib.parse import quote
+from urllib.parse import quote, urljoin, urlsplit
 
 from splitbrain.harness.contracts.errors import PlanError
 from splitbrain.workloads._api.description.operations import Description
 from splitbrain.workloads._api.description.parsing import SIZE_BYTES_MAX
 from splitbrain.workloads._api.description.references import Bundler
-from splitbrain.workloads._api.messages import Request, Send
+from splitbrain.workloads._api.messages import Request, Response, Send
+
+_REDIRECTS_MAX = 5
 
 
 def read_file(path: Path) -> Description:
@@ -29,12 +31,26 @@ async def read_service(path: str, send: Send) -> Description:
     try:
         location = next(steps)
         while True:
-            response = await send(Request("GET", quote(location, safe="/?=&%:@,+")))
+            response = await _fetch(location, send)
             if not response.ok:
                 raise PlanError(f"expected an OpenAPI description, but got {response.summary()}", file=location)
             location = steps.send(response.content)
     except StopIteration as end:
         return Description(end.value, path)
+
+
+async def _fetch(path: str, send: Send) -> Response:
+    """Follows redirects, but ignores their hosts."""
+    for _ in range(1 + _REDIRECTS_MAX):
+        response = await send(Request("GET", quote(path, safe="/?=&%:@,+")))
+        if not response.redirection:
+            break
+        try:
+            url = urlsplit(urljoin(path, response.redirection))
+        except ValueError:
+            break
+        path = f"/{url.path.lstrip('/')}?{url.query}".removesuffix("?")
+    return response
 
 
 def _content(path: Path) -> bytes:

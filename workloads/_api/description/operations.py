@@ -19,6 +19,8 @@ PARAMETER = re.compile(r"\{([^{}/]+)\}")
 
 _WRITES = ("POST", "PUT", "PATCH", "DELETE")
 _JSON_TYPE = re.compile(r"application/(?!json-patch)([\w.-]+\+)?json")
+_RESERVED_HEADERS = ("accept", "authorization", "content-type", "content-length", "host", "transfer-encoding")
+"""The client or the user sets these, whatever the description says."""
 _MEANING = ("paths", "components", "definitions", "parameters", "responses", FILES)
 """The fields that the digest covers. Others, such as the host and the version, change without changing the API."""
 
@@ -40,6 +42,10 @@ class Operation:
     """The schema of a successful response."""
     query: dict[str, Parameter]
     path_parameters: dict[str, Parameter]
+    headers: dict[str, Parameter]
+    """By their names in lower case."""
+    base: str
+    """The prefix of the path."""
 
 
 class Description:
@@ -69,15 +75,10 @@ class Description:
 
     @cached_property
     def base(self) -> str:
-        """The prefix of all paths. The host that the description names is ignored."""
+        """The prefix of the paths that have no `servers` of their own."""
         if "swagger" in self.document:
             return prefix(str(self.document.get("basePath") or ""))
-        server = mapping(next(iter(sequence(self.document.get("servers"))), None))
-        variables = mapping(server.get("variables"))
-        url = PARAMETER.sub(
-            lambda name: str(mapping(variables.get(name[1])).get("default", "")), str(server.get("url", ""))
-        )
-        return prefix(re.sub(r"^([^/]*//[^/]*|[^/]*[.:][^/]*)", "", url))
+        return _base_of(self.document.get("servers"))
 
     @cached_property
     def digest(self) -> str:
@@ -101,24 +102,32 @@ class Description:
                 consumes = sequence(operation.get("consumes") or self.document.get("consumes")) or [JSON]
                 contents = dict.fromkeys(map(str, consumes), parameter)
         media_type, body = self._json_in(contents)
-        query, in_path = (self._parameters(parameters, where) for where in ("query", "path"))
-        return Operation(method, path, body, media_type, self._result(operation), query, in_path)
+        query, in_path, headers = (self._parameters(parameters, where) for where in ("query", "path", "header"))
+        headers = {name.lower(): header for name, header in headers.items() if name.lower() not in _RESERVED_HEADERS}
+        servers = sequence(operation.get("servers")) or sequence(item.get("servers"))
+        base = _base_of(servers) if servers else self.base
+        return Operation(method, path, body, media_type, self._result(operation), query, in_path, headers, base)
 
     def _parameters(self, parameters: list[dict[str, Any]], where: str) -> dict[str, Parameter]:
-        return {
-            str(parameter.get("name")): Parameter(
-                Schema(self._resolver, parameter.get("schema"), parameter), parameter.get("required") is True
-            )
-            for parameter in parameters
-            if parameter.get("in") == where
-        }
+        """An object in a query stands for its properties."""
+        found = {}
+        for parameter in (parameter for parameter in parameters if parameter.get("in") == where):
+            name, is_required = str(parameter.get("name")), parameter.get("required") is True
+            schema = Schema(self._resolver, parameter.get("schema"), parameter)
+            if where != "query" or schema.type != "object":
+                found[name] = Parameter(schema, is_required)
+                continue
+            for inner, part in schema.properties.items():
+                spelled = f"{name}[{inner}]" if parameter.get("style") == "deepObject" else inner
+                found[spelled] = Parameter(part, is_required and inner in schema.required)
+        return found
 
     def _json_in(self, contents: dict[str, Any]) -> tuple[str, Schema | None]:
         """Returns the media type and the schema of the JSON form of a body. Plain JSON is preferred."""
         plain = {name.partition(";")[0].strip().replace("*/*", JSON): content for name, content in contents.items()}
         for media_type in sorted(plain, key=lambda name: name != JSON):
             if _JSON_TYPE.fullmatch(media_type):
-                return media_type, Schema(self._resolver, mapping(plain[media_type]).get("schema"))
+                return media_type, Schema(self._resolver, self._resolver.followed(plain[media_type]).get("schema"))
         return JSON, None
 
     def _result(self, operation: dict[str, Any]) -> Schema:
@@ -127,6 +136,16 @@ class Description:
         response = self._resolver.followed(responses.get(success))
         _, schema = self._json_in(mapping(response.get("content")))
         return schema or Schema(self._resolver, response.get("schema"))
+
+
+def _base_of(servers: Any) -> str:
+    """Returns the path of the first server. Its host is ignored."""
+    server = mapping(next(iter(sequence(servers)), None))
+    variables = mapping(server.get("variables"))
+    url = PARAMETER.sub(
+        lambda name: str(mapping(variables.get(name[1])).get("default", "")), str(server.get("url", ""))
+    )
+    return prefix(re.sub(r"^([^/]*//[^/]*|[^/]*[.:][^/]*)", "", url))
 
 
 def prefix(path: str) -> str:

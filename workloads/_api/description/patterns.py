@@ -1,6 +1,6 @@
 """Generates a template whose values match a regular expression.
 
-The text is built from the parsed expression and never matched against it, because a match can take exponential time.
+Both generating and testing work on the parsed expression, because a match by `re` can take exponential time.
 Lookarounds and back references are ignored; the server has the last word.
 """
 
@@ -14,6 +14,7 @@ from typing import Any
 
 LENGTH_MAX = 1000
 
+_STEPS_MAX = 10_000
 _UNIQUE_LENGTH = 6
 _ALPHABET = string.ascii_lowercase + string.digits + string.ascii_uppercase + "-_. " + string.punctuation
 _SPELLINGS = {"<letters>": "abcdefghij", "<n>": string.digits, "<LETTERS>": "ABCDEFGHIJ"}
@@ -28,11 +29,8 @@ class _TooLong(Exception):
 
 def matching(pattern: str, shortest: int = 0, longest: int = LENGTH_MAX) -> str | None:
     """Returns a template for `pattern`, with the unique number if there is room. Returns None if it finds none."""
-    for foreign, native in _TRANSLATIONS:
-        pattern = re.sub(foreign, native, pattern)
     try:
-        with warnings.catch_warnings(action="ignore"):
-            parsed = _parser.parse(pattern)
+        parsed = _parsed(pattern)
         for is_unique in (True, False):
             missing = shortest - _Writer(parsed, is_unique, 0).length
             writer = _Writer(parsed, is_unique, max(missing, 0))
@@ -41,6 +39,59 @@ def matching(pattern: str, shortest: int = 0, longest: int = LENGTH_MAX) -> str 
     except (re.error, OverflowError, RecursionError, _TooLong):
         pass
     return None
+
+
+def allows(pattern: str, text: str) -> bool:
+    """Returns whether `pattern` matches somewhere in `text`. A pattern that cannot be read allows everything."""
+    try:
+        return bool(_Matcher(text).ends(_parsed(pattern), set(range(len(text) + 1))))
+    except (re.error, OverflowError, RecursionError, _TooLong):
+        return True
+
+
+def _parsed(pattern: str) -> Any:
+    for foreign, native in _TRANSLATIONS:
+        pattern = re.sub(foreign, native, pattern)
+    with warnings.catch_warnings(action="ignore"):
+        return _parser.parse(pattern)
+
+
+class _Matcher:
+    """Follows all ways of matching a text at once, as a set of positions."""
+
+    def __init__(self, text: str) -> None:
+        self._text = text
+        self._steps = 0
+
+    def ends(self, parsed: Any, positions: set[int]) -> set[int]:
+        """Returns where the matches end that begin at `positions`."""
+        self._steps += 1
+        if self._steps > _STEPS_MAX:
+            raise _TooLong
+        for code, argument in parsed:
+            if code.name in _SINGLE:
+                inside = positions - {len(self._text)}
+                positions = {at + 1 for at in inside if _matches(code, argument, self._text[at])}
+            elif code.name.endswith("_REPEAT"):
+                positions = self._repeat(positions, *argument)
+            elif code.name == "SUBPATTERN":
+                positions = self.ends(argument[-1], positions)
+            elif code.name == "BRANCH":
+                positions = {end for branch in argument[1] for end in self.ends(branch, positions)}
+            elif code.name == "AT" and "BOUNDARY" not in argument.name:
+                positions = positions & {0 if "BEGINNING" in argument.name else len(self._text)}
+        return positions
+
+    def _repeat(self, positions: set[int], least: int, most: int, repeated: Any) -> set[int]:
+        for _ in range(least):
+            positions = self.ends(repeated, positions)
+        reached = set(positions)
+        for _ in range(most - least):
+            positions = self.ends(repeated, positions) - reached
+            if not positions:
+                break
+            reached |= positions
+        return reached
 
 
 class _Writer:

@@ -6,6 +6,7 @@ A description is only a hint for experiments, so a keyword with a value of the w
 from __future__ import annotations
 
 import math
+from collections.abc import Iterable
 from functools import cached_property
 from typing import Any
 
@@ -25,6 +26,18 @@ def sequence(value: Any) -> list[Any]:
 
 def _is_number(value: Any) -> bool:
     return isinstance(value, int | float) and not isinstance(value, bool) and math.isfinite(value)
+
+
+def _last_step(reference: Any) -> str:
+    return str(reference).rpartition("/")[2]
+
+
+def _subtypes(part: dict[str, Any], taken: Iterable[dict[str, Any]]) -> list[Any]:
+    """Returns the schemas to which a discriminator maps, unless `part` was reached through one of them."""
+    references = list(mapping(mapping(part.get("discriminator")).get("mapping")).values())
+    if not references or any(other.get("$ref") in references for other in taken):
+        return []
+    return [{"$ref": reference} for reference in references]
 
 
 class Resolver:
@@ -77,7 +90,7 @@ class Schema:
             if not isinstance(part, dict) or id(part) in parts:
                 continue
             parts[id(part)] = part
-            alternatives = self._alternatives(part)
+            alternatives = self._alternatives(part) or _subtypes(part, parts.values())
             pending += alternatives[self._choice : self._choice + 1] or alternatives[:1]
             pending += reversed(sequence(part.get("allOf")))
             pending.append(self._resolver.target(part.get("$ref")))
@@ -131,12 +144,31 @@ class Schema:
             for name, source in mapping(properties).items():
                 sources.setdefault(name, []).append(source)
         schemas = {name: self._resolver.schema(*parts) for name, parts in sources.items()}
+        if name := self._discriminator:
+            allowed = schemas[name].choices if name in schemas else []
+            if kinds := [kind for kind in self._kinds() if kind in allowed or not allowed]:
+                schemas[name] = Schema(self._resolver, {"const": kinds[0]})
         return {name: schema for name, schema in schemas.items() if schema.get("readOnly") is not True}
+
+    @property
+    def _discriminator(self) -> str:
+        """The property that names the alternative, if any."""
+        return self.text("discriminator") or str(mapping(self.get("discriminator")).get("propertyName", ""))
+
+    def _kinds(self) -> list[str]:
+        """Returns the values of the discriminator that may select this alternative, the likeliest first."""
+        references = self._all("$ref")
+        references.sort(key=lambda reference: "discriminator" in mapping(self._resolver.target(reference)))
+        names = [_last_step(reference) for reference in references]
+        mapped = mapping(mapping(self.get("discriminator")).get("mapping"))
+        return [kind for name in names for kind, target in mapped.items() if _last_step(target) == name] + names
 
     @cached_property
     def required(self) -> list[str]:
         """The required properties of a request, sorted because some servers list them in a random order."""
         names = {name for names in self._all("required") for name in sequence(names) if isinstance(name, str)}
+        if self._discriminator:
+            names.add(self._discriminator)
         declared = {name for properties in self._all("properties") for name in mapping(properties)}
         return sorted(name for name in names if name in self.properties or name not in declared)
 

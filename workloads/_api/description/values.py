@@ -16,25 +16,35 @@ from splitbrain.workloads._api.learned import templates
 TEXT = "sb<n>"
 VALUES_MAX = 1000
 """The most values in one body. References can make the smallest valid body exponentially large."""
+DATE, NEXT_DATE = "2099-01-01", "2099-01-02"
+UNUSED_ID = 997
+"""A plausible amount that is the identifier of no item, because learning creates fewer."""
 
+_OTHER_DATES = ("2099-02-01", "2098-12-01", "2000-01-01", "2000-02-01")
 _DEPTH_MAX = 8
 _SAMPLE_NUMBER = 731_942
 _EXAMPLE_CHARS_MAX = 2000
 _UUID = "00000000-0000-4000-8000-abcdef<n>"
-_INSTANT = "2099-01-01T00:00:00Z"
 _BASE64 = "c2Jf"
 _BY_FORMAT = {
-    "date-time": _INSTANT,
-    "date": "2099-01-01",
-    "time": "00:00:00Z",
+    "date-time": f"{DATE}T00:00:00Z",
+    "date": DATE,
+    "time": "12:00:00",
     "duration": "PT1H",
     "byte": _BASE64,
     "base64": _BASE64,
     "int32": "<n>",
     "int64": "<n>",
-    "decimal": "<n>",
+    "decimal": "1",
     "password": "Sb-<n>-long-enough",
     **dict.fromkeys(("uuid", "uuid4", "guid"), _UUID),
+}
+_OTHERS_BY_FORMAT = {
+    "date-time": [f"{date}T00:00:00Z" for date in _OTHER_DATES],
+    "date": list(_OTHER_DATES),
+    "time": ["13:00:00", "11:00:00", "12:00:00Z"],
+    "duration": ["PT2H"],
+    "decimal": ["7", "0.5", "100"],
 }
 _BY_WORD = {
     "password": _BY_FORMAT["password"],
@@ -48,7 +58,7 @@ _BY_WORD = {
     "locale": "en",
     "currency": "USD",
 }
-_OTHER_TEXTS = ("<letters>", "SB<n>", f"sb<n>.{DOMAIN}.", _BASE64, "/sb<n>", "{}")
+_OTHER_TEXTS = ("<letters>", "SB<n>", "1", f"sb<n>.{DOMAIN}.", _BASE64, "/sb<n>", "{}")
 """Common kinds of text, for a field whose first value the server refuses."""
 
 
@@ -56,15 +66,15 @@ class TooLarge(Exception):
     """The smallest valid value has more than `VALUES_MAX` parts."""
 
 
-References = Callable[[str], list[str]]
-"""Returns placeholders for the items that a field with the given name may refer to."""
+References = Callable[[str, Schema], list[str]]
+"""Returns templates for the items that a field with the given name and schema may refer to."""
 
 
 class Values:
     """Generates templates. Raises `TooLarge`."""
 
-    def __init__(self, references: References = lambda name: []) -> None:
-        self._references = references
+    def __init__(self, references: References = lambda name, schema: []) -> None:
+        self.references = references
         self._count = 0
 
     def simplest(self, schema: Schema, name: str = "") -> Any:
@@ -93,6 +103,8 @@ class Values:
             yield from (confined(choice) for choice in sorted(schema.choices, key=lambda choice: choice != default))
             return
         if schema.type == "object":
+            for reference in self.references(name, schema)[:1] if "id" in schema.properties else ():
+                yield self._object(schema, depth) | {"id": reference}
             yield self._object(schema, depth)
         elif schema.type == "array":
             count = min(int(schema.number("minItems") or 0), VALUES_MAX) if depth < _DEPTH_MAX else 0
@@ -102,22 +114,28 @@ class Values:
         else:
             yield from self._scalars(schema, name)
         yield from _examples(schema, name)
-        if schema.type in ("string", "") and not address_for(name, schema.text("format")):
+        if schema.text("format") in _OTHERS_BY_FORMAT:
+            yield from other_texts(schema)
+        elif schema.type in ("string", "") and not address_for(name, schema.text("format")):
             yield from ("json", "application/json") if words(name)[-1:] in (["type"], ["format"]) else _OTHER_TEXTS
 
     def _scalars(self, schema: Schema, name: str) -> list[Any]:
         """A field such as `tag_name` more often names a new thing than an existing one, unlike `tag_id`."""
+        references = self.references(name, schema)
         if schema.type in ("integer", "number"):
-            is_own_id = name == "id" and _limit(schema, "maximum", math.inf) > templates.NUMBERS[-1]
-            return [*self._references(name), "<integer>" if is_own_id else number(schema)]
-        if words(name)[-1:] in (["id"], ["uid"], ["uuid"]) or schema.text("format").startswith("uuid"):
-            return [*self._references(name), text(schema, name)]
-        return [text(schema, name), *self._references(name)]
+            is_own_id = name == "id" and has_room(schema, templates.NUMBERS[-1])
+            return [*references, "<integer>" if is_own_id else number(schema)]
+        if is_identifier(schema, name) or is_link(schema):
+            return [*references, text(schema, name)]
+        return [text(schema, name), *references]
 
     def _object(self, schema: Schema, depth: int) -> dict[str, Any]:
         if depth >= _DEPTH_MAX:
             return {}
         required = {name: self._first(schema.property_named(name), name, depth + 1) for name in schema.required}
+        dates = [name for name in schema.properties if str(required.get(name)).startswith(DATE)]
+        for name in dates[1:]:  # The end of a period is usually declared after its start.
+            required[name] = required[name].replace(DATE, NEXT_DATE)
         return confined_defaults(schema) | required
 
     def _elements(self, schema: Schema, name: str, count: int, depth: int) -> list[Any]:
@@ -151,11 +169,31 @@ def confined_defaults(schema: Schema) -> dict[str, Any]:
     return found
 
 
-def number(schema: Schema) -> int | float:
-    """Returns 1, or the nearest number that the schema allows."""
+def is_identifier(schema: Schema, name: str) -> bool:
+    return words(name)[-1:] in (["id"], ["uid"], ["uuid"]) or schema.text("format").startswith("uuid")
+
+
+def is_link(schema: Schema) -> bool:
+    return schema.text("format").startswith(("uri", "url", "iri"))
+
+
+def has_room(schema: Schema, value: int) -> bool:
+    """Returns whether a numeric schema allows `value`."""
+    return not schema.choices and number(schema, value) == value
+
+
+def other_number(schema: Schema) -> int | float:
+    """Returns a number that is unlikely to be a default, and that cannot refer to an item by accident."""
+    if has_room(schema, UNUSED_ID):
+        return UNUSED_ID
+    return number(schema, number(schema) + 1)
+
+
+def number(schema: Schema, wanted: float = 1) -> int | float:
+    """Returns `wanted`, or the nearest number that the schema allows."""
     step = abs(schema.number("multipleOf") or 1)
     lowest, highest = _limit(schema, "minimum", -math.inf), _limit(schema, "maximum", math.inf)
-    nearest = min(max(1, lowest), highest)
+    nearest = min(max(wanted, lowest), highest)
     steps = nearest / step
     if math.isfinite(steps):
         for multiple in (math.ceil(steps) * step, math.floor(steps) * step):
@@ -177,21 +215,19 @@ def _limit(schema: Schema, keyword: str, unlimited: float) -> float:
 
 
 def text(schema: Schema, name: str) -> str:
-    """Returns the template of a string."""
+    """Returns the template of a string. A format or a name suggests one, but the pattern and the length decide."""
     format_name = schema.text("format").lower()
-    if format_name in _BY_FORMAT and format_name != "password":
-        return _BY_FORMAT[format_name]
-    if address := address_for(name, format_name):
-        return address
-    shortest = min(int(schema.number("minLength") or 0), patterns.LENGTH_MAX)
-    longest = schema.number("maxLength")
-    longest = patterns.LENGTH_MAX if longest is None else int(longest)
+    by_format = _BY_FORMAT.get(format_name) if format_name != "password" else None
+    for suggested in (by_format, *_OTHERS_BY_FORMAT.get(format_name, ()), address_for(name, format_name)):
+        if suggested and _fits(schema, suggested):
+            return suggested
+    shortest, longest = _lengths(schema)
     if pattern := schema.text("pattern"):
-        matching = patterns.matching(pattern, shortest, longest)
+        matching = patterns.matching(pattern, shortest, longest) or patterns.matching(pattern, 1, longest)
         if matching and not templates.is_unique(matching) and not pattern.endswith("$"):
             matching = patterns.matching(f"(?:{pattern})[a-z]*", shortest, longest)
         if matching:
-            return templates.generalized(confined(_sample(matching)), _SAMPLE_NUMBER)
+            return templates.generalized(confined(sample(matching)), _SAMPLE_NUMBER)
     known = [_BY_WORD[word] for word in words(format_name) + words(name)[-1:] if word in _BY_WORD]
     for template in (*known, TEXT, "<letters>"):
         if _length(template) <= longest:
@@ -199,11 +235,31 @@ def text(schema: Schema, name: str) -> str:
     return "x" * max(shortest, min(longest, 1))
 
 
-def _sample(template: str) -> str:
+def other_texts(schema: Schema, name: str = "") -> list[str]:
+    """Returns further values for a string that has no room for the unique number."""
+    first = text(schema, name)
+    neighbour = first[:-1] + first[-1:].translate(str.maketrans("aAx0", "bBy1"))
+    others = _OTHERS_BY_FORMAT.get(schema.text("format"), [neighbour])
+    return [other for other in others if other != first and _fits(schema, other)]
+
+
+def _lengths(schema: Schema) -> tuple[int, int]:
+    shortest = min(int(schema.number("minLength") or 0), patterns.LENGTH_MAX)
+    longest = schema.number("maxLength")
+    return shortest, patterns.LENGTH_MAX if longest is None else int(longest)
+
+
+def _fits(schema: Schema, template: str) -> bool:
+    value = sample(template.replace("<server>", "<host>:8080").replace("<host>", "198.18.0.2"))
+    return len(value) <= _lengths(schema)[1] and patterns.allows(schema.text("pattern"), value)
+
+
+def sample(template: str) -> str:
+    """Returns a template with a constant in place of the unique number."""
     return templates.PLACEHOLDER.sub(
-        lambda found: str(templates.spelled(found["number"] or "n", _SAMPLE_NUMBER)), template
+        lambda found: str(templates.spelled(found["number"], _SAMPLE_NUMBER)) if found["number"] else found[0], template
     )
 
 
 def _length(template: str) -> int:
-    return len(_sample(template))
+    return len(sample(template))

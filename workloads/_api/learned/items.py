@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
-from dataclasses import dataclass, field
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from typing import Any
 from urllib.parse import unquote
 
-from splitbrain.workloads._api.learned import places, templates
-from splitbrain.workloads._api.learned.model import Listing, Mark, Resource, Template, Update
+from splitbrain.workloads._api.learned import content, places, templates
+from splitbrain.workloads._api.learned.model import Listing, Mark, Template, Update
 from splitbrain.workloads._api.messages import Request, Response
 
 
@@ -23,24 +23,32 @@ class Item:
 
     number: int
     values: Mapping[str, Any] = field(default_factory=dict)
+    parents: Mapping[str, Item] = field(default_factory=dict)
+    """The parents that it shares with no other item."""
 
-    @classmethod
-    def sent(cls, number: int, create: Request) -> Item:
-        """Returns what is known about an item before its create is answered."""
-        return cls(number, places.scalars(create.body, "sent"))
+    def sent(self, create: Request) -> Item:
+        """Returns the item with what is known before its create is answered."""
+        return replace(self, values=places.scalars(create.body, "sent"))
 
     def answered(self, response: Response) -> Item:
         """Returns the item with the values of the successful response to its create."""
         values = {**self.values, **places.scalars(response.body, "got")}
         if location := response.headers.get("location"):
-            values["got-location"] = unquote(location.partition("?")[0].rstrip("/").rpartition("/")[2])
-        return Item(self.number, values)
+            values["got-location"] = last_segment(location)
+        return replace(self, values=values)
 
     def listed(self, listing: Listing, row: Any) -> Item:
         """Returns the item with the values of its row, which may stand in for a lost response to its create."""
-        if listing.row_as is None:
-            return self
-        return Item(self.number, {**places.scalars(row, places.joined("got", listing.row_as)), **self.values})
+        values = {} if listing.row_as is None else places.scalars(row, places.joined("got", listing.row_as))
+        if listing.location:
+            values["got-location"] = last_segment(places.at(row, listing.location))
+        return replace(self, values={**values, **self.values})
+
+    def label(self, mark: Mark) -> int | str | None:
+        """Returns what `marked` finds in a read of this item, or None if that is unknown."""
+        if not mark.identifier:
+            return self.number
+        return last_segment(self.values[mark.identifier]) if mark.identifier in self.values else None
 
 
 @dataclass(frozen=True)
@@ -50,11 +58,8 @@ class Scope:
     server: str
     """The value of `<server>`: the address and port of a node of the service."""
     parents: Mapping[str, Item] = field(default_factory=dict)
-
-    @classmethod
-    def of(cls, resource: Resource, server: str, items: Mapping[str, Item]) -> Scope:
-        """Returns the scope of `resource`. `items` has an item of each ancestor, by the name of its resource."""
-        return cls(server, {alias: items[parent] for alias, parent in resource.parents.items()})
+    numbers: Callable[[], int | None] = lambda: None
+    """Returns a new unique number, for a header such as an idempotency key."""
 
     def request(self, template: Template, item: Item | None = None, number: int | None = None) -> Request:
         """Fills a template. Raises `UnknownValue`.
@@ -62,7 +67,8 @@ class Scope:
         `number` is the unique number of a create or an update. In a path, the item's own number takes precedence.
         """
         path = templates.fill_path(template.path, self._lookup(item, item.number if item else number))
-        return Request(template.method, path, self.value(template.body, item, number), template.media_type)
+        headers = {name: str(self.value(text, item, self.numbers())) for name, text in template.headers.items()}
+        return Request(template.method, path, self.value(template.body, item, number), template.media_type, headers)
 
     def value(self, template: Any, item: Item | None = None, number: int | None = None) -> Any:
         """Fills the template of a JSON value, such as `Update.reads`. Raises `UnknownValue`."""
@@ -71,15 +77,17 @@ class Scope:
         return templates.fill(template, self._lookup(item, number))
 
     def _lookup(self, item: Item | None, number: int | None) -> templates.Lookup:
+        parents = {**self.parents, **item.parents} if item else self.parents
+
         def lookup(placeholder: re.Match[str]) -> Any:
             if placeholder["name"] == "server":
                 return self.server
             if placeholder["name"] == "host":
                 return self.server.rpartition(":")[0]
-            owner = self.parents.get(placeholder["parent"]) if placeholder["parent"] else item
+            owner = parents.get(placeholder["parent"]) if placeholder["parent"] else item
             unique = owner.number if owner and placeholder["parent"] else number
-            if placeholder["number"] and unique is not None:
-                return templates.spelled(placeholder["number"], unique)
+            if (placeholder["number"] or placeholder["date"]) and unique is not None:
+                return templates.spelled(placeholder["name"], unique)
             if owner is None or placeholder["value"] not in owner.values:
                 raise UnknownValue(f"there is no value for {placeholder[0]}")
             return owner.values[placeholder["value"]]
@@ -87,13 +95,31 @@ class Scope:
         return lookup
 
 
-def marked(mark: Mark, value: Any) -> int | None:
-    """Returns the number of the item that a response or a row shows, or None if it has no such mark."""
-    return templates.number_in(mark.reads, places.at(value, mark.place))
+def last_segment(value: Any) -> str:
+    """Returns the identifier at the end of a URL. A plain identifier is returned as text."""
+    return unquote(str(value).partition("?")[0].rstrip("/").rpartition("/")[2])
+
+
+def marked(mark: Mark, value: Any) -> int | str | None:
+    """Returns the number or identifier of the item that a response or a row shows, or None if it has no such mark."""
+    shown = places.at(value, mark.place)
+    if mark.identifier:
+        return None if shown is None else last_segment(shown)
+    return templates.number_in(mark.reads, shown) or templates.number_in(templates.varied(mark.reads), shown)
+
+
+def based_on(read: Response, write: Request, copies: Sequence[str], if_match: bool) -> Request:
+    """Completes a write from the preceding read of its item (see `Template`)."""
+    body = write.body
+    for place in copies:
+        if (value := places.at(read.body, place)) is not None:
+            body = places.merged(body, places.nested(place, value))
+    condition = {"If-Match": read.headers.get("etag", '""')} if if_match else {}
+    return replace(write, body=body, headers={**write.headers, **condition})
 
 
 def shows(field: Update, value: Any, number: int) -> bool:
     """Returns whether `value`, read from a field, is the one that the update with `number` wrote."""
     if templates.is_unique(field.reads):
         return templates.number_in(field.reads, value) == number
-    return bool(value == field.reads)
+    return content.same(value, field.reads)

@@ -4,15 +4,19 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from typing import Any, Literal, Self
+from typing import Any, Final, Literal, Self
 
 from pydantic import BaseModel, ConfigDict, Field, field_validator, model_serializer, model_validator
 
 from splitbrain.harness.contracts.suggestions import did_you_mean
-from splitbrain.workloads._api.learned import templates
+from splitbrain.workloads._api.learned import places, templates
 from splitbrain.workloads._api.messages import JSON
 
 _REQUEST_LINE = re.compile(r"(GET|POST|PUT|PATCH|DELETE) /(?!/)[!-~]*")
+_HEADER = re.compile(r"[\w!#$%&'*+.^`|~-]+: [ -~]*", re.ASCII)
+_IDENTIFIER = re.compile(r"<got[^<>]*>")
+
+VERSION: Final = 2
 
 
 class _Part(BaseModel):
@@ -20,12 +24,18 @@ class _Part(BaseModel):
 
 
 class Template(_Part):
-    """The template of a request. One without a body is written as its request line alone."""
+    """The template of a request. If it has only a request line, it is written as that line."""
 
     request: str
     """The method and the path, such as `GET /orgs/<sent.name>`."""
     body: Any = None
     media_type: str = Field(default=JSON, pattern=r"^[\w.+-]+/[\w.+-]+$")
+    headers: dict[str, str] = {}
+    """Here, the unique number is a new one in each request."""
+    if_match: bool = False
+    """Whether the item is read first, and its ETag is sent as `If-Match`."""
+    copies: tuple[str, ...] = ()
+    """The places of the body that get their values from such a read."""
 
     @model_validator(mode="before")
     @classmethod
@@ -47,9 +57,22 @@ class Template(_Part):
     def _check_body(cls, body: Any) -> Any:
         return _as_json(body)
 
+    @field_validator("headers")
+    @classmethod
+    def _check_headers(cls, headers: dict[str, str]) -> dict[str, str]:
+        for name, value in headers.items():
+            if not _HEADER.fullmatch(f"{name}: {value}"):
+                raise ValueError(f"expected a name without spaces and a value on one line for the header {name!r}")
+        return headers
+
     @model_serializer(mode="wrap")
     def _to_line(self, serialize: Any) -> Any:
-        return self.request if self.body is None else serialize(self)
+        is_line = self.body is None and not self.headers and not self.reads_first
+        return self.request if is_line else serialize(self)
+
+    @property
+    def reads_first(self) -> bool:
+        return self.if_match or bool(self.copies)
 
     @property
     def method(self) -> str:
@@ -60,7 +83,7 @@ class Template(_Part):
         return self.request.partition(" ")[2]
 
     def placeholders(self) -> Iterator[re.Match[str]]:
-        return templates.placeholders([self.request, self.body])
+        return templates.placeholders([self.request, self.body, self.headers])
 
 
 def _as_json(value: Any) -> Any:
@@ -73,7 +96,10 @@ def _as_json(value: Any) -> Any:
 
 
 class Mark(_Part):
-    """The value by which an item is recognized: its place, and its template with the item's unique number."""
+    """The value by which an item is recognized: its place, and its template.
+
+    The template has the item's unique number. If no field has room for that, it is the server's identifier.
+    """
 
     place: str
     reads: str
@@ -81,17 +107,24 @@ class Mark(_Part):
     @field_validator("reads")
     @classmethod
     def _check_unique(cls, reads: str) -> str:
-        if not templates.is_unique(reads):
-            raise ValueError(f"expected a value with <n>, read {reads!r}")
+        if not templates.is_unique(reads) and not _IDENTIFIER.fullmatch(reads):
+            raise ValueError(f"expected a value with <n>, or an identifier such as <got.id>, read {reads!r}")
         return reads
+
+    @property
+    def identifier(self) -> str:
+        """The name of the item's value that is its mark, such as `got.id`. It is empty if the mark is a number."""
+        return self.reads[1:-1] if _IDENTIFIER.fullmatch(self.reads) else ""
 
 
 class Update(_Part):
     """How to write one field. In both templates, the unique number is that of the update, not that of the item."""
 
     update: Template
-    reads: str | bool | int
+    reads: str | bool | int | float
     """What a read then returns. A constant, such as `true`, differs from the value of a new item."""
+    renames: bool = False
+    """Whether the field is a mark. Its new value then has the item's number (see `templates.varied`)."""
 
 
 class Paging(_Part):
@@ -136,6 +169,8 @@ class Listing(_Part):
     """For each field that the rows show, its place in a row."""
     row_as: str | None = None
     """The place in the response to a create that a row corresponds to, if a row gives the address of its item."""
+    location: str = ""
+    """The place in a row that ends like the `Location` header of the item's create."""
 
 
 class Resource(_Part):
@@ -143,10 +178,20 @@ class Resource(_Part):
 
     parents: dict[str, str] = {}
     """The resources of which an item must exist first, by the names that the templates use for them."""
+    own_parents: tuple[str, ...] = ()
+    """The parents of which each item needs a new one, as in a one-to-one relation."""
     create: Template
+    extras: dict[str, Any] = {}
+    """Further fields for the body of `create`. An item that is to be a parent does not get them."""
     read: Template
     mark: Mark
-    """How to recognize the item in the response to `read`. No update changes it."""
+    """How to recognize the item in the response to `read`."""
+    parts: dict[str, Template] = {}
+    """Further reads that show what a create stored. `content` treats each as a field with the given name."""
+    content: dict[str, Any] = {}
+    """What a read shows of a create with `extras`, by place."""
+    overwritten: tuple[str, ...] = ()
+    """The places of `content` that an update of another field changes."""
     fields: dict[str, Update] = {}
     """The fields that can be written, by their place in the response to `read`. Each update leaves the others alone."""
     list: Listing | None = None
@@ -160,13 +205,36 @@ class Resource(_Part):
     """Whether two creates with the same number give only one item."""
     reusable_names: bool = False
     """Whether a create with the number of a deleted item succeeds."""
+    reuses_ids: bool = False
+    """Whether a new item may get the identifier of a deleted one. This matters only if that is the mark."""
+    redirects: bool = False
+    """Whether the status 303 acknowledges a write."""
+    delay: float = Field(default=0, ge=0, le=60)
+    """The seconds after which a read shows a write."""
     views: tuple[Template, ...] = ()
     """Other reads that succeed for every item."""
     notes: tuple[str, ...] = ()
     """What does not hold, and is therefore not checked."""
 
-    def requests(self) -> Iterator[Template]:
+    @field_validator("extras", "content")
+    @classmethod
+    def _check_values(cls, values: dict[str, Any]) -> Any:
+        return _as_json(values)
+
+    @property
+    def full_create(self) -> Template:
+        if not self.extras:
+            return self.create
+        return self.create.model_copy(update={"body": places.merged(self.create.body, self.extras)})
+
+    def placeholders(self) -> Iterator[re.Match[str]]:
+        yield from templates.placeholders([self.extras, self.content, self.mark.reads])
+        for template in self._requests():
+            yield from template.placeholders()
+
+    def _requests(self) -> Iterator[Template]:
         yield self.create
+        yield from self.parts.values()
         yield self.read
         yield from (field.update for field in self.fields.values())
         yield from self.views
@@ -177,17 +245,18 @@ class Resource(_Part):
 
     @model_validator(mode="after")
     def _check_placeholders(self) -> Self:
-        for template in self.requests():
-            for placeholder in template.placeholders():
-                parent = placeholder["parent"]
-                if parent and parent not in self.parents:
-                    hint = did_you_mean(parent, self.parents)
-                    raise ValueError(f"{placeholder[0]} refers to {parent!r}: {hint}expected a name in `parents`")
-        for template in (self.create, *([self.list.request] if self.list else [])):
+        uses = [(placeholder[0], placeholder["parent"]) for placeholder in self.placeholders()]
+        for user, parent in (*uses, *(("`own_parents`", parent) for parent in self.own_parents)):
+            if parent and parent not in self.parents:
+                hint = did_you_mean(parent, self.parents)
+                raise ValueError(f"{user} refers to {parent!r}: {hint}expected a name in `parents`")
+        for template in (self.create, self.full_create, *([self.list.request] if self.list else [])):
+            if template.reads_first:
+                raise ValueError("`create` and `list` have no item, so they cannot use `if_match` or `copies`")
             for placeholder in template.placeholders():
                 if placeholder["value"] and not placeholder["parent"]:
                     raise ValueError(f"`create` and `list` have no item, so they cannot use {placeholder[0]}")
-        if not templates.is_unique([self.create.request, self.create.body]):
+        if not self.mark.identifier and not templates.is_unique([self.create.request, self.create.body]):
             raise ValueError("`create` needs <n> in its path or body, so that its items can be told apart")
         for field in self.list.fields if self.list else ():
             if field not in self.fields:
@@ -210,7 +279,9 @@ class Unusable(_Part):
 class Learned(_Part):
     """Everything that was learned about an API. Resources are named by the description's path for creating them."""
 
-    version: Literal[1] = 1
+    version: Literal[1, 2] = VERSION
+    host: str = Field(default="", pattern=r"^[\w.-]*$")
+    """The name in the `Host` header, if the service refuses that of its node."""
     digest: str = ""
     """A hash of the description."""
     writing_operations: int = Field(default=0, ge=0)
@@ -233,6 +304,11 @@ class Learned(_Part):
                     raise ValueError(f"{name} has the parent {parent}, which {problem}")
             earlier.add(name)
         return resources
+
+    @property
+    def is_legacy(self) -> bool:
+        """Whether splitbrain 0.4.0 wrote this. Its stored plans keep their requests and claims, so that they replay."""
+        return self.version == 1
 
     def ancestors(self, name: str) -> list[str]:
         """Returns the resources of which an item must exist before one of `name`, in the order of creation."""

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Any
 
 LAST = "last"
 """The step to the last element of an array."""
+EACH = "*"
+"""The step to every element of an array, in the result of `gathered`."""
 
 _DEPTH_MAX = 6
 """Identifiers and fields are near the top of a response. The limit also bounds the recursion."""
@@ -35,6 +38,29 @@ def scalars(value: Any, place: str = "") -> dict[str, Any]:
             if "." not in str(step):
                 found |= scalars(part, joined(place, str(step)))
     return found
+
+
+def gathered(value: Any, place: str = "") -> dict[str, list[Any]]:
+    """Returns the scalars that are not empty. The elements of an array share a place, such as `lines.*.price`."""
+    if not isinstance(value, dict | list):
+        return {} if value in (None, "") else {place: [value]}
+    found: dict[str, list[Any]] = {}
+    if place.count(".") < _DEPTH_MAX:
+        for step, part in value.items() if isinstance(value, dict) else ((EACH, part) for part in value):
+            for inner, values in gathered(part, joined(place, step)).items():
+                found.setdefault(inner, []).extend(values)
+    return found
+
+
+def replaced(value: Any, changes: Mapping[str, Any], place: str = "") -> Any:
+    """Returns `value` with other parts at the places in `changes`, which exist already."""
+    if place in changes:
+        return changes[place]
+    if isinstance(value, dict):
+        return {name: replaced(part, changes, joined(place, name)) for name, part in value.items()}
+    if isinstance(value, list):
+        return [replaced(part, changes, joined(place, str(step))) for step, part in enumerate(value)]
+    return value
 
 
 def joined(*places: str) -> str:

@@ -5,6 +5,7 @@
 | `<n>` | A unique number of six digits, as text |
 | `<integer>` | The same number, as a JSON number |
 | `<letters>`, `<LETTERS>` | The same number, with the letters a to j as digits |
+| `<date>`, `<next-date>` | Two consecutive days that depend on the number |
 | `<server>`, `<host>` | The address of a node of the service, with and without the port |
 | `<sent.name>`, `<got.id>` | A value of the request that created the item, or of the response |
 | `<got-location>` | The last segment of that response's `Location` header |
@@ -15,6 +16,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator
+from datetime import date, timedelta
 from typing import Any
 from urllib.parse import quote
 
@@ -23,11 +25,22 @@ NUMBERS = range(100_000, 1_000_000)
 
 PLACEHOLDER = re.compile(
     r"<(?:(?P<parent>[\w-]+)\.)??"
-    r"(?P<name>(?P<number>n|integer|letters|LETTERS)|server|host|(?P<value>(?:sent|got)(?:\.[^<>]+)?|got-location))>"
+    r"(?P<name>(?P<number>n|integer|letters|LETTERS)|(?P<date>date|next-date)|server|host"
+    r"|(?P<value>(?:sent|got)(?:\.[^<>]+)?|got-location))>"
 )
 
 _DIGITS = "0123456789"
 _ALPHABETS = {"n": _DIGITS, "integer": _DIGITS, "letters": "abcdefghij", "LETTERS": "ABCDEFGHIJ"}
+_VARIATIONS = {
+    "sb<n>": "sc<n>",
+    "SB<n>": "SC<n>",
+    "<letters>": "<letters>a",
+    "<LETTERS>": "<LETTERS>A",
+    "<n>": "<n>0",
+}
+
+_FIRST_DATE, _PERIODS = date(2100, 1, 1), 25_000
+"""The dates end before 2262, which is the limit of a time in nanoseconds."""
 
 Lookup = Callable[[re.Match[str]], Any]
 
@@ -36,6 +49,8 @@ def spelled(placeholder: str, number: int) -> str | int:
     """Returns the value of a placeholder for the unique number."""
     if placeholder == "integer":
         return number
+    if placeholder in ("date", "next-date"):
+        return str(_FIRST_DATE + timedelta(days=2 * (number % _PERIODS) + (placeholder == "next-date")))
     return str(number).translate(str.maketrans(_DIGITS, _ALPHABETS[placeholder]))
 
 
@@ -81,6 +96,25 @@ def placeholders(template: Any) -> Iterator[re.Match[str]]:
 def is_unique(template: Any) -> bool:
     """Returns whether the value of a template depends on the unique number."""
     return any(placeholder["number"] and not placeholder["parent"] for placeholder in placeholders(template))
+
+
+def parents_in(template: Any) -> list[str]:
+    """Returns the names of the parents that a template refers to."""
+    return list(dict.fromkeys(found["parent"] for found in placeholders(template) if found["parent"]))
+
+
+def varied(template: Any) -> Any:
+    """Returns a template whose unique texts are different, but still show the same number."""
+    if isinstance(template, dict):
+        return {name: varied(part) for name, part in template.items()}
+    if isinstance(template, list):
+        return [varied(part) for part in template]
+    if not isinstance(template, str):
+        return template
+    for old, new in _VARIATIONS.items():
+        if old in template:
+            return template.replace(old, new)
+    return template
 
 
 def number_in(template: Any, value: Any) -> int | None:

@@ -8,6 +8,7 @@ from functools import lru_cache
 
 from splitbrain.workloads._api.description.operations import PARAMETER, Description, Operation
 from splitbrain.workloads._api.description.words import words
+from splitbrain.workloads._api.learning import fields
 
 _VERBS = ("new", "create", "add")
 _ITEM_PATHS_MAX = 2
@@ -73,6 +74,26 @@ def candidates(description: Description) -> list[Candidate]:
         if create and create.body and read.path not in covered:
             found.append(Candidate(create, (read.path,)))
     return sorted(found, key=lambda candidate: (candidate.name.count("{"), len(candidate.name), candidate.name))
+
+
+def referred_first(found: list[Candidate]) -> list[Candidate]:
+    """Moves each candidate behind those that its path or the names of its fields suggest as parents."""
+    needs = {}
+    nouns = [(other, " ".join(other.noun)) for other in found]
+    for candidate in found:
+        assert candidate.create.body
+        named = {" ".join(words(name)).removesuffix(" id") for name in fields.names(candidate.create.body)}
+        needs[candidate.name] = {
+            other.name
+            for other, noun in nouns
+            if other is not candidate
+            if (noun in named and "{" not in other.name) or shape(candidate.name).startswith(f"{shape(other.name)}/")
+        }
+    waiting, ordered = {candidate.name: candidate for candidate in found}, []
+    while waiting:
+        ready = (name for name in waiting if not needs[name] & waiting.keys())
+        ordered.append(waiting.pop(next(ready, next(iter(waiting)))))
+    return ordered
 
 
 def _item_paths(path: str, by_collection: dict[str, list[str]], alike: list[str]) -> list[str]:

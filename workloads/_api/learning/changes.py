@@ -2,27 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator
 from dataclasses import dataclass
-from itertools import islice
 from typing import Any
 
 from splitbrain.workloads._api.description.addresses import confined
 from splitbrain.workloads._api.description.schemas import Schema
-from splitbrain.workloads._api.description.values import number
-from splitbrain.workloads._api.description.words import words
-from splitbrain.workloads._api.learned import places, templates
+from splitbrain.workloads._api.description.values import TEXT, is_identifier, number, other_number, other_texts, text
+from splitbrain.workloads._api.learned import content, places, templates
+from splitbrain.workloads._api.learned.model import Resource
 from splitbrain.workloads._api.learning import fields
 
-_OTHERS_MAX = 3
-_PROSE = {"description", "body", "note", "comment", "content", "summary", "text", "message", "value"}
-_BEHAVIOUR = {
-    *("active", "enable", "enabled", "disable", "disabled", "paused", "suspended", "locked", "prohibit", "login"),
-    *("archive", "archived", "closed", "deleted", "hidden", "visible", "draft", "published", "default", "admin"),
-    *("state", "status", "type", "kind", "id", "version", "revision", "position", "order", "index", "port"),
-    *("ttl", "expire", "expiry", "at", "time", "timestamp", "modified", "replica", "size"),
-}
-"""Words of numbers, flags and choices that change how an item behaves, or that the server changes too."""
+_VALUES_MAX = 4
 
 
 @dataclass(frozen=True)
@@ -32,44 +23,62 @@ class Change:
     """A template with the unique number, or a constant that differs from the field's value."""
     shown_at: str | None
     """The place in a read with the same name, if there is one."""
+    renames: bool = False
 
 
-def changes(schema: Schema, read: Any, identifying: Collection[str]) -> Iterator[Change]:
-    """Yields changes for the item that `read` shows, except to the fields named in `identifying`.
+def changes(schema: Schema, resource: Resource, read: Any) -> list[Change]:
+    """Returns changes for the item that `read` shows. They leave its address and its parents alone.
 
-    Texts that the read shows come first. A read may leave out an empty text, so the other texts are tried too.
+    A read may leave out an empty field, so the fields that it does not show are tried too, but last. Texts come before
+    constants, which are more likely to have side effects.
     """
-    shallowest_last = sorted(places.scalars(read), key=lambda place: -place.count("."))
-    shown = {fields.leaf(place): place for place in shallowest_last if place.count(".") < 2}
-    texts = [
-        Change(place, text, shown.get(fields.leaf(place)))
-        for place, text in fields.texts(schema).items()
-        if fields.leaf(place) not in identifying
-    ]
-    texts.sort(key=lambda change: not _PROSE & set(words(fields.leaf(change.place))[-1:]))
-    yield from (change for change in texts if change.shown_at)
-    yield from islice(_others(schema, read, shown, identifying), _OTHERS_MAX)
-    yield from (change for change in texts if not change.shown_at)
-
-
-def _others(schema: Schema, read: Any, shown: dict[str, str], identifying: Collection[str]) -> Iterator[Change]:
-    """A field with a short name, such as `private`, is less likely to depend on another setting."""
-    for place, part in sorted(fields.fields(schema), key=lambda field: len(words(field[0]))):
+    shown = shown_places(read)
+    in_address = {fields.leaf(found["name"]) for found in resource.read.placeholders() if not found["parent"]}
+    marks = {fields.leaf(part.mark.place) for part in (resource, resource.list) if part}
+    created = {
+        fields.leaf(place): places.at(resource.create.body, place)
+        for place in shown_places(resource.create.body).values()
+    }
+    texts, found = fields.texts(schema), []
+    for place, part in fields.fields(schema):
         name = fields.leaf(place)
-        if name in shown and name not in identifying and not _BEHAVIOUR & set(words(name)):
-            current = places.at(read, shown[name])
-            for value in _values(part):
-                if value != current and isinstance(value, str | int):
-                    yield Change(place, value, shown[name])
-                    break
+        sent, shown_at = created.get(name), shown.get(name)
+        if name in in_address or templates.parents_in(sent):
+            continue
+        if name in marks:
+            if templates.varied(sent) != sent:
+                found.append(Change(place, templates.varied(sent), shown_at, renames=True))
+        elif place in texts:
+            found.append(Change(place, sent if templates.is_unique(sent) else texts[place], shown_at))
+        else:
+            current = places.at(read, shown_at) if shown_at else None
+            others = [value for value in dict.fromkeys(_values(part, name, sent)) if not content.same(value, current)]
+            found += [Change(place, value, shown_at) for value in others[:_VALUES_MAX]]
+    return sorted(found, key=_rank)
 
 
-def _values(schema: Schema) -> list[Any]:
+def shown_places(body: Any) -> dict[str, str]:
+    """Returns the place of each name near the top of a body."""
+    shallowest_last = sorted(places.scalars(body), key=lambda place: -place.count("."))
+    return {fields.leaf(place): place for place in shallowest_last if place.count(".") <= 2}
+
+
+def _rank(change: Change) -> tuple[bool, ...]:
+    return (not change.shown_at, not templates.is_unique(change.value), change.renames, change.value != TEXT)
+
+
+def _values(schema: Schema, name: str, sent: Any) -> Iterator[Any]:
     if schema.choices:
-        return [choice for choice in schema.choices if choice and confined(choice) == choice]
-    if schema.type == "boolean":
-        return [True, False]
-    if schema.type not in ("integer", "number"):
-        return []
-    maximum = schema.number("maximum")
-    return ["<integer>"] if maximum is None or maximum > templates.NUMBERS[-1] else [int(maximum), number(schema)]
+        simple = [choice for choice in schema.choices if isinstance(choice, str | int) and choice != ""]
+        yield from (choice for choice in simple if confined(choice) == choice)
+    elif schema.type == "boolean":
+        yield from (True, False)
+    elif templates.is_unique(sent):
+        yield sent
+    elif schema.type in ("integer", "number") and name != "id":
+        yield other_number(schema)
+        if isinstance(sent, int | float):  # The create has shown that the field refers to no other item.
+            yield number(schema, sent + 1)
+    elif schema.type == "string" and not is_identifier(schema, name):
+        constants = (*other_texts(schema, name), text(schema, name))
+        yield from (constant for constant in constants if not any(templates.placeholders(constant)))

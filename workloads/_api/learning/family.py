@@ -8,8 +8,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from splitbrain.workloads._api.description.operations import PARAMETER
-from splitbrain.workloads._api.description.values import Values
-from splitbrain.workloads._api.description.words import words
+from splitbrain.workloads._api.description.schemas import Schema
+from splitbrain.workloads._api.description.values import Values, is_link
+from splitbrain.workloads._api.description.words import mentions, words
 from splitbrain.workloads._api.learned import places, templates
 from splitbrain.workloads._api.learned.items import Item
 from splitbrain.workloads._api.learned.model import Resource
@@ -19,6 +20,8 @@ from splitbrain.workloads._api.learning.laboratory import Laboratory, LeftOut
 IDENTIFIERS = ("id", "uid", "uuid", "name", "username", "login", "number", "key", "slug", "title")
 """The usual names of fields that identify an item."""
 
+_NAMES_MAX = 2
+_UUID = re.compile(r"[0-9a-fA-F-]{32,36}")
 _STABLE_NAME = re.compile(r"[A-Za-z][A-Za-z_.-]*|[0-9]{1,3}")
 """An identifier that a new installation will have too, unlike a random one."""
 
@@ -59,7 +62,10 @@ class Family:
         self._members: list[_Member] = []
         self._existing: dict[str, str | None] = {}
 
-    def add(self, candidate: Candidate, item_paths: list[Located], item: Item) -> None:
+    def __len__(self) -> int:
+        return len(self._members)
+
+    def add(self, candidate: Candidate, resource: Resource, item_paths: list[Located], item: Item) -> None:
         noun = "_".join(candidate.noun)
         taken = {"sent", "got", *self._laboratory.parents}
         aliases = (noun if count == 1 else f"{noun}{count}" for count in range(1, len(taken) + 2))
@@ -67,15 +73,16 @@ class Family:
         seen_by_child = [Located(path.described, _qualified(path.filled, alias)) for path in item_paths]
         self._members.append(_Member(candidate, alias, seen_by_child))
         self._laboratory.parents[alias] = item
+        self._laboratory.resources[alias] = resource
 
     def parents_of(self, resource: Resource) -> dict[str, str]:
-        used = {placeholder["parent"] for request in resource.requests() for placeholder in request.placeholders()}
+        used = {placeholder["parent"] for placeholder in resource.placeholders()}
         return {member.alias: member.candidate.name for member in self._members if member.alias in used}
 
     def has_items_at(self, path: str) -> bool:
         return any(shape(known.described) == shape(path) for member in self._members for known in member.item_paths)
 
-    def references(self, name: str, candidate: Candidate) -> list[str]:
+    def references(self, name: str, candidate: Candidate, schema: Schema | None = None) -> list[str]:
         """Returns placeholders for the items that a field or a parameter such as `project_id` may refer to."""
         found = []
         parts = words(name)
@@ -84,13 +91,36 @@ class Family:
             if noun == candidate.noun or not parts:
                 continue
             parameter = words(PARAMETER.findall(own.described)[-1])
-            if parts[-1] in IDENTIFIERS and parts[-len(noun) - 1 : -1] == noun:
+            if schema and is_link(schema):
+                found += [self._url(member)] if parts[-len(noun) :] == noun else []
+            elif parts[-1] in IDENTIFIERS and parts[-len(noun) - 1 : -1] == noun:
                 found += self._values_named(member, parts[-1]) or [own.last]
             elif parts[-len(noun) :] == noun:
                 found += [own.last, *self._values_named(member, "id")]
             elif parts[-len(parameter) :] == parameter and noun[0] in parameter[0]:
                 found.append(own.last)
-        return found
+        return [reference for reference in found if not schema or self._suits(reference, schema)]
+
+    def all_references(self, schema: Schema, hint: str) -> list[str]:
+        """Returns every way in which a field could refer to an item. The resources that `hint` mentions come first."""
+        found = []
+        for member in sorted(self._members, key=lambda member: not mentions(hint, " ".join(member.candidate.noun))):
+            sent = self._laboratory.resources[member.alias].create.body
+            unique = [place for place, value in places.scalars(sent, "sent").items() if templates.is_unique(value)]
+            if not is_link(schema):
+                found += [member.item_paths[0].last, *self._values_named(member, "id")]
+                found += [f"<{member.alias}.{place}>" for place in unique[:_NAMES_MAX]]
+            found.append(self._url(member))
+        return [reference for reference in dict.fromkeys(found) if self._suits(reference, schema)]
+
+    def _url(self, member: _Member) -> str:
+        return f"http://<server>{_qualified(self._laboratory.resources[member.alias].read.path, member.alias)}"
+
+    def _suits(self, reference: str, schema: Schema) -> bool:
+        value = str(self._laboratory.scope.value(reference))
+        if schema.type in ("integer", "number"):
+            return value.isdecimal()
+        return not schema.text("format").startswith("uuid") or bool(_UUID.fullmatch(value))
 
     def _values_named(self, member: _Member, word: str) -> list[str]:
         values = self._laboratory.parents[member.alias].values
@@ -159,7 +189,7 @@ def _qualified(template: str, alias: str) -> str:
     """Turns the placeholders for an item's own values into those that a child uses."""
 
     def qualify(placeholder: re.Match[str]) -> str:
-        is_own = not placeholder["parent"] and (placeholder["value"] or placeholder["number"])
+        is_own = not placeholder["parent"] and placeholder["name"] not in ("server", "host")
         return f"<{alias}.{placeholder['name']}>" if is_own else placeholder[0]
 
     return templates.PLACEHOLDER.sub(qualify, template)

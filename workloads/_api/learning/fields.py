@@ -3,16 +3,25 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import Any, NamedTuple
 
 from splitbrain.workloads._api.description.schemas import Resolver, Schema
-from splitbrain.workloads._api.description.values import text
-from splitbrain.workloads._api.description.words import words
+from splitbrain.workloads._api.description.values import is_identifier, text
 from splitbrain.workloads._api.learned import places, templates
 
 _ENVELOPES = ("data", "attributes", "metadata", "spec", "properties", "fields")
 _ENVELOPE_DEPTH_MAX = 2
 _INVENTED = ("name", "note", "remark")
 _TEXT = Schema(Resolver({}), {"type": "string"})
+
+
+class Scalar(NamedTuple):
+    """A value in a body. An element of an array has the `name` of the array."""
+
+    place: str
+    name: str
+    schema: Schema
+    value: Any
 
 
 def fields(schema: Schema, place: str = "", depth: int = 0) -> Iterator[tuple[str, Schema]]:
@@ -36,10 +45,26 @@ def texts(schema: Schema) -> dict[str, str]:
     found = {}
     for place, part in fields(schema):
         name = leaf(place)
-        is_identifier = words(name)[-1:] in (["id"], ["uid"], ["uuid"]) or part.text("format").startswith("uuid")
-        if part.type in ("string", "") and not part.choices and not is_identifier:
+        if part.type in ("string", "") and not part.choices and not is_identifier(part, name):
             found[place] = text(part, name)
     return {place: template for place, template in found.items() if templates.is_unique(template)}
+
+
+def scalars(schema: Schema, body: Any, place: str = "", name: str = "") -> Iterator[Scalar]:
+    """Yields the scalars of a body, at any depth."""
+    if isinstance(body, dict):
+        for step, part in body.items():
+            yield from scalars(schema.property_named(step), part, places.joined(place, step), step)
+    elif isinstance(body, list):
+        for position, part in enumerate(body):
+            yield from scalars(schema.items, part, places.joined(place, str(position)), name)
+    else:
+        yield Scalar(place, name, schema, body)
+
+
+def names(schema: Schema) -> list[str]:
+    """Returns the names of the fields, and those of the objects and array elements in them."""
+    return [name for place, part in fields(schema) for name in (leaf(place), *part.properties, *part.items.properties)]
 
 
 def leaf(place: str) -> str:

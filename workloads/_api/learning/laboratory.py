@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterator, Mapping
 from typing import Any
 from urllib.parse import quote
 
 from splitbrain.workloads._api.description.operations import Description, Operation
 from splitbrain.workloads._api.description.values import Values
-from splitbrain.workloads._api.learned import places, templates
-from splitbrain.workloads._api.learned.items import Item, Scope, marked
-from splitbrain.workloads._api.learned.model import Resource, Template, Unusable
+from splitbrain.workloads._api.learned import content, places, templates
+from splitbrain.workloads._api.learned.items import Item, Scope, based_on, marked
+from splitbrain.workloads._api.learned.model import Resource, Template, Unusable, Update
 from splitbrain.workloads._api.learned.templates import in_url
-from splitbrain.workloads._api.messages import JSON, NO_ANSWER, THROTTLED, Request, Response, Send
+from splitbrain.workloads._api.learning.headers import RequiredHeaders
+from splitbrain.workloads._api.messages import ACCEPTED, DEFERRAL_S, JSON, NO_ANSWER, THROTTLED, Request, Response, Send
 
 Sleep = Callable[[float], Awaitable[object]]
 
@@ -36,13 +37,18 @@ class LeftOut(Exception):
 
 
 class Laboratory:
-    def __init__(self, description: Description, base: str, send: Send, server: str, sleep: Sleep) -> None:
+    def __init__(self, description: Description, base: str | None, send: Send, server: str, sleep: Sleep) -> None:
         self.description = description
-        self.base = base
+        self._base = base
         self.sleep = sleep
         self.parents: dict[str, Item] = {}
         """An item of each usable resource, by the name that templates use for it."""
-        self.scope = Scope(server, self.parents)
+        self.resources: dict[str, Resource] = {}
+        """The usable resources, by the same names."""
+        self.scope = Scope(server, self.parents, self.number)
+        self.statuses: set[int] = set()
+        """The statuses of the writes to the current resource."""
+        self._headers = RequiredHeaders(description)
         self.requests = 0
         self.last: tuple[Request, Response] | None = None
         self._send = send
@@ -69,30 +75,71 @@ class Laboratory:
     async def _send_once(self, request: Request) -> Response:
         response = await self._send(request)
         self.requests += 1
+        if request.method != "GET":
+            self.statuses.add(response.status)
         self.last = (request, response)
         return response
 
     async def call(self, template: Template, item: Item | None = None, number: int | None = None) -> Response:
         return await self.send(self.scope.request(template, item, number))
 
-    async def try_create(self, create: Template, number: int | None = None) -> Item | None:
-        number = number or self.number()
-        request = self.scope.request(create, number=number)
+    async def try_create(self, resource: Resource, number: int | None = None, *, is_full: bool = False) -> Item | None:
+        """Creates an item, and waits until it can be read. With `is_full`, it gets the resource's extras."""
+        parents = {alias: await self.create(self.resources[alias]) for alias in resource.own_parents}
+        item = Item(number or self.number(), parents=parents)
+        request = self.scope.request(resource.full_create if is_full else resource.create, item)
         response = await self.send(request)
-        return Item.sent(number, request).answered(response) if response.ok else None
+        if not response.acknowledges:
+            return None
+        await self.sleep(resource.delay)
+        return item.sent(request).answered(response)
 
-    async def create(self, create: Template) -> Item:
+    async def create(self, resource: Resource) -> Item:
         """Creates an item with a template that has worked before."""
-        item = await self.try_create(create)
+        item = await self.try_create(resource)
         if item is None:
-            advice = "give each field that must differ a value with <n> in `examples`"
-            raise LeftOut("a create succeeds, but cannot be repeated", advice, self.last)
+            raise self.unrepeatable()
         return item
+
+    def unrepeatable(self) -> LeftOut:
+        advice = "give each field that must differ a value with <n> in `examples`"
+        return LeftOut("a create succeeds, but cannot be repeated", advice, self.last)
 
     async def look(self, resource: Resource, item: Item) -> Any:
         """Returns the body of a read, or None if it does not show the item."""
         response = await self.call(resource.read, item)
-        return response.body if response.ok and marked(resource.mark, response.body) == item.number else None
+        if not response.ok or marked(resource.mark, response.body) != item.label(resource.mark):
+            return None
+        parts = {name: (await self.call(part, item)).body for name, part in resource.parts.items()}
+        return content.with_parts(response.body, parts)
+
+    async def prepare(self, resource: Resource, write: Template, item: Item, number: int | None = None) -> Request:
+        """Returns the request for an update or a delete. Reads the item if the request depends on its state."""
+        request = self.scope.request(write, item, number)
+        if not write.reads_first:
+            return request
+        return based_on(await self.call(resource.read, item), request, write.copies, write.if_match)
+
+    async def write(self, resource: Resource, write: Template, item: Item, number: int | None = None) -> Response:
+        """Sends an update or a delete, and waits until a read should show it."""
+        response = await self.send(await self.prepare(resource, write, item, number))
+        if response.acknowledges:
+            await self.sleep(max(resource.delay, DEFERRAL_S if response.status == ACCEPTED else 0))
+        return response
+
+    def number_for(self, field: Update, item: Item) -> int:
+        return item.number if field.renames else self.number()
+
+    async def update(self, resource: Resource, fields: Mapping[str, Update], item: Item) -> dict[str, int]:
+        """Updates fields in turn, and returns the number of each update, even if it was refused."""
+        numbers = {place: self.number_for(field, item) for place, field in fields.items()}
+        for place, field in fields.items():
+            await self.write(resource, field.update, item, numbers[place])
+        return numbers
+
+    async def discard(self, resource: Resource, item: Item) -> bool:
+        """Deletes an item if the resource has a delete, so that lists stay short. Returns false if that is refused."""
+        return not resource.delete or (await self.write(resource, resource.delete, item)).acknowledges
 
     def template(self, operation: Operation, path: str, body: Any = None) -> Template:
         """Returns the template for an operation. `path` has placeholders in place of parameters, and lacks the base."""
@@ -101,8 +148,10 @@ class Laboratory:
             for name, parameter in operation.query.items()
             if parameter.required
         ]
-        line = f"{operation.method} {self.base}{in_url(path, safe=_SAFE_IN_PATH)}{'?' * bool(query)}{'&'.join(query)}"
-        return Template(request=line, body=body, media_type=JSON if body is None else operation.media_type)
+        base = operation.base if self._base is None else self._base
+        line = f"{operation.method} {base}{in_url(path, safe=_SAFE_IN_PATH)}{'?' * bool(query)}{'&'.join(query)}"
+        media_type = JSON if body is None else operation.media_type
+        return Template(request=line, body=body, media_type=media_type, headers=self._headers.of(operation))
 
     def places_of(self, number: int, body: Any) -> dict[str, str]:
         """Returns the places in a body whose values contain a unique number, with the templates of these values."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 
 from pydantic import ValidationError
 
@@ -13,21 +13,31 @@ from splitbrain.workloads._api.description.operations import PARAMETER, Descript
 from splitbrain.workloads._api.description.values import VALUES_MAX, TooLarge, Values
 from splitbrain.workloads._api.learned.items import Item, UnknownValue
 from splitbrain.workloads._api.learned.model import Learned, Resource, Template, Unusable
-from splitbrain.workloads._api.learning import fields
-from splitbrain.workloads._api.learning.candidates import Candidate, above, candidates, ends_in_parameter, shape
+from splitbrain.workloads._api.learning.ageing import AGE_S, Witnesses
+from splitbrain.workloads._api.learning.candidates import (
+    Candidate,
+    above,
+    candidates,
+    ends_in_parameter,
+    referred_first,
+    shape,
+)
 from splitbrain.workloads._api.learning.creating import Creator
-from splitbrain.workloads._api.learning.deleting import find_delete, find_uniqueness
+from splitbrain.workloads._api.learning.deleting import find_afterlife, find_delete, find_uniqueness
 from splitbrain.workloads._api.learning.family import Family, Located
 from splitbrain.workloads._api.learning.laboratory import Laboratory, LeftOut, Sleep
 from splitbrain.workloads._api.learning.listing import Lister
 from splitbrain.workloads._api.learning.options import Options, Progress, names
 from splitbrain.workloads._api.learning.rehearsal import fresh_item, rehearse
+from splitbrain.workloads._api.learning.storing import Storer
 from splitbrain.workloads._api.learning.updating import Updater
-from splitbrain.workloads._api.messages import Send
+from splitbrain.workloads._api.messages import SEE_OTHER, Send
 
 _PASSES_MAX = 4
 """A body may refer to a resource that is learned later. Each pass resolves one more level of such references."""
 _VIEWS_MAX = 4
+_SPARES_MAX = 4
+"""The items that are kept for the updates. More could fill a list that has a limit."""
 _PROBLEMS = (LeftOut, TooLarge, UnknownValue, ValidationError)
 _NO_OPTIONS = Options()
 
@@ -45,7 +55,7 @@ async def learn(
 
     `server` is the address and port of one of its nodes, to which generated URLs point. Raises `UsageError`.
     """
-    base = description.base if options.base is None else prefix(options.base)
+    base = None if options.base is None else prefix(options.base)
     laboratory = Laboratory(description, base, send, server, sleep)
     return await _Learner(laboratory, options, progress or (lambda progress: None)).run()
 
@@ -60,7 +70,7 @@ class _Learner:
         _check_examples(options, [candidate.name for candidate in everything])
         _check_skip(options, list(laboratory.description.paths))
         self._skipped = [candidate.name for candidate in everything if options.skips(candidate.name)]
-        self._candidates = [candidate for candidate in everything if not options.skips(candidate.name)]
+        self._candidates = referred_first([candidate for candidate in everything if not options.skips(candidate.name)])
         self._resources: dict[str, Resource] = {}
         self._unusable: dict[str, Unusable] = {}
         self._inputs: dict[str, object] = {}
@@ -74,6 +84,7 @@ class _Learner:
             if len(self._resources) == known:
                 break
         await self._rehearse()
+        self._drop_orphans()
         description = self._laboratory.description
         return Learned(
             digest=description.digest,
@@ -96,12 +107,10 @@ class _Learner:
             self._progress(Progress(name, result, done, len(self._candidates), self._laboratory.requests))
 
     async def _attempt(self, candidate: Candidate) -> None:
-        """Experiments on a candidate, unless it failed before and no new resource could help it."""
-        assert candidate.create.body
+        """Experiments on a candidate, unless it failed before and no resource has been learned since."""
         try:
             path = await self._family.locate(candidate, self._options.example(candidate.name))
-            in_body = [fields.leaf(place) for place, _ in fields.fields(candidate.create.body)]
-            inputs = (path, [self._family.references(name, candidate)[:1] for name in in_body])
+            inputs = (path, len(self._family))
             if self._inputs.get(candidate.name) != inputs:
                 self._inputs[candidate.name] = inputs
                 self._record(candidate.name, await self._experiment(candidate, path))
@@ -110,21 +119,27 @@ class _Learner:
 
     async def _experiment(self, candidate: Candidate, path: Located) -> Resource:
         laboratory = self._laboratory
-        values = Values(lambda name: self._family.references(name, candidate))
+        laboratory.statuses.clear()
+        values = Values(lambda name, schema: self._family.references(name, candidate, schema))
         example = self._body_example(candidate)
-        created = await Creator(laboratory, candidate, path, values, example, self._is_parent(candidate)).find()
+        creator = Creator(laboratory, self._family, candidate, path, values, example, self._is_parent(candidate))
+        created, relations = await creator.find()
         items, item_paths = created.items, self._item_paths(path, created.item_path)
-        resource = await Lister(laboratory, path, created.item_path, items).find(created.resource)
-        parent, changed = items[:2]
-        updater = Updater(laboratory, item_paths, values, changed)
-        resource = await updater.find(resource)
-        resource = await find_delete(laboratory, resource, item_paths, updater.item)
-        repeated = items[2] if len(items) > 2 else await laboratory.create(resource.create)
-        resource = await find_uniqueness(laboratory, resource, repeated)
-        views = await self._views(created.item_path, parent)
-        resource = resource.model_copy(update={"views": views})
-        resource = Resource.model_validate({**dict(resource), "parents": self._family.parents_of(resource)})
-        self._family.add(candidate, item_paths, parent)
+        resource = await Lister(laboratory, created.resource, path, created.item_path, items).find()
+        parent, deleted, *spares = items
+        resource = await find_delete(laboratory, resource, item_paths, deleted)
+        for _ in spares[_SPARES_MAX:]:
+            await laboratory.discard(resource, spares.pop())
+        resource = await Updater(laboratory, resource, spares).find(item_paths, values)
+        resource = resource.model_copy(update={"views": await self._views(created.item_path, parent)})
+        resource = await Storer(laboratory, resource, relations).find()
+        resource = await find_afterlife(laboratory, resource)
+        resource = await find_uniqueness(
+            laboratory, resource, spares[0] if spares else await laboratory.create(resource)
+        )
+        more = {"parents": self._family.parents_of(resource), "redirects": SEE_OTHER in laboratory.statuses}
+        resource = Resource.model_validate(dict(resource) | more)
+        self._family.add(candidate, resource, item_paths, parent)
         return resource
 
     def _body_example(self, candidate: Candidate) -> dict[str, object]:
@@ -161,18 +176,31 @@ class _Learner:
     async def _rehearse(self) -> None:
         """Goes backwards, so that no resource profits from the side effects of one that was learned before it."""
         self._laboratory.parents.clear()
-        for name in reversed(list(self._resources)):
-            resource = self._resources[name]
-            try:
-                await self._create_parents(resource)
-                rehearsed = await rehearse(self._laboratory, resource)
-            except _PROBLEMS as problem:
-                self._record(name, _unusable(problem))
-                continue
-            rehearsed = rehearsed.model_copy(update={"parents": self._family.parents_of(rehearsed)})
-            self._resources[name] = rehearsed
-            if rehearsed.notes != resource.notes:
-                self._record(name, rehearsed)
+        witnesses = {name: Witnesses(self._laboratory) for name in self._resources}
+        for name in reversed(witnesses):
+            await self._revise(name, self._rehearsed(self._resources[name], witnesses[name]))
+        await self._laboratory.sleep(AGE_S if self._resources else 0)
+        for name, resource in list(self._resources.items()):
+            await self._revise(name, witnesses[name].examine(resource))
+
+    async def _rehearsed(self, resource: Resource, witnesses: Witnesses) -> Resource:
+        await self._create_parents(resource)
+        resource = await rehearse(self._laboratory, resource)
+        await witnesses.create(resource)
+        return resource
+
+    async def _revise(self, name: str, experiment: Awaitable[Resource]) -> None:
+        try:
+            revised = await experiment
+        except _PROBLEMS as problem:
+            self._record(name, _unusable(problem))
+            return
+        revised = revised.model_copy(update={"parents": self._family.parents_of(revised)})
+        if revised.notes != self._resources[name].notes:
+            self._record(name, revised)
+        self._resources[name] = revised
+
+    def _drop_orphans(self) -> None:
         for name, resource in list(self._resources.items()):
             if lost := [parent for parent in resource.parents.values() if parent not in self._resources]:
                 self._record(

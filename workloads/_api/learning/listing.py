@@ -9,23 +9,27 @@ from dataclasses import dataclass
 from itertools import islice
 from typing import Any
 
+from splitbrain.checkers._api.anomalies import WRONG_LIST
 from splitbrain.workloads._api.description.operations import PARAMETER, Operation
 from splitbrain.workloads._api.description.values import Values
 from splitbrain.workloads._api.description.words import words
 from splitbrain.workloads._api.learned import templates
 from splitbrain.workloads._api.learned.items import Item, marked
-from splitbrain.workloads._api.learned.model import Listing, Paging, Resource, Template
+from splitbrain.workloads._api.learned.model import Listing, Mark, Paging, Resource, Template
+from splitbrain.workloads._api.learned.notes import suspicion
 from splitbrain.workloads._api.learned.pages import read_list, rows_in, with_parameter
-from splitbrain.workloads._api.learning import paging
+from splitbrain.workloads._api.learning import fields, paging
 from splitbrain.workloads._api.learning.candidates import above, ends_in_parameter, shape
-from splitbrain.workloads._api.learning.creating import best_mark
 from splitbrain.workloads._api.learning.family import Located
 from splitbrain.workloads._api.learning.laboratory import DELAYS_S, Laboratory, noted
+from splitbrain.workloads._api.learning.reading import best_mark, identifier_mark
 from splitbrain.workloads._api.messages import Response
 
 _COUNTS = (6, 12)
-"""How many items to create. Six fill several small pages. A list without paging gets twelve, because the workload can
-trust it only while it is shorter than one that was seen whole."""
+"""How many items to create. Six fill several small pages. A list without paging gets twelve, because it is known to be
+whole only while it is shorter than one that was seen before."""
+_MORE_COUNTS = (26, 51, 101)
+"""The further counts for a list whose pages have a fixed size. Each exceeds some usual sizes."""
 _PAGE_SIZE = 100
 _FAR_PAGE = 999
 _PAST_END = (400, 404, 416, 422)
@@ -34,37 +38,43 @@ _GUESSES_MAX = 5
 _SEARCHES = ("search", "filter", "query", "list")
 
 
-@dataclass(frozen=True)
+@dataclass
 class Lister:
     laboratory: Laboratory
+    resource: Resource
     create_path: Located
     item_path: Located
     items: list[Item]
     """The items that exist. The experiments add more."""
+    _doubt: str = ""
+    """What looked wrong in a list of these items."""
 
-    async def find(self, resource: Resource) -> Resource:
+    async def find(self) -> Resource:
         """Returns the resource with its list, or with a note."""
-        lists = list(islice(self._lists(resource.create), _LISTS_MAX))
+        resource = self.resource
+        lists = list(islice(self._lists(), _LISTS_MAX))
         if not lists:
             return noted(resource, "the description has no list of these items")
         listing = None
-        for count in _COUNTS:
+        for count in (*_COUNTS, *_MORE_COUNTS):
             while len(self.items) < count:
-                self.items.append(await self.laboratory.create(resource.create))
+                self.items.append(await self.laboratory.create(resource))
             longer = await self._await_listing(lists)
             if longer is None:
                 break
             is_eventual = longer.eventual or bool(listing and listing.eventual)
             listing = longer.model_copy(update={"eventual": is_eventual})
-            if listing.paging:
+            if listing.paging or (count >= _COUNTS[-1] and not _has_fixed_pages(_operation_of(listing, lists))):
                 break
+        if self._doubt and not (listing and listing.paging):
+            return noted(resource, suspicion(WRONG_LIST, self._doubt), list=listing)
         if listing is None:
             return noted(resource, "no list shows each item once")
         if not listing.paging and paging.is_described(_operation_of(listing, lists)):
             return noted(resource, "no paging shows each item once, so only the first page is checked", list=listing)
         return resource.model_copy(update={"list": listing})
 
-    def _lists(self, create: Template) -> Iterator[tuple[Operation, Template]]:
+    def _lists(self) -> Iterator[tuple[Operation, Template]]:
         """Yields the operations that may list the items, the likeliest first."""
         collections = [
             (self.create_path, shape(self.create_path.described)),
@@ -79,14 +89,14 @@ class Lister:
                         found.setdefault(located.fill_start(path), operation)
         for filled, operation in found.items():
             body = Values().simplest(operation.body) if operation.body and operation.method == "POST" else None
-            template = _under_parents(self.laboratory.template(operation, filled, body), operation, create)
+            template = _under_parents(self.laboratory.template(operation, filled, body), operation, self.resource)
             if not PARAMETER.search(filled) and _needs_no_item(template):
                 yield operation, template
 
     async def _await_listing(self, lists: list[tuple[Operation, Template]]) -> Listing | None:
         for delay_s in DELAYS_S:
             await self.laboratory.sleep(delay_s)
-            answering = []
+            answering, self._doubt = [], ""
             for operation, plain in lists:
                 request, response = await self._first_page(operation, plain)
                 listing = await self._listing(operation, request, response) if response.ok else None
@@ -118,21 +128,39 @@ class Lister:
         rows = rows_in(response, listing.rows) or []
         if paged := await self._paged(operation, listing, response):
             return paged
-        return listing if self._each_once(listing, rows) else None
+        if self._each_once(listing, rows):
+            return listing
+        if not _is_window(self._counts(listing, rows)):
+            self._doubt = "the list omits or repeats items"
+        return None
 
     def _recognized(self, request: Template, response: Response) -> Listing | None:
         """Finds the array and the mark of the rows from any item that the response shows."""
         for place, rows in _arrays(response.body, ""):
             for row in rows:
-                spelled = str(row)
-                for item in self.items:
-                    is_mentioned = templates.generalized(spelled, item.number) != spelled
-                    if is_mentioned and (mark := best_mark(self.laboratory.places_of(item.number, row))):
-                        return Listing(request=request, rows=place, mark=mark, longest=len(rows))
+                if mark := self._mark_in(row):
+                    return Listing(request=request, rows=place, mark=mark, longest=len(rows))
+        return None
+
+    def _mark_in(self, row: Any) -> Mark | None:
+        own, spelled = self.resource.mark, str(row)
+        name = fields.leaf(own.place)
+        for item in self.items:
+            if own.identifier:
+                mark = identifier_mark(own.reads, item, row)
+                if mark and fields.leaf(mark.place) == name and len(mark.place) <= len(own.place):
+                    return mark
+            elif templates.generalized(spelled, item.number) != spelled:
+                mark = best_mark(self.laboratory.places_of(item.number, row), [name])
+                if mark:
+                    return mark
         return None
 
     async def _paged(self, operation: Operation, listing: Listing, first_page: Response) -> Listing | None:
-        """Tries each way of paging on small pages. One works if it takes several pages to show each item once."""
+        """Tries each way of paging on small pages. One works if it takes several pages to show each item once.
+
+        If the size of a page cannot be chosen, it suffices that the page after the only one is empty.
+        """
         small, page_rows = listing.request, listing.longest
         if size := paging.size_parameter(operation):
             page_rows = max(1, listing.longest * 2 // 3)
@@ -144,15 +172,39 @@ class Lister:
                 guess = guess.model_copy(update={"past_end": beyond.status if beyond.status in _PAST_END else None})
             trial = _with_paging(listing.model_copy(update={"request": small, "longest": page_rows}), guess)
             listed = await read_list(trial, self.laboratory.scope, self.laboratory.send)
-            is_cut = len(listed.rows) > page_rows and len(listed.pages) > 1
-            is_whole = listed.complete and len(listed.rows) >= listing.longest
-            if is_cut and is_whole and self._each_once(listing, listed.rows):
+            is_cut = len(listed.rows) > page_rows or guess.kind == "page"
+            if not listed.complete or len(listed.pages) < 2 or not is_cut:
+                continue
+            if len(listed.rows) >= listing.longest and self._each_once(listing, listed.rows):
+                self._doubt = ""
                 return _with_paging(listing, guess)
+            if guess.kind != "cursor" and not _is_window(self._counts(listing, listed.rows)):
+                self._doubt = "the pages of the list omit or repeat items"
         return None
 
-    def _each_once(self, listing: Listing, rows: list[Any]) -> bool:
+    def _counts(self, listing: Listing, rows: list[Any]) -> list[int]:
         counts = Counter(marked(listing.mark, row) for row in rows)
-        return all(counts[item.number] == 1 for item in self.items)
+        return [counts[item.label(listing.mark)] for item in self.items]
+
+    def _each_once(self, listing: Listing, rows: list[Any]) -> bool:
+        return set(self._counts(listing, rows)) == {1}
+
+
+def _is_window(counts: list[int]) -> bool:
+    """Returns whether a list shows just the oldest or the newest items, as one with a limit does."""
+    return max(counts) <= 1 and sorted(counts) in (counts, counts[::-1])
+
+
+def _has_fixed_pages(operation: Operation) -> bool:
+    return paging.is_described(operation) and not paging.size_parameter(operation)
+
+
+async def is_listed(laboratory: Laboratory, resource: Resource, item: Item) -> bool:
+    """Returns false if the resource has a list that does not show the item, even after the list has caught up."""
+    if not resource.list:
+        return True
+    await laboratory.sleep(sum(DELAYS_S) if resource.list.eventual else 0)
+    return await await_rows(laboratory, resource.list, item, 1) is not None
 
 
 async def await_rows(
@@ -162,7 +214,7 @@ async def await_rows(
     for delay_s in DELAYS_S:
         await laboratory.sleep(delay_s)
         listed = await read_list(listing, laboratory.scope, laboratory.send)
-        rows = [row for row in listed.rows if marked(listing.mark, row) == item.number]
+        rows = [row for row in listed.rows if marked(listing.mark, row) == item.label(listing.mark)]
         if listed.ok and len(rows) == count:
             return listing.model_copy(update={"eventual": listing.eventual or delay_s > 0}), rows
     return None
@@ -183,7 +235,8 @@ def _is_search(path: str, collection: str) -> bool:
 
 
 def _needs_no_item(template: Template) -> bool:
-    return not any(not found["parent"] and (found["value"] or found["number"]) for found in template.placeholders())
+    used = templates.placeholders([template.request, template.body])
+    return not any(not found["parent"] and (found["value"] or found["number"]) for found in used)
 
 
 def _with(template: Template, name: str, value: object) -> Template:
@@ -196,12 +249,12 @@ def _with_paging(listing: Listing, guess: Paging) -> Listing:
     return listing.model_copy(update={"paging": guess, "request": request})
 
 
-def _under_parents(template: Template, operation: Operation, create: Template) -> Template:
+def _under_parents(template: Template, operation: Operation, resource: Resource) -> Template:
     """Filters a list by the parents in the body of the create. Without that, it may show only a default parent's."""
-    line = template.request
+    line, create = template.request, resource.create
     for name, value in create.body.items() if isinstance(create.body, dict) else ():
-        is_parent = isinstance(value, str) and any(found["parent"] for found in templates.placeholders(value))
-        if is_parent and name in operation.query:
+        whole = templates.PLACEHOLDER.fullmatch(str(value))
+        if whole and whole["parent"] not in (None, *resource.own_parents) and name in operation.query:
             line = with_parameter(line, name, "") + templates.in_url(value)
     return template.model_copy(update={"request": line})
 

@@ -7,19 +7,23 @@ from __future__ import annotations
 
 from typing import Any
 
+from splitbrain.checkers._api.anomalies import WRONG_LIST
 from splitbrain.workloads._api.learned import places, templates
 from splitbrain.workloads._api.learned.items import Item, shows
 from splitbrain.workloads._api.learned.model import Listing, Resource
+from splitbrain.workloads._api.learned.notes import suspicion
+from splitbrain.workloads._api.learned.pages import read_list
 from splitbrain.workloads._api.learning.deleting import check_delete
+from splitbrain.workloads._api.learning.independence import overwritten
 from splitbrain.workloads._api.learning.laboratory import Laboratory, LeftOut, noted
 from splitbrain.workloads._api.learning.listing import await_rows
-from splitbrain.workloads._api.learning.updating import overwritten
+from splitbrain.workloads._api.learning.reading import identifier_mark
 
 _ADVICE = "it relies on something that another experiment created; create that in a setup step, and use `examples`"
 
 
 async def fresh_item(laboratory: Laboratory, resource: Resource) -> Item:
-    item = await laboratory.try_create(resource.create)
+    item = await laboratory.try_create(resource)
     if item is None:
         raise LeftOut("a create is refused under new parents", _ADVICE, laboratory.last)
     return item
@@ -46,9 +50,9 @@ async def _check_fields(
     """Updates the fields in the opposite order to the first time, so that each pair has been tried in both orders."""
     numbers: dict[str, int] = {}
     for place, field in reversed(resource.fields.items()):
-        number = laboratory.number()
+        number = laboratory.number_for(field, item)
         is_new = not shows(field, places.at(initial, place), number)
-        if is_new and (await laboratory.call(field.update, item, number)).ok:
+        if is_new and (await laboratory.write(resource, field.update, item, number)).acknowledges:
             numbers[place] = number
             after = await laboratory.look(resource, item)
             lost = overwritten(resource.fields, numbers, after)
@@ -66,7 +70,13 @@ async def _check_list(laboratory: Laboratory, resource: Resource, item: Item, nu
         return resource
     settled = await await_rows(laboratory, resource.list, item, 1)
     if not settled:
-        return noted(resource, f"the list does not show {'an updated' if numbers else 'a new'} item once", list=None)
+        listed = await read_list(resource.list, laboratory.scope, laboratory.send)
+        if listed.ok and not listed.complete:  # Runs find out whether it has reached a limit.
+            return resource
+        note = f"the list does not show {'an updated' if numbers else 'a new'} item once"
+        # Under a new parent, a list may need a filter that is not known.
+        is_suspect = bool(numbers) or not resource.parents
+        return noted(resource, suspicion(WRONG_LIST, note) if is_suspect else note, list=None)
     listing, (row,) = settled
     shown = {}
     for place, number in numbers.items():
@@ -75,6 +85,8 @@ async def _check_list(laboratory: Laboratory, resource: Resource, item: Item, nu
             if in_row and shows(resource.fields[place], places.at(row, in_row), number):
                 shown[place] = in_row
     changes = {"fields": dict(sorted(shown.items())), "row_as": _row_as(resource, listing, item, row)}
+    if "<got-location>" in resource.read.request and (mark := identifier_mark("<got-location>", item, row)):
+        changes["location"] = mark.place
     return resource.model_copy(update={"list": listing.model_copy(update=changes)})
 
 

@@ -121,6 +121,8 @@ class Repairer:
     def _undeclared(self, body: Any, message: str, named: list[_Slot]) -> list[_Slot]:
         """Returns a missing field that the schema lacks. It belongs to the object that the message names, if any."""
         objects = [slot for slot in named if isinstance(places.at(body, slot.place), dict)]
+        if any(f"{leaf(slot.place)}:" in message for slot in named if slot not in objects):
+            return []  # "price: A valid number is required" asks for no field `number`.
         place, schema = (objects[-1].place, objects[-1].schema) if objects else ("", self._schema)
         known = [words(leaf(slot.place)) for slot in self._slots(self._schema, body)]
         for pattern in _MISSING if isinstance(body, dict) else ():

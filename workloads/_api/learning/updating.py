@@ -1,130 +1,108 @@
-"""Finds the fields that can be written and read back, and whose update leaves the others alone."""
+"""Finds a way to update several fields of an item at once, so that a correct service loses none of the updates."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import replace
 from itertools import islice
-from typing import Any
 
-from splitbrain.workloads._api.description.operations import Operation
-from splitbrain.workloads._api.description.schemas import Schema
+from splitbrain.checkers._api import anomalies
 from splitbrain.workloads._api.description.values import Values
-from splitbrain.workloads._api.learned import places, templates
-from splitbrain.workloads._api.learned.items import Item, shows
-from splitbrain.workloads._api.learned.model import Resource, Update
-from splitbrain.workloads._api.learning import fields
+from splitbrain.workloads._api.learned.items import Item
+from splitbrain.workloads._api.learned.model import Resource
+from splitbrain.workloads._api.learned.notes import suspicion
 from splitbrain.workloads._api.learning.changes import Change, changes
 from splitbrain.workloads._api.learning.family import Located
+from splitbrain.workloads._api.learning.headers import IF_MATCH
+from splitbrain.workloads._api.learning.independence import Findings, Prober
 from splitbrain.workloads._api.learning.laboratory import Laboratory, noted
+from splitbrain.workloads._api.learning.update_styles import Style, Styles
+from splitbrain.workloads._api.messages import SERVER_ERROR
 
-_FIELDS_MAX = 3
-_PROBES_MAX = 8
+_FORBIDDEN = (403, 405, 409, 501)
+_PRECONDITION_REQUIRED = 428
 
 
-@dataclass
 class Updater:
-    laboratory: Laboratory
-    item_paths: list[Located]
-    values: Values
-    item: Item
-    """The item to experiment on. It is replaced if an update renames it."""
+    """`spares` are items that nothing has changed. The experiments use them up."""
 
-    async def find(self, resource: Resource) -> Resource:
+    def __init__(self, laboratory: Laboratory, resource: Resource, spares: list[Item]) -> None:
+        self._laboratory = laboratory
+        self._spares = spares
+        self._prober = Prober(laboratory, resource, spares)
+
+    async def find(self, item_paths: list[Located], values: Values) -> Resource:
         """Returns the resource with its fields, and with a note if it has fewer than two."""
-        note = "the description has no update of a simple field that does not identify the item"
-        for operation, path in self._operations():
-            found, problem = await self._fields(resource, operation, path)
-            note = problem or note
-            if found:
-                resource = resource.model_copy(update={"fields": found})
-                break
-        return resource if len(resource.fields) > 1 else noted(resource, note)
-
-    def _operations(self) -> Iterator[tuple[Operation, str]]:
-        for method in ("PATCH", "PUT", "POST"):
-            for path in self.item_paths:
-                operation = self.laboratory.description.paths[path.described].get(method)
-                if operation and operation.body:
-                    yield operation, path.filled
-
-    async def _fields(self, resource: Resource, operation: Operation, path: str) -> tuple[dict[str, Update], str]:
-        """Returns the fields of one operation, and the reason why there are no more."""
-        assert operation.body
-        found: dict[str, Update] = {}
-        numbers: dict[str, int] = {}
-        problem = ""
-        before = await self.laboratory.look(resource, self.item)
-        bodies = self._bases(resource, operation.body)
-        for change in islice(changes(operation.body, before, _identifying(resource)), _PROBES_MAX):
-            number = self.laboratory.number()
-            for base in bodies:
-                body = places.merged(base, places.nested(change.place, change.value))
-                request = self.laboratory.template(operation, path, body)
-                response = await self.laboratory.call(request, self.item, number)
-                if response.ok:
-                    bodies = [base]
+        resource = self._prober.resource
+        # The newest item may have an exclusive flag, so the one before it shows the usual values.
+        pair = [await self._prober.spare(), await self._prober.spare()]
+        item, newest = sorted(pair, key=lambda item: item.number)
+        self._spares += [newest, item]
+        read = await self._laboratory.call(resource.read, item)
+        styles = list(Styles(self._laboratory, resource, values, item, read).at(item_paths))
+        results: list[Findings] = []
+        for style in styles:
+            assert style.operation.body
+            wanted = changes(style.operation.body, resource, read.body)
+            if len({change.place for change in wanted}) > max((len(found.fields) for found in results), default=0):
+                results.append(await self._search(style, wanted))
+                if len(results[-1].fields) > 1:
+                    await self._include_condition(results[-1], styles)
                     break
-            else:
-                problem = problem or f"an update of {change.place} is refused: {response.summary()}"
-                continue
-            after = await self.laboratory.look(resource, self.item)
-            if after is None:
-                await self._replace_item(resource, found, numbers)
-                continue
-            if lost := overwritten(found, numbers, after):
-                return found, f"an update of {change.place} also changes {lost[0]}, so it is not used"
-            if shown := self._shown(change, number, after):
-                place, reads = shown
-                found[place], numbers[place] = Update(update=request, reads=reads), number
-            problem = "only one field can be updated and read back" if found else "no update can be read back"
-            if len(found) == _FIELDS_MAX:
-                break
-        return found, problem
+        best = max(results, key=lambda found: (len(found.fields), bool(found.ignored)), default=Findings())
+        resource = self._prober.resource.model_copy(update={"fields": best.fields})
+        for place, effect in best.side_effects.items():
+            resource = noted(resource, f"{place} is not updated, because that {effect}")
+        for place, refusal in best.refusals.items():
+            if refusal.status == SERVER_ERROR and best.fields:
+                resource = noted(resource, f"{place} is not updated, because that gives {refusal.summary()}")
+        return resource if len(best.fields) > 1 else noted(resource, _lack(best))
 
-    async def _replace_item(self, resource: Resource, found: dict[str, Update], numbers: dict[str, int]) -> None:
-        self.item = await self.laboratory.create(resource.create)
-        for place, field in found.items():
-            await self.laboratory.call(field.update, self.item, numbers[place])
+    async def _search(self, style: Style, wanted: list[Change]) -> Findings:
+        found = await self._prober.search(style, wanted, {})
+        if len(found.fields) == 1 and len(found.conflicting) + len(found.side_effects) > 1:
+            # The first field may be the one that depends on all others.
+            others = await self._prober.search(style, [one for one in wanted if one.place != found.used[0].place], {})
+            found = others if len(others.fields) > 1 else found
+        if len(found.fields) > 1 and style.base.copies and not await self._is_guarded(style, found):
+            return replace(found, fields=dict(islice(found.fields.items(), 1)))
+        return found
 
-    def _bases(self, resource: Resource, schema: Schema) -> list[Any]:
-        """Returns what to send along with a field: the required fields, or else those of the create too."""
-        required = self.values.simplest(schema)
-        required = self._as_created(required if isinstance(required, dict) else {}, "")
-        created = resource.create.body if isinstance(resource.create.body, dict) else {}
-        repeated = {name: value for name, value in created.items() if name in schema.properties}
-        if "id" in schema.properties and "got.id" in self.item.values:
-            repeated["id"] = "<got.id>"
-        whole = places.merged(required, self._as_created(repeated, ""))
-        return [required] if whole == required else [required, whole]
+    async def _is_guarded(self, style: Style, found: Findings) -> bool:
+        """Returns whether the service refuses to write back an outdated read, or promises to."""
+        laboratory, resource = self._laboratory, self._prober.resource
+        is_promised = IF_MATCH in style.operation.headers or _PRECONDITION_REQUIRED in laboratory.statuses
+        if style.base.if_match and is_promised:
+            return True
+        first, *_, last = found.fields.values()
+        item = await self._prober.spare()
+        outdated = await laboratory.prepare(resource, last.update, item, laboratory.number_for(last, item))
+        await laboratory.write(resource, first.update, item, laboratory.number_for(first, item))
+        return not (await laboratory.send(outdated)).acknowledges
 
-    def _as_created(self, template: Any, place: str) -> Any:
-        """Replaces the values of a template by those that the item was created with."""
-        if isinstance(template, dict):
-            return {name: self._as_created(part, places.joined(place, name)) for name, part in template.items()}
-        if isinstance(template, list):
-            return [self._as_created(part, f"{place}.{position}") for position, part in enumerate(template)]
-        for source in (f"sent.{place}", f"got.{place}"):
-            if self.item.values.get(source) not in (None, "") and templates.PLACEHOLDER.fullmatch(f"<{source}>"):
-                return f"<{source}>"
-        return template
-
-    def _shown(self, change: Change, number: int, after: Any) -> tuple[str, Any] | None:
-        """Returns where and how a read shows the value that an update wrote."""
-        if not templates.is_unique(change.value):
-            is_shown = change.shown_at and places.at(after, change.shown_at) == change.value
-            return (str(change.shown_at), change.value) if is_shown else None
-        showing = self.laboratory.places_of(number, after)
-        name = fields.leaf(change.place)
-        best = min(showing, key=lambda place: (fields.leaf(place) != name, len(place)), default=None)
-        return None if best is None else (best, showing[best])
+    async def _include_condition(self, found: Findings, styles: list[Style]) -> None:
+        """Lets the last field use a PUT with `If-Match`, if the service has that too, so that runs test both."""
+        conditional = [style for style in styles if style.base.if_match and style.base.method == "PUT"]
+        if not conditional or any(field.update.copies for field in found.fields.values()):
+            return
+        others = dict(list(found.fields.items())[:-1])
+        mixed = await self._prober.search(conditional[0], found.used[-1:], others)
+        if mixed.used and await self._is_guarded(conditional[0], mixed):
+            found.fields = mixed.fields
 
 
-def overwritten(updates: Mapping[str, Update], numbers: Mapping[str, int], read: Any) -> list[str]:
-    """Returns the fields that do not show their last update. `numbers` holds the number of that update."""
-    return [place for place, number in numbers.items() if not shows(updates[place], places.at(read, place), number)]
-
-
-def _identifying(resource: Resource) -> set[str]:
-    in_address = [found["name"] for found in resource.read.placeholders() if not found["parent"]]
-    return {fields.leaf(place) for place in (resource.mark.place, *in_address)}
+def _lack(found: Findings) -> str:
+    """Returns the note for a resource with fewer than two fields."""
+    effects = list(found.side_effects.values())
+    if not found.fields and len(effects) > 1 and len(set(effects)) == 1:
+        return suspicion(anomalies.LOST_UPDATE, f"every update {effects[0]}")
+    if found.fields or found.side_effects:
+        return "no two fields can be updated independently, so updates do not overlap"
+    if found.ignored:
+        return suspicion(anomalies.LOST_UPDATE, f"an update of {found.ignored[0]} is acknowledged, but not read back")
+    if not found.refusals:
+        return "the description has no update of a simple field that a read shows"
+    place, refusal = next(iter(found.refusals.items()))
+    if refusal.status in _FORBIDDEN:
+        return f"the service does not update these items: {refusal.summary()}"
+    note = f"an update of {place} is refused: {refusal.summary()}"
+    return suspicion(anomalies.SERVER_ERROR, note) if refusal.status == SERVER_ERROR else note

@@ -10,9 +10,12 @@ from splitbrain.checkers._api.operations import DELETE, LIST, READ, UPDATE
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.workloads._api.learned.items import UnknownValue
 from splitbrain.workloads._api.load.episodes import Episodes
+from splitbrain.workloads._api.load.exercises import exercise
 from splitbrain.workloads._api.load.inspection import Inspection
 from splitbrain.workloads._api.load.interrupted import examine, unreadable
-from splitbrain.workloads._api.load.ledger import Ledger, Record, functions_of
+from splitbrain.workloads._api.load.ledger import Ledger, functions_of
+from splitbrain.workloads._api.load.long_lists import uncover
+from splitbrain.workloads._api.load.record import Record
 from splitbrain.workloads._api.load.script import Call, Task
 
 _FIRST_TRIES = 20
@@ -24,6 +27,7 @@ _TRIES, _RETRY_S = 6, 0.25
 _BROKEN_MAX = 2
 """The half-done items of a resource after which the others are not examined. Each takes the whole patience."""
 
+_INSPECTIONS_MAX = 3
 
 _RESOURCES_MIN = 8
 """The resources that even the shortest run tests. Testing all of a large API would cost more than most loads do."""
@@ -49,8 +53,8 @@ class Audit:
     def run(self) -> Task[None]:
         if (yield from self._create(self._names[0], _FIRST_TRIES)):
             yield from self._use_every_resource()
-        inspection = Inspection(self._ledger, self._patience_s)
-        present = yield from inspection.run()
+        inspection = yield from self._inspect()
+        present = inspection.present
         if inspection.misses_items:
             yield from self._show_service([record for record, is_present in present.items() if is_present])
         for record in {record.name: record for record in inspection.unreadable}.values():
@@ -59,6 +63,14 @@ class Audit:
         for record, is_present in present.items():
             if record.exists is None and broken[record.name] < _BROKEN_MAX:
                 broken[record.name] += not (yield from examine(self._ledger, record, is_present, self._patience_s))
+
+    def _inspect(self) -> Task[Inspection]:
+        for left in reversed(range(_INSPECTIONS_MAX)):
+            inspection = Inspection(self._ledger, self._patience_s)
+            yield from inspection.run()
+            if not left or not (yield from uncover(inspection, self._episodes, self._patience_s)):
+                break
+        return inspection
 
     def _show_service(self, existing: Sequence[Record]) -> Task[None]:
         """Shows that the service still works, so that its answers about the missing items count."""
@@ -81,6 +93,8 @@ class Audit:
                     yield from self._use(record, wanted)
                     performed.update(wanted)
                     yield from self._show_fields(name)
+                    if not self._ledger.learned.is_legacy:
+                        yield from exercise(self._ledger, self._episodes, record)
 
     def _show_fields(self, name: str) -> Task[None]:
         """Updates alone each field that no read has shown yet. This tells a lost update from a mistyped field."""

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
 
 from splitbrain.checkers._api.operations import DELETE, UPDATE
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.workloads._api.learned.items import UnknownValue
-from splitbrain.workloads._api.load.ledger import Ledger, Record
+from splitbrain.workloads._api.load.ledger import Ledger
+from splitbrain.workloads._api.load.record import Record
 from splitbrain.workloads._api.load.script import Call, Dice, Reply, Task
+from splitbrain.workloads._api.messages import ACCEPTED, DEFERRAL_S
 
 _TWIN_SHARE = 0.25
 """The share of creates that are sent twice at once. Such an item shows nothing else, so they must stay a minority."""
@@ -20,8 +23,17 @@ _BACK_OFF_S, _BACK_OFF_S_MAX = 0.1, 1.0
 _SECOND_LOOK_S = 0.5
 """The time after which a read that looks wrong is repeated, because a replica may have been behind."""
 
-_SUSPECTS_MAX = 2
-"""The items with a lost update that a resource keeps as proof. If it kept all, it might never get to a delete."""
+_LEGACY_SUSPECTS_MAX = 2
+"""The items that look wrong, and that a resource keeps in a plan of 0.4.0. Today, it keeps all."""
+
+_UNTOUCHED_EVERY = 16
+"""The episodes for each item that is never updated. An update may store again what its create failed to store."""
+
+_OMITTED_EVERY = 4
+"""Of so many items that a late or cut list omits, one is kept. The others must still reach a delete."""
+
+_REREADS = (0, 0.5, 1, 2, 4)
+"""The pauses before the reads that wait for a new item, as multiples of the resource's delay."""
 
 _REFUSALS_MAX = 3
 """The creates in a row that a server may refuse before the parents are replaced: they may be lost, or full."""
@@ -38,7 +50,10 @@ class Episodes:
         self._refusals = Counter[str]()
         self._kept = Counter[str]()
         self._suspects = Counter[str]()
-        self._latency_s: dict[tuple[str, str], float] = {}
+        self._omitted = Counter[str]()
+        self._visits = Counter[str]()
+        self._is_legacy = ledger.learned.is_legacy
+        self.latency_s: dict[tuple[str, str], float] = {}
 
     def endless(self, turns: Iterator[str]) -> Task[None]:
         for name in turns:
@@ -47,59 +62,85 @@ class Episodes:
     def episode(self, name: str) -> Task[None]:
         """Creates an item, updates its fields at once, reads it, and then keeps it, or deletes it during an update."""
         resource, random = self._ledger.learned.resources[name], self._dice.random
+        self._visits[name] += 1
+        if resource.content and resource.fields and self._visits[name] % _UNTOUCHED_EVERY == 1:
+            yield from self.create(name)
         has_twin = resource.unique_names and random.random() < _TWIN_SHARE
         record = yield from self.create(name, copies=1 + has_twin)
         if record is None:
             return
         try:
-            # A late twin could rightly reset the fields. If updates get lost, some episodes must still reach a delete.
-            if resource.fields and not has_twin and not (self._suspects[name] and random.random() < 0.5):
+            # A late twin could rightly reset the fields. Some episodes must reach a delete although updates get lost,
+            # or compare the content that updates overwrite.
+            may_skip = self._suspects[name] or resource.overwritten
+            if resource.fields and not has_twin and not (may_skip and random.random() < 0.5):
                 yield from self.send(record, self.updates(record))
             is_sound = yield from self._look(record)
             if not is_sound or not resource.delete or record.may_be_created_again:
                 return
             # Fewer and fewer items are kept, so that every fault meets some and the lists stay short.
-            if self._dice.random.random() < 1 / (2 + self._kept[name]):
+            odds = self._kept[name] + (2 if self._is_legacy else 1)
+            if self._dice.random.random() < 1 / odds:
                 self._kept[name] += 1
                 return
-            rivals = [] if has_twin or resource.updates_create else self.updates(record)[:2]
-            yield from self.send(record, [record.delete(), *rivals])
-            [read] = yield from self.send(record, [record.read()])
-            if read.ok and record.contradicts(read.event.value):
-                record.thread = read.thread
+            yield from self.delete(record, is_raced=not has_twin)
         except UnknownValue:  # the response to the create lacks the address; a pass needs a read of each resource
             return
+
+    def delete(self, record: Record, *, is_raced: bool) -> Task[None]:
+        """Deletes an item, during updates if `is_raced`, and reads it."""
+        rivals = self.updates(record)[:2] if is_raced and not record.resource.updates_create else []
+        yield from self.send(record, [record.delete(), *rivals])
+        if record.resource.reuses_ids:  # The read could find the item of another episode.
+            return
+        [read] = yield from self.send(record, [record.read()])
+        if read.ok and record.contradicts(read.event.value):
+            record.thread = read.thread
 
     def updates(self, record: Record) -> list[Operation]:
         places = list(record.resource.fields)
         self._dice.random.shuffle(places)
         return [record.update(place, self._ledger.number()) for place in places]
 
-    def create(self, name: str, copies: int = 1, delay_s: float = 0.0) -> Task[Record | None]:
+    def create(self, name: str, copies: int = 1) -> Task[Record | None]:
         """Creates an item, and first the parents that are missing. Returns None unless that is acknowledged."""
         ledger, chosen = self._ledger, dict[str, Record]()
         for ancestor in ledger.learned.ancestors(name):
             fixture = ledger.fixtures.get(ancestor)
             if fixture is None or any(chosen[above] is not record for above, record in fixture.ancestors.items()):
-                above = {other: chosen[other] for other in ledger.learned.ancestors(ancestor)}
-                fixture = yield from self._create_under(ancestor, above, 1, delay_s)
+                fixture = yield from self._create_parent(ancestor, chosen)
                 if fixture is None:
                     return None
-                ledger.fixtures[ancestor], delay_s = fixture, 0.0
+                ledger.fixtures[ancestor] = fixture
             chosen[ancestor] = fixture
-        return (yield from self._create_under(name, chosen, copies, delay_s))
+        return (yield from self.create_under(name, chosen, copies))
 
-    def _create_under(
-        self, name: str, ancestors: Mapping[str, Record], copies: int, delay_s: float
-    ) -> Task[Record | None]:
-        if failures := self._failures[name]:
-            delay_s += min(_BACK_OFF_S * 2 ** min(failures, 8), _BACK_OFF_S_MAX)
+    def _create_parent(self, name: str, family: Mapping[str, Record]) -> Task[Record | None]:
+        above = {other: family[other] for other in self._ledger.learned.ancestors(name)}
+        return (yield from self.create_under(name, above, is_full=False))
+
+    def draft(self, name: str, ancestors: Mapping[str, Record], *, is_full: bool = True) -> Task[Record | None]:
+        """Enters an item in the ledger, and creates the parents that it shares with no other."""
+        resource, own = self._ledger.learned.resources[name], {}
+        for alias in resource.own_parents:
+            if not (parent := (yield from self._create_parent(resource.parents[alias], ancestors))):
+                return None
+            own[alias] = parent.item
         try:
-            record = self._ledger.draft(name, ancestors)
+            record = self._ledger.draft(name, ancestors, is_full=is_full, own_parents=own)
         except UnknownValue:  # the response to the create of a parent lacks a value
             self._replace(ancestors)
             return None
         self._ledger.records.append(record)
+        return record
+
+    def create_under(
+        self, name: str, ancestors: Mapping[str, Record], copies: int = 1, *, is_full: bool = True
+    ) -> Task[Record | None]:
+        failures = self._failures[name]
+        delay_s = min(_BACK_OFF_S * 2 ** min(failures, 8), _BACK_OFF_S_MAX) if failures else 0.0
+        if not (record := (yield from self.draft(name, ancestors, is_full=is_full))):
+            return None
         replies = yield from self.send(record, [record.create()] * copies, delay_s)
         if all(reply.event.type is Type.FAIL for reply in replies):
             self._ledger.records.remove(record)
@@ -109,7 +150,16 @@ class Episodes:
         if self._refusals[name] >= _REFUSALS_MAX:
             self._refusals[name] = 0
             self._replace(ancestors)
-        return record if record.exists else None
+        return record if record.exists and (yield from self._await_item(record)) else None
+
+    def _await_item(self, record: Record) -> Task[bool]:
+        if not record.resource.delay or not record.has_address:
+            return True
+        for multiple in _REREADS:
+            [read] = yield from self.send(record, [record.read()], multiple * record.resource.delay)
+            if read.ok and read.event.value["found"]:
+                return True
+        return False
 
     def _replace(self, fixtures: Mapping[str, Record]) -> None:
         for name in fixtures:
@@ -119,29 +169,40 @@ class Episodes:
         """Sends operations on an item together, after the usual pause."""
         random = self._dice.random
         delay_s += random.expovariate(1) * self._pause_s * len(operations)
+        delay_s, record.pause_s = delay_s + record.pause_s, 0.0
         # A race may need one request to arrive anywhere within the other, or both to arrive at once.
-        spread_s = max(self._latency_s.get((record.name, op.f), 0.0) for op in operations) * random.choice((0, 0.3, 1))
+        spread_s = max(self.latency_s.get((record.name, op.f), 0.0) for op in operations) * random.choice((0, 0.3, 1))
         before = record.exists
         for op in operations:
             if op.f == UPDATE:
                 record.fields.pop(op.value["field"], None)
+                record.touched.update((op.value["field"], *record.resource.overwritten))
             elif op.f == DELETE:
                 record.exists, record.was_deleted = None, True
         replies = yield [Call(op, delay_s + random.uniform(0, spread_s)) for op in operations]
+        self._ledger.note_race(record, replies)
         for reply in replies:
             self._ledger.note(record, reply)
             if reply.ok:
-                self._latency_s[record.name, reply.event.f] = reply.latency_s
+                self.latency_s[record.name, reply.event.f] = reply.latency_s
+                record.pause_s = max(record.pause_s, self._lag_s(record, reply))
             elif reply.event.f == UPDATE and reply.event.type is Type.INFO:
                 record.may_be_created_again |= record.resource.updates_create
             elif reply.event.f == DELETE and reply.event.type is Type.FAIL:
                 record.exists = before
         return replies
 
+    def _lag_s(self, record: Record, reply: Reply) -> float:
+        if reply.event.f not in (UPDATE, DELETE) or self._is_legacy:
+            return 0.0
+        return max(record.resource.delay, DEFERRAL_S if reply.event.value["status"] == ACCEPTED else 0.0)
+
     def _look(self, record: Record) -> Task[bool]:
         """Reads and lists an item. Returns false if it must be left as it is, for the audit to examine."""
         listing = record.resource.list
-        read, *lists = yield from self.send(record, [record.read(), *([record.listing()] if listing else [])])
+        is_first = record.resource.mark.identifier and record.collection not in self._ledger.residents
+        more: dict[str, Any] = {"addresses": []} if is_first else {}
+        read, *lists = yield from self.send(record, [record.read(), *([record.listing(**more)] if listing else [])])
         if read.ok and record.contradicts(read.event.value):
             [read] = yield [Call(record.read(), _SECOND_LOOK_S, read.thread)]
         if not read.ok:
@@ -149,11 +210,14 @@ class Episodes:
         if record.contradicts(read.event.value):
             record.thread = read.thread
             self._suspects[record.name] += 1
-            return read.event.value["found"] and self._suspects[record.name] > _SUSPECTS_MAX
+            return self._is_legacy and read.event.value["found"] and self._suspects[record.name] > _LEGACY_SUSPECTS_MAX
         if listing and lists[0].ok:
             value = lists[0].event.value
             times = value["items"].count(record.number)
-            if times > 1 or (not times and value["complete"] and not listing.eventual):
+            may_omit = listing.eventual or not value["complete"]
+            self._omitted[record.name] += not times
+            is_sampled = not self._is_legacy and self._omitted[record.name] % _OMITTED_EVERY == 1
+            if times > 1 or (not times and (is_sampled or not may_omit)):
                 record.thread = lists[0].thread
                 return False
         return True

@@ -2,19 +2,22 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Sequence
-from dataclasses import dataclass, field
 from typing import Any
 
-from splitbrain.workloads._api.load.ledger import Ledger, Record
+from splitbrain.workloads._api.load.collection import Collection
+from splitbrain.workloads._api.load.ledger import Ledger
+from splitbrain.workloads._api.load.record import Record
 from splitbrain.workloads._api.load.script import Call, Reply, Task
 from splitbrain.workloads._api.messages import THROTTLED
 
 _AT_ONCE = 4
 """The reads that are in flight together. A burst from all clients could make a slow server miss the timeout."""
 
-_EARLY_PAUSES_S = (0.0, 0.25, 1.0)
+_ABANDONED_S = 1.0
+"""The pause before the first round, in which the server can finish a write whose client has hung up."""
+
+_EARLY_PAUSES_S = (0.25, 1.0)
 """The pauses before the rounds that get past broken connections and short delays. The last round follows later."""
 
 _THROTTLED_PAUSES_S = (1.0, 2.0, 4.0, 8.0, 16.0)
@@ -24,24 +27,9 @@ _LISTERS_MAX = 3
 """The nodes from which each list is read."""
 
 
-@dataclass(eq=False)
-class _Collection:
-    """The items that one list shows, and its latest result for one client."""
-
-    records: list[Record]
-    thread: int
-    rows: Counter[int] = field(default_factory=Counter)
-    is_complete: bool = False
-    is_known: bool = False
-
-    def shows(self, record: Record) -> bool | None:
-        if self.is_known and (self.rows[record.number] or self.is_complete):
-            return self.rows[record.number] > 0
-        return None
-
-
 class Inspection:
     def __init__(self, ledger: Ledger, patience_s: float) -> None:
+        self._ledger = ledger
         self._records = list(ledger.records)
         self._clients = list(ledger.clients.values())
         self._patience_s = patience_s
@@ -49,6 +37,7 @@ class Inspection:
         """The result of the latest read of each item, if it succeeded."""
         self._pause_s = 0.0
         self._is_waiting_futile = False
+        self.collections = self._collections()
 
     @property
     def misses_items(self) -> bool:
@@ -60,69 +49,69 @@ class Inspection:
         """The items that may exist, and whose last read failed."""
         return [record for record, read in self._reads.items() if read is None and record.exists is not False]
 
-    def run(self) -> Task[dict[Record, bool]]:
-        """Returns whether each item exists, unless that is unknown or the answers disagree."""
-        everything = collections = self._collections()
-        records = self._records
-        for pause_s in (*_EARLY_PAUSES_S, None):
+    @property
+    def present(self) -> dict[Record, bool]:
+        """Whether each item exists, unless that is unknown or the answers disagree."""
+        present = {
+            record: False
+            for collection in self.collections
+            for record in collection.records
+            if collection.shows(record) is False and not record.has_address
+        }
+        present |= {record: read["found"] for record, read in self._reads.items() if read}
+        unclear = set(self._unclear())
+        return {record: is_present for record, is_present in present.items() if record not in unclear}
+
+    def is_sound(self, record: Record) -> bool:
+        """Returns false if a read has failed, or has contradicted the item's writes."""
+        return record not in self._reads or not self._needs_read(record)
+
+    def run(self) -> Task[None]:
+        collections, records = self.collections, self._records
+        first_s = 0.0 if self._ledger.learned.is_legacy else _ABANDONED_S
+        for pause_s in (first_s, *_EARLY_PAUSES_S, None):
             self._pause_s = self._patience_s if pause_s is None else pause_s
             marks = {"audit": True, "settled": True} if pause_s is None else {"audit": True}
             yield from self._list(collections, marks)
             yield from self._read([record for record in records if record.has_address], marks)
-            disputed = {collection: self._disputed(collection) for collection in everything}
-            collections = [collection for collection in everything if disputed[collection] or not collection.is_known]
-            doubtful = {record for some in disputed.values() for record in some}
-            records = [record for record in self._records if record in doubtful or self._needs_read(record)]
-        present = {
-            record: is_listed
-            for collection in everything
-            for record in collection.records
-            if (is_listed := collection.shows(record)) is False and not record.has_address
-        }
-        present |= {record: read["found"] for record, read in self._reads.items() if read}
-        unclear = set(records)
-        return {record: is_present for record, is_present in present.items() if record not in unclear}
+            collections = [one for one in self.collections if self._disputed(one) or not one.is_known]
+            records = self._unclear()
 
-    def _collections(self) -> list[_Collection]:
+    def _unclear(self) -> list[Record]:
+        disputed = {record for collection in self.collections for record in self._disputed(collection)}
+        return [record for record in self._records if record in disputed or self._needs_read(record)]
+
+    def _collections(self) -> list[Collection]:
         groups: dict[tuple[str, str], list[Record]] = {}
         for record in self._records:
             if record.resource.list:
-                groups.setdefault((record.name, str(record.parents)), []).append(record)
+                groups.setdefault(record.collection, []).append(record)
         collections = []
         for records in groups.values():
             witnesses = [record.thread for record in records if record.thread is not None][:1]
             threads = dict.fromkeys([*witnesses, *self._clients])
-            collections += [_Collection(records, thread) for thread in list(threads)[:_LISTERS_MAX]]
+            collections += [Collection(self._ledger, records, thread) for thread in list(threads)[:_LISTERS_MAX]]
         return collections
 
     def _needs_read(self, record: Record) -> bool:
         read = self._reads.get(record)
         return record.has_address and (read is None or record.contradicts(read))
 
-    def _disputed(self, collection: _Collection) -> list[Record]:
+    def _disputed(self, collection: Collection) -> list[Record]:
         """Returns the items that a list repeats, or on which it disagrees with the writes or else with the reads."""
-        disputed = []
+        disputed, may_be_cut = [], collection.may_be_cut
         for record in collection.records:
             read = self._reads.get(record)
             expected = read["found"] if read and record.exists is None else record.exists
-            is_listed = collection.shows(record)
+            is_listed = collection.rows[record.number] > 0 if may_be_cut else collection.shows(record)
             if collection.rows[record.number] > 1 or {expected, is_listed} == {True, False}:
                 disputed.append(record)
         return disputed
 
-    def _list(self, collections: Sequence[_Collection], marks: dict[str, bool]) -> Task[None]:
-        calls = []
-        for collection in collections:
-            nameless = [record.number for record in collection.records if not record.has_address]
-            more = {"addresses": nameless} if nameless else {}
-            calls.append(Call(collection.records[0].listing(**marks, **more), thread=collection.thread))
+    def _list(self, collections: Sequence[Collection], marks: dict[str, bool]) -> Task[None]:
+        calls = [Call(collection.listing(**marks), thread=collection.thread) for collection in collections]
         for collection, reply in zip(collections, (yield from self._send(calls)), strict=True):
-            collection.is_known = reply.ok
-            if reply.ok:
-                value = reply.event.value
-                collection.rows, collection.is_complete = Counter(value["items"]), value["complete"]
-                for record in collection.records:
-                    record.learn(value.get("values", {}).get(str(record.number), {}))
+            collection.note(reply)
 
     def _read(self, records: Sequence[Record], marks: dict[str, bool]) -> Task[None]:
         calls = [Call(record.read(**marks), thread=record.thread) for record in records]

@@ -14,7 +14,8 @@ from typing import Any
 from splitbrain.checkers._api.operations import CONFIRM, CREATE, DELETE, READ
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.workloads._api.learned.items import UnknownValue
-from splitbrain.workloads._api.load.ledger import Ledger, Record
+from splitbrain.workloads._api.load.ledger import Ledger
+from splitbrain.workloads._api.load.record import Record
 from splitbrain.workloads._api.load.script import Call, Task
 
 _Step = Callable[..., Operation]
@@ -76,10 +77,11 @@ def _steps(ledger: Ledger, record: Record, is_present: bool) -> Iterator[_Step]:
         name
         for name, child in ledger.learned.resources.items()
         if record.name in child.parents.values() and family.keys() >= set(ledger.learned.ancestors(name))
+        if not child.own_parents
     ]
 
     def create_child(name: str, **marks: Any) -> Operation:
-        return ledger.draft(name, family).create(step="child", **marks)._replace(key=record.read().key)
+        return ledger.draft(name, family, is_full=False).create(step="child", **marks)._replace(key=record.read().key)
 
     for name in children[:_CHILDREN_MAX]:
         yield partial(create_child, name)
@@ -109,7 +111,7 @@ def _control(ledger: Ledger, record: Record, is_present: bool, failed: int) -> T
 
 
 def _new_item(ledger: Ledger, beside: Record, **marks: Any) -> Task[Record | None]:
-    record = ledger.draft(beside.name, beside.ancestors)
+    record = ledger.draft(beside.name, beside.ancestors, is_full=beside.is_full)
     [reply] = yield [Call(record.create(step="control", **marks))]
     if not reply.ok:
         return None

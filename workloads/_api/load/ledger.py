@@ -1,4 +1,4 @@
-"""What the workload knows about its items, and the operations on them (see `checkers._api.operations`).
+"""What the workload knows about its items.
 
 The ledger only steers the load and the audit. The verdict comes from the history.
 """
@@ -6,107 +6,20 @@ The ledger only steers the load and the audit. The verdict comes from the histor
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field
-from itertools import cycle
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import cycle, permutations
 from typing import Any
 
-from splitbrain.checkers._api.operations import CREATE, DELETE, LIST, READ, UPDATE, key_of
-from splitbrain.harness.contracts.operation import Operation
+from splitbrain.checkers._api.operations import CREATE, DELETE, LIST, READ, UPDATE
+from splitbrain.harness.contracts.operation import Type
 from splitbrain.workloads._api.learned import templates
-from splitbrain.workloads._api.learned.items import Item, Scope, UnknownValue
-from splitbrain.workloads._api.learned.model import Learned, Resource, Template
+from splitbrain.workloads._api.learned.items import Item
+from splitbrain.workloads._api.learned.model import Learned, Resource
+from splitbrain.workloads._api.load.record import Record
 from splitbrain.workloads._api.load.script import Reply
-from splitbrain.workloads._api.messages import JSON
-
-SERVER = "<host>:<port>"
-"""These placeholders stay in the history. The client replaces them with the address of its node."""
 
 _FIRST_NUMBER = 200_000
 """Learning uses smaller numbers, which the learned file quotes."""
-
-
-@dataclass(eq=False)
-class Record:
-    """One item. `exists` is None while a create or delete is unacknowledged.
-
-    `fields` has the acknowledged value of each field that no unacknowledged update may have changed. `thread` is the
-    client that saw something wrong, if any.
-    """
-
-    name: str
-    resource: Resource
-    item: Item
-    ancestors: Mapping[str, Record]
-    exists: bool | None = None
-    was_deleted: bool = False
-    may_be_created_again: bool = False
-    """Whether an update is pending that would rightly undo a delete."""
-    fields: dict[str, Any] = field(default_factory=dict)
-    thread: int | None = None
-
-    @property
-    def number(self) -> int:
-        return self.item.number
-
-    @property
-    def scope(self) -> Scope:
-        return Scope.of(self.resource, SERVER, {name: ancestor.item for name, ancestor in self.ancestors.items()})
-
-    @property
-    def parents(self) -> list[int]:
-        """The numbers of the items that select the list of this item."""
-        if not (listing := self.resource.list):
-            return []
-        aliases = {placeholder["parent"] for placeholder in listing.request.placeholders()}
-        return [self.ancestors[name].number for alias, name in self.resource.parents.items() if alias in aliases]
-
-    @property
-    def has_address(self) -> bool:
-        try:
-            self.read()
-        except UnknownValue:
-            return False
-        return True
-
-    def operation(self, f: str, template: Template, number: int | None = None, **more: Any) -> Operation:
-        """Returns an operation on this item. Raises `UnknownValue`."""
-        request = self.scope.request(template, self.item, number)
-        value: dict[str, Any] = {"request": f"{request.method} {request.path}"}
-        if request.body is not None:
-            value["body"] = request.body
-        if request.media_type != JSON:
-            value["media_type"] = request.media_type
-        return Operation(f, self.name if f == LIST else key_of(self.name, self.number), value | more)
-
-    def create(self, **more: Any) -> Operation:
-        return self.operation(CREATE, self.resource.create, parents=self.parents, **more)
-
-    def read(self, **more: Any) -> Operation:
-        return self.operation(READ, self.resource.read, **more)
-
-    def update(self, place: str, number: int) -> Operation:
-        updated = self.resource.fields[place]
-        writes = number if templates.is_unique(updated.reads) else updated.reads
-        return self.operation(UPDATE, updated.update, number, field=place, writes=writes)
-
-    def delete(self, **more: Any) -> Operation:
-        assert self.resource.delete, "only called for a resource with a delete"
-        return self.operation(DELETE, self.resource.delete, **more)
-
-    def listing(self, **more: Any) -> Operation:
-        assert self.resource.list, "only called for a resource with a list"
-        return self.operation(LIST, self.resource.list.request, parents=self.parents, **more)
-
-    def learn(self, values: Mapping[str, Any]) -> None:
-        """Adds the values of the response to a create, or of a row."""
-        self.item = Item(self.number, {**values, **self.item.values})
-
-    def contradicts(self, read: Mapping[str, Any]) -> bool:
-        """Returns whether the result of a read differs from what was acknowledged."""
-        if self.exists is not None and read["found"] != self.exists:
-            return True
-        return bool(read["found"]) and any(read["fields"].get(place) != value for place, value in self.fields.items())
 
 
 class Ledger:
@@ -125,21 +38,38 @@ class Ledger:
         """The resources for which a create was drafted."""
         self.clients: dict[str | None, int] = {}
         """A client thread of each node."""
+        self.races = Counter[tuple[str, str]]()
+        """For each resource and kind of write, the acknowledged ones that overlapped another write."""
+        self.longest = Counter[str]()
+        """The most rows that the list of each resource has shown, if it has no paging."""
+        self.residents: dict[tuple[str, str], list[str]] = {}
+        """The identifiers in the first list of each collection. They may belong to items that came with the service."""
+        self._owners: dict[tuple[str, str], Record] = {}
         self._numbers: Iterator[int] = cycle(range(_FIRST_NUMBER, templates.NUMBERS.stop))
 
     def number(self) -> int:
         return next(self._numbers)
 
-    def draft(self, name: str, ancestors: Mapping[str, Record]) -> Record:
+    def draft(
+        self,
+        name: str,
+        ancestors: Mapping[str, Record],
+        *,
+        is_full: bool,
+        own_parents: Mapping[str, Item] | None = None,
+    ) -> Record:
         """Returns an item that is about to be created. Raises `UnknownValue`."""
         self.attempted.add(name)
-        record = Record(name, self.learned.resources[name], Item(self.number()), ancestors)
-        record.item = Item.sent(record.number, record.scope.request(record.resource.create, record.item))
+        item = Item(self.number(), parents=own_parents or {})
+        record = Record(name, self.learned.resources[name], item, ancestors, self.number, is_full)
+        record.item = item.sent(record.scope.request(record.creation, item))
         return record
 
     def note(self, record: Record, reply: Reply) -> None:
         """Takes note of the reply to an operation in the life of an item."""
         self.clients.setdefault(reply.event.node, reply.thread)
+        if reply.event.f == CREATE and reply.event.type is Type.INFO and record.resource.reuses_ids:
+            self._forget_deleted(record.name)
         if not reply.ok:
             return
         f, value = reply.event.f, reply.event.value
@@ -147,6 +77,9 @@ class Ledger:
         if f == CREATE:
             record.exists = True
             record.learn(value["values"])
+            self._note_owner(record)
+        elif f == LIST:
+            self.note_list(record, value)
         elif f == UPDATE:
             record.fields[value["field"]] = value["writes"]
         elif f == DELETE:
@@ -154,6 +87,32 @@ class Ledger:
         elif f == READ and value["found"]:
             seen = (place for place, writes in record.fields.items() if value["fields"].get(place) == writes)
             self.seen_fields.update((record.name, place) for place in seen)
+
+    def note_list(self, record: Record, result: Mapping[str, Any]) -> None:
+        self.longest[record.name] = max(self.longest[record.name], result.get("rows", 0))
+        if "strangers" in result and result["complete"]:
+            self.residents.setdefault(record.collection, result["strangers"])
+
+    def note_race(self, record: Record, replies: Sequence[Reply]) -> None:
+        sent = [reply for reply in replies if reply.event.type is not Type.FAIL]
+        winners = {
+            first.event.f
+            for first, second in permutations(sent, 2)
+            if first.ok and first.sent_ns < second.event.time and second.sent_ns < first.event.time
+        }
+        self.races.update((record.name, f) for f in winners)
+
+    def _note_owner(self, record: Record) -> None:
+        """An item that is recognized by its identifier is gone once another item has that."""
+        if record.resource.mark.identifier and record.has_address:
+            address = (record.name, record.read().value["request"])
+            if earlier := self._owners.get(address):
+                earlier.is_replaced = True
+            self._owners[address] = record
+
+    def _forget_deleted(self, name: str) -> None:
+        """An unacknowledged create may have got the identifier of a deleted item, which would look revived."""
+        self.records = [record for record in self.records if record.name != name or not record.was_deleted]
 
 
 def functions_of(resource: Resource) -> list[str]:

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from random import Random
 from typing import NamedTuple, TypeAlias, TypeVar
 
+from splitbrain.checkers._api.operations import ABANDONED
 from splitbrain.harness.contracts.generators import NEVER, Answer, Context, Generator, Pending
 from splitbrain.harness.contracts.operation import Operation, Type
 
@@ -35,7 +36,15 @@ class Reply(NamedTuple):
 
     @property
     def ok(self) -> bool:
-        return self.event.type is Type.OK
+        return self.event.type is Type.OK and not self.is_abandoned
+
+    @property
+    def is_abandoned(self) -> bool:
+        return self.event.type is Type.OK and ABANDONED in self.event.value
+
+    @property
+    def sent_ns(self) -> int:
+        return self.event.time - round(self.latency_s * 1e9)
 
     @property
     def status(self) -> int:

@@ -7,7 +7,6 @@ from dataclasses import asdict
 from itertools import cycle
 from typing import Any, ClassVar
 
-from splitbrain.checkers._api.evidence import Extent
 from splitbrain.checkers._api.operations import DESCRIPTION, READ
 from splitbrain.harness.contracts._load.learning import LEARN
 from splitbrain.harness.contracts.errors import UsageError
@@ -16,12 +15,12 @@ from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.options import duration, flag
 from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.running.execution._loads.api import ApiLoad
-from splitbrain.workloads._api.learned import notes, templates
-from splitbrain.workloads._api.learned.model import Learned, Resource
+from splitbrain.workloads._api.learned.model import Learned
 from splitbrain.workloads._api.learning.options import names
 from splitbrain.workloads._api.load.audit import Audit
 from splitbrain.workloads._api.load.episodes import Episodes
-from splitbrain.workloads._api.load.ledger import Ledger, functions_of
+from splitbrain.workloads._api.load.extent import extent_of
+from splitbrain.workloads._api.load.ledger import Ledger
 from splitbrain.workloads._api.load.script import Call, Dice, Script, Task
 from splitbrain.workloads.base import BaseWorkload
 from splitbrain.workloads.final_reads import SILENCE_S_MAX
@@ -76,16 +75,7 @@ class Api(BaseWorkload):
                 raise UsageError(f"{self.name}: {no_such('resource', path, known)}")
         self.resources = [name for name in known if any(names(path, name) for path in self._wanted)] or known
         self._learned, self._description = learned, description
-        extent = Extent(
-            functions={name: functions_of(resource) for name, resource in learned.resources.items()},
-            writes={name: _writes(resource) for name, resource in learned.resources.items()},
-            concurrent=[name for name, resource in learned.resources.items() if len(resource.fields) > 1],
-            unchecked=notes.unchecked(learned),
-            candidates=len({*known, *learned.unusable, *learned.skipped}),
-            operations=learned.writing_operations,
-            digest=learned.digest,
-            file=file,
-        )
+        extent = extent_of(learned, file)
         self._options = {"accepted": accepted, "extent": asdict(extent)}
         self.scope = extent.reach(self.resources)
 
@@ -124,12 +114,6 @@ class Api(BaseWorkload):
             return [Audit(self._ledger, self._episodes, self.resources, self._patience_s).run()]
 
         return Script(start, self._dice, SILENCE_S_MAX + self._patience_s)
-
-
-def _writes(resource: Resource) -> list[str]:
-    """Returns the writing operations of the description that a resource uses."""
-    requests = [resource.create, resource.delete, *(field.update for field in resource.fields.values())]
-    return sorted({templates.PLACEHOLDER.sub("{}", write.request) for write in requests if write})
 
 
 def _reading(description: str) -> Task[None]:

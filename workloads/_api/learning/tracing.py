@@ -1,0 +1,69 @@
+"""Finds the values of a create in a read, and tells a value that was lost from one that the service manages."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from splitbrain.workloads._api.description.words import words
+from splitbrain.workloads._api.learned import content, places, templates
+from splitbrain.workloads._api.learned.items import Item
+from splitbrain.workloads._api.learned.model import Resource
+from splitbrain.workloads._api.learning.laboratory import Laboratory, noted
+
+
+def traced(laboratory: Laboratory, resource: Resource, item: Item, read: Any) -> dict[str, Any]:
+    """Returns the `content` that a read of a new item shows. Elements that the server added to an array are None."""
+    sent = [
+        (place, template, laboratory.scope.value(template, item))
+        for place, some in places.gathered(resource.full_create.body).items()
+        for template in some
+        if not _depends_on_node(template)
+    ]
+    found = {}
+    for place, values in places.gathered(read).items():
+        sources = [_source(sent, place, value, item.number) for value in values]
+        if any(source is not None for source in sources):
+            found[place] = sources if places.EACH in place else sources[0]
+    return found
+
+
+def _depends_on_node(template: Any) -> bool:
+    rest = content.ORIGIN.sub("", str(template))
+    return "<host>" in rest or "<server>" in rest
+
+
+def _source(sent: list[tuple[str, Any, Any]], place: str, value: Any, number: int) -> Any:
+    """Returns the template of a value. A unique one may be anywhere, but others are often equal by accident."""
+    for origin, template, written in sent:
+        if content.same(written, value) and (templates.is_unique(template) or _corresponds(origin, place)):
+            return template
+    normalized = templates.generalized(str(value), number)
+    if templates.is_unique(normalized) and any(_corresponds(origin, place) for origin, _, _ in sent):
+        return normalized
+    return None
+
+
+def _corresponds(origin: str, place: str) -> bool:
+    """`tag_ids.*` of a create may be `data.tags.*.id` of a read."""
+    written, shown = ([word for word in words(one) if word != "id"] for one in (origin, place))
+    return bool(written) and shown[-len(written) :] == written
+
+
+def changed(laboratory: Laboratory, resource: Resource, item: Item, read: Any) -> dict[str, list[Any]]:
+    """Returns what a read shows where it differs from the item's content."""
+    return content.differences(laboratory.scope.value(resource.content, item), read)
+
+
+def without_managed(resource: Resource, differences: dict[str, list[Any]]) -> Resource:
+    """Removes the places from `content` that the service changes by itself. Runs are to report the others."""
+    managed = [place for place, shown in differences.items() if not _looks_lost(resource.content[place], shown)]
+    if not managed:
+        return resource
+    kept = {place: template for place, template in resource.content.items() if place not in managed}
+    return noted(resource, f"the service changes {', '.join(managed)} by itself, so that is not compared", content=kept)
+
+
+def _looks_lost(expected: Any, shown: list[Any]) -> bool:
+    """Returns whether unique values are gone, or were replaced by those of another item."""
+    unique = [template for template in content.as_list(expected) if templates.is_unique(template)]
+    return bool(unique) and all(any(templates.number_in(template, value) for template in unique) for value in shown)
