@@ -1,0 +1,9 @@
+#!/bin/sh
+# Installs the application into ./env.
+set -eu
+cd "$(dirname "$0")"
+mvn --quiet --batch-mode package
+java -Djarmode=tools -jar env/build/library.jar extract --force --destination env/app
+# An archive of the loaded classes shortens every start.
+java -XX:ArchiveClassesAtExit=env/app/library.jsa -Xlog:disable -XX:TieredStopAtLevel=1 -XX:+UseSerialGC \
+    -Dspring.context.exit=onRefresh -jar "$PWD/env/app/library.jar" --spring.datasource.url=jdbc:h2:mem: >/dev/null
