@@ -52,6 +52,7 @@
 //! | `hostname`, `aliases` | The node's host name, and its other names. |
 //! | `network` | `{"networks": ["back"], "names": {"db": ["db-1", "db-2"]}, "hosts": [["name", "10.9.9.9"]], "namespace_of": "n2"}`: the node's networks, the names that it resolves, more lines for its `/etc/hosts`, and the node whose address and ports it shares. By default, a node reaches and resolves every node. |
 //! | `disk` | The directories that lose unsynced data at a power loss, as the node sees them. |
+//! | `absent_bytecode` | The node's entry in the field of that name in an earlier report. These paths stay hidden from the node. |
 //! | `stalls` | Whether the node's threads are occasionally suspended. |
 //! | `harness` | If `true`, the node's programs take no virtual time, are excluded from the report's `hash`, and keep the supervisor's user and files. |
 //! | `image` | `{"layers": ["/a", ...], "upper": "/b", "work": "/c"}`: the root file system, as an overlay of host directories. By default the root holds the host's directories. A node with an image is a container, whose first program is PID 1. The object also takes `init`, `read_only`, `owners`, `capabilities`, `no_new_privileges`, `groups`, `limits` (`[[resource, soft, hard], ...]`), `shm_size` and `memory_limit`; see [`config::Container`]. |
@@ -132,6 +133,7 @@
 //! | `unsupported` | Counts of the operations that are not emulated and returned a wrong result. Any entry invalidates the run. |
 //! | `chance` | Counts of the events that may make the run nondeterministic. |
 //! | `machine` | The reasons why the history on this host may differ from the history on other hosts. These reasons do not affect a replay on this host. |
+//! | `absent_bytecode` | For each node, the Python bytecode files and `__pycache__` directories that were missing or outdated. |
 //! | `paths` | `{"n1": {"/usr/bin/etcd": "executed"}}`: the paths that each node `executed`, `read` or `examined`, whether or not they exist. |
 //! | `waits` | `{"found": [...], "omitted": 0}`: the waits of a second or more on TCP connections. Each has `node`, `pid`, `command`, `peer`, `port`, `is_caller`, `keepalive_s`, and the wall-clock times `since_ns` and `until_ns`. `awaited` is `connection`, `reply`, `data` or `room`. `limit` is `timeout` (with `timeout_ns`), `none`, `loop` or `loop-without-timer`. `peer_states` lists `[ns, state]`, where the state is `gone`, `unreachable`, `paused`, `not-reading` or `silent`. |
 //! | `traffic` | The result of the command `traffic`, for the first five minutes. |

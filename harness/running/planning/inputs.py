@@ -88,6 +88,7 @@ class Inputs(_Record):
     - `run`, `folders`: the run directory, and the directories or single files that belong to the target.
     - `named`: the files in those directories that the plan needs. `modules` lists their entries in `sys.path`.
     - `files`, `links`, `directories`: the paths that the run used. Each link has its absolute target.
+    - `absent_bytecode`: the Python bytecode that each node looked for in vain, by its path inside the node.
     - `images`: the ID of each node's image.
     - `secrets`: for each variable of the plan, the key of its value in this machine's `secret_store`.
     """
@@ -104,6 +105,7 @@ class Inputs(_Record):
     files: dict[HostPath, File] = {}
     links: dict[HostPath, HostPath] = {}
     directories: list[HostPath] = []
+    absent_bytecode: dict[str, list[str]] = {}
     images: dict[str, str] = {}
     secrets: dict[str, Annotated[str, Field(pattern=f"^{secret_store.KEY}$")]] = {}
     layout: Layout | None = None

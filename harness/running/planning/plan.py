@@ -186,6 +186,9 @@ class Plan(Strict):
         """Keeps the text of a plan without a capacity, by whose hash a gate recognizes its stored plans."""
         return {name: value for name, value in serialize(self).items() if name != "capacity" or value is not None}
 
+    _absent_bytecode: Mapping[str, list[str]] = {}
+    """`Inputs.absent_bytecode` of the run that this plan repeats. It is no setting, and is not stored with the plan."""
+
     @model_validator(mode="before")
     @classmethod
     def _defaults_of_a_target_file(cls, fields: Any) -> Any:

@@ -47,6 +47,8 @@ def to_repeat(folder: RunFolder) -> Plan:
     Raises `UsageError`.
     """
     plan, inputs = load(folder.plan), Inputs.read(folder)
+    if inputs:
+        plan._absent_bytecode = inputs.absent_bytecode
     if plan.cluster.name != "sim" or (inputs and inputs.revision >= _EXT4_REVISION):
         return plan
     options = {"file_system": "unordered"} | plan.cluster.options

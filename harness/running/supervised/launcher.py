@@ -117,7 +117,8 @@ def simulate(
                 collect_logs(home, run.logs)
                 experiment.confidential.hide_in_files(run.logs)
             raise
-        inputs = inputs.model_copy(update={"limitations": report["machine"]})
+        absent = {node: paths for node, paths in report.pop("absent_bytecode", {}).items() if paths}
+        inputs = inputs.model_copy(update={"limitations": report["machine"], "absent_bytecode": absent})
         used, paths = NodeFiles(inputs, [str(home), str(run.path.resolve())], began_ns), report.pop("paths")
         for node in configuration["nodes"]:
             used.add(node, paths.get(node["name"], {}))
@@ -170,7 +171,7 @@ def _configuration(experiment: Experiment, home: Path, *arguments: str) -> Mappi
     cluster = experiment.cluster(inner_harness.RUN.name)
     assert isinstance(cluster, SupervisedCluster), "only supervised clusters are simulated this way"
     _cached_code.write(home)
-    return cluster.configuration(
+    configuration = cluster.configuration(
         home,
         experiment.target,
         [sys.executable, "-P", "-m", _cached_code.__name__, *arguments],
@@ -179,6 +180,9 @@ def _configuration(experiment: Experiment, home: Path, *arguments: str) -> Mappi
         needs=experiment.needs,
         variables=experiment.confidential.variables,
     )
+    absent = plan._absent_bytecode
+    nodes = [{**node, "absent_bytecode": absent.get(node["name"], [])} for node in configuration["nodes"]]
+    return {**configuration, "nodes": nodes}
 
 
 def _commands_s(experiment: Experiment) -> float:

@@ -40,7 +40,10 @@ class NodeFiles:
 
         For the node that runs the harness, only the target's own files are added.
         """
+        hidden = set(self._inputs.absent_bytecode.get(node.get("name", ""), ()))
         for path, usage in paths.items():
+            if path in hidden:
+                continue
             if node.get("harness") and not file_records.is_of_target(os.path.normpath(path), self._inputs.folders):
                 continue
             with suppress(OSError, RecursionError):

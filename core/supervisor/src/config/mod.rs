@@ -9,6 +9,7 @@ pub use file_system::FileSystem;
 pub use mounts::{Image, Memory, Mount, MountSource};
 pub use network::Network;
 use serde_json::Value;
+use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
 /// The maximum number of configured nodes. The engine adds one more node, at index 0, for the process that launches all
@@ -83,6 +84,8 @@ pub struct Node {
     pub is_harness: bool,
     pub image: Option<Image>,
     pub mounts: Vec<Mount>,
+    /// The Python bytecode that the node lacked in the run which this one repeats.
+    pub absent_bytecode: BTreeSet<String>,
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -232,6 +235,7 @@ impl Node {
             disk,
             stalls: value["stalls"] == true,
             is_harness: value["harness"] == true,
+            absent_bytecode: texts(value, "absent_bytecode")?.into_iter().collect(),
             image: Image::read(&value["image"])?,
             mounts: mounts.iter().map(Mount::read).collect::<Result<_, _>>()?,
             name,

@@ -167,6 +167,7 @@ impl Engine {
             "chance": self.record.nondeterminism,
             "machine": self.report_machine(),
             "paths": self.report_paths(),
+            "absent_bytecode": self.report_absent_bytecode(),
             "dependencies": self.world.report_calls(),
             "traffic": self.report_traffic(super::capacity::REPORTED_SECONDS),
             "request_kinds": self.world.report_request_kinds(),

@@ -55,6 +55,7 @@ impl Engine {
         }
         let found = fs::read_dir(link_to(&directory))?.flatten();
         let mut found: Vec<_> = found.map(|entry| (entry.file_name(), entry.metadata().ok())).collect();
+        self.hide_cache(c, &directory, &mut found);
         found.sort_by(|(first, _), (second, _)| (first.len(), first).cmp(&(second.len(), second)));
         let parent = self.locate(c, number, b"..", 0).ok().and_then(|parent| parent.metadata().ok());
 

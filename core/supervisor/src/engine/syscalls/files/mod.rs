@@ -4,6 +4,7 @@
 //! any data that the call may destroy. After the call, the supervisor checks whether the call succeeded (see `upkeep`).
 //! This check is reliable because only one thread runs at a time.
 mod aio;
+mod bytecode;
 mod descriptors;
 mod inodes;
 mod listing;
@@ -42,6 +43,7 @@ pub struct Files {
     /// The open files whose `OpenFile::handles` cache is filled, oldest first.
     with_handles: VecDeque<Weak<OpenFile>>,
     aio: aio::Aio,
+    bytecode: bytecode::Bytecode,
 }
 
 impl Files {
