@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shutil
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
@@ -14,6 +15,7 @@ from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.suggestions import listed
 from splitbrain.harness.contracts.system import ALL_FAULTS, HealthCheck, Place, Restart, System, SystemNode
 from splitbrain.harness.contracts.target import CommandService, Daemon
+from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.running.planning._reading import documents
 from splitbrain.targets.program import templates
 from splitbrain.targets.program.described import ANSWER_S_MAX as ANSWER_S_MAX
@@ -50,8 +52,7 @@ class Program(Described):
         self.standalone = file.standalone
         self.variants = [{"variant": name} for name in file.variants if file.variant is None]
         commands = list(dict.fromkeys(self._commands()))
-        has_own_path = any("PATH" in node.fields.environment for node in self._members.values())
-        programs = (words[0] for words in commands if not {"/", "{"} & set(words[0]) and not has_own_path)
+        programs = (words[0] for words in self._commands_on_usual_path() if not {"/", "{"} & set(words[0]))
         self.service = CommandService(
             self._daemons,
             packages=tuple(file.packages),
@@ -65,6 +66,12 @@ class Program(Described):
     def upgraded(self) -> Program | None:
         """See `harness.contracts.versions.HasUpgrade`."""
         return Program(self.name, self._described, is_upgraded=True) if self._has_upgrade else None
+
+    def meet(self, workload: Workload) -> None:
+        """Also raises `UsageError` if the workload has clients, and it is unclear which roles serve them."""
+        super().meet(workload)
+        if self._has_clients:
+            self._check_ports()
 
     def port_of(self, node: str) -> int | None:
         return self._member(node).port
@@ -86,6 +93,20 @@ class Program(Described):
         for node in self._members.values():
             yield from (program.command for program in self._programs_of(node).values())
             yield from filter(None, [node.fields.health])
+        yield from self._shared_commands()
+
+    def _commands_on_usual_path(self) -> Iterator[tuple[str, ...]]:
+        """Yields the commands whose programs splitbrain must find, because the file sets no `PATH` for them."""
+        usual = [node for node in self._members.values() if "PATH" not in node.fields.environment]
+        for node in usual:
+            yield from (one.command for one in self._programs_of(node).values() if "PATH" not in one.environment)
+            yield from filter(None, [node.fields.health])
+        # These may run on a node that has its own `PATH`. If there is such a node, a missing program is no mistake.
+        are_all_usual = len(usual) == len(self._members)
+        yield from (words for words in self._shared_commands() if are_all_usual or (usual and shutil.which(words[0])))
+
+    def _shared_commands(self) -> Iterator[tuple[str, ...]]:
+        """Yields the commands that belong to no role."""
         yield from (step.command for step in self._file.setup)
         yield from (entry.command for entry in self._file.operator.values() if entry.command)
         if changes := self._file.membership:
@@ -107,12 +128,12 @@ class Program(Described):
     def _system(self, names: Sequence[str]) -> System:
         if tuple(names) not in self._systems:
             members = list(map(self._member, names))
-            self._check(members)
             nodes = tuple(self._node(member, members) for member in members)
             self._systems[tuple(names)] = self.completed(System(nodes, ready_timeout_s=READY_S_MAX))
         return self._systems[tuple(names)]
 
-    def _check(self, members: Sequence[Member]) -> None:
+    def _check_ports(self) -> None:
+        members = self._members.values()
         ports = {node.role: node.port for node in members if node.port and not node.fields.one_shot}
         if len(set(ports.values())) > 1 and not self._file.clients:
             raise UsageError(

@@ -286,6 +286,8 @@ def _check_cluster(plan: Plan, target: Target, needed: int | None) -> None:
         with about("nodes"):
             nodes = "one node" if needed == 1 else f"{needed} nodes"
             fix = "its file sets the number of nodes, so leave out --nodes" if plan.names else f"add --nodes {needed}"
+            if scenario_of(plan.target):
+                fix = "leave out the number of nodes, which the target or the test's marker sets"
             raise UsageError(f"{plan.target.name} runs on {nodes}, not on {plan.nodes}: {fix}")
     if packages_of(plan, target) and plan.cluster.name in ("docker", "ssh"):
         with about("cluster", "target"):

@@ -122,8 +122,7 @@ def plan_defaults(target: Any) -> dict[str, Any]:
     that definition is missing or invalid."""
     options = target.get("options") or target if isinstance(target, Mapping) else getattr(target, "options", {})
     if isinstance(options, Mapping) and isinstance(scenario := options.get(SCENARIO), Mapping):
-        defaults = plan_defaults(of_system(options))
-        nodes = defaults.get("nodes") or scenario.get("nodes")
+        nodes = _needed_nodes(target) or scenario.get("nodes")
         return {"workload": SCENARIO, **({"nodes": nodes} if nodes else {})}
     kind = definition(options) if isinstance(options, Mapping) else None
     if kind and isinstance(options[kind], Mapping):
@@ -132,6 +131,17 @@ def plan_defaults(target: Any) -> dict[str, Any]:
             nodes = OfTarget(made).nodes_needed
             return {"workload": str(made.workloads[0]), **({"nodes": nodes} if nodes else {})}
     return {}
+
+
+def _needed_nodes(target: Any) -> int | None:
+    # Both modules import this one.
+    from splitbrain.harness.running.planning._resolving.factories import needed_nodes
+    from splitbrain.harness.running.planning.plan import PluginSpec
+
+    try:
+        return needed_nodes(target if isinstance(target, PluginSpec) else PluginSpec.of(target))
+    except ValueError:  # reported when the plan is validated
+        return None
 
 
 def usual_workload(target: Any) -> str | None:
