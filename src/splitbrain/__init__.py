@@ -4,6 +4,8 @@
 
 `__init__.pyi` lists the stable public names, and docs/api.md explains them. Each is imported on first use, because
 this file is also copied to nodes, where only the standard library is available.
+
+PYTEST_DONT_REWRITE keeps pytest from warning if this package is imported before a session starts.
 """
 
 from functools import cache

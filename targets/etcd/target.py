@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, ClassVar
 
+from splitbrain.harness.contracts._load.endpoints import Endpoint
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import NodeError, UnknownName, UsageError
@@ -67,6 +68,9 @@ class Etcd:
                 for workload in CLIENTS
             ),
         )
+
+    def endpoint_of(self, nodes: Sequence[str], node: str) -> Endpoint:
+        return Endpoint(CLIENT_PORT)
 
     def client(self, workload: str, cluster: Cluster, node: str) -> EtcdClient:
         if workload not in CLIENTS:

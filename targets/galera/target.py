@@ -15,7 +15,7 @@ from splitbrain.harness.contracts.target import CommandService, Daemon
 from splitbrain.targets.galera.daemons import member
 from splitbrain.targets.galera.membership import GaleraMembership
 from splitbrain.targets.mariadb.daemons import PORT
-from splitbrain.targets.mariadb.protocol import MysqlSession
+from splitbrain.targets.mariadb.protocol import DATABASE, USER, MysqlSession
 from splitbrain.targets.mariadb.target import DIALECT, PACKAGES
 from splitbrain.targets.readiness import until_ready
 from splitbrain.targets.request_errors import NotSent
@@ -104,6 +104,8 @@ def galera(
         after_crash=options.despite_lost_commits(expected),
         connect=MysqlSession.open,
         port=PORT,
+        user=USER,
+        database=DATABASE,
         membership=GaleraMembership(),
         recovery_s=6,
     )

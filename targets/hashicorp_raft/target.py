@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import ClassVar
 
+from splitbrain.harness.contracts._load.endpoints import Endpoint
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.options import integer
@@ -44,6 +45,9 @@ class HashicorpRaft:
 
     def build(self) -> None:
         building.build(self.version)
+
+    def endpoint_of(self, nodes: Sequence[str], node: str) -> Endpoint:
+        return Endpoint(registers.PORT)
 
     def client(self, workload: str, cluster: Cluster, node: str) -> registers.KeyClient:
         return registers.client(workload, cluster, node, system=self.name, definite=DEFINITE)

@@ -7,13 +7,14 @@ from contextlib import closing
 from dataclasses import dataclass
 from functools import partial
 
+from splitbrain.harness.contracts._load.endpoints import Endpoint
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import UnknownName
 from splitbrain.harness.contracts.options import choices, duration, flag, integer
 from splitbrain.harness.contracts.target import Bug, CommandService, Daemon, Membership, Trial
 from splitbrain.targets.kafka.clients import LogClient
-from splitbrain.targets.kafka.daemons import broker
+from splitbrain.targets.kafka.daemons import CLIENT_PORT, broker
 from splitbrain.targets.kafka.protocol import Broker
 from splitbrain.targets.kafka.replicas import connected, holders, leader_known_to, leaders, move, partition
 from splitbrain.targets.membership import MovedReplicas
@@ -57,6 +58,9 @@ class Kafka:
         faults = (*FAULTS, "power") if self.synced else FAULTS
         safe = self.acks == ALL and not self.unclean_election
         return (Claim.of("kafka-log", "log", workload="log", nemeses=faults if safe else ()),)
+
+    def endpoint_of(self, nodes: Sequence[str], node: str) -> Endpoint:
+        return Endpoint(CLIENT_PORT)
 
     def client(self, workload: str, cluster: Cluster, node: str) -> LogClient:
         """Returns a client that asks `node` which broker is the partition leader."""

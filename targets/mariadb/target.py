@@ -8,7 +8,7 @@ from typing import Any
 from splitbrain.harness.contracts.target import CommandService, Daemon
 from splitbrain.targets.mariadb.daemons import PORT, server
 from splitbrain.targets.mariadb.errors import definite
-from splitbrain.targets.mariadb.protocol import MysqlSession
+from splitbrain.targets.mariadb.protocol import DATABASE, USER, MysqlSession
 from splitbrain.targets.sql import options
 from splitbrain.targets.sql.dialect import Dialect
 from splitbrain.targets.sql.options import READ_COMMITTED, READ_UNCOMMITTED, REPEATABLE_READ, SERIALIZABLE
@@ -100,6 +100,8 @@ def mariadb(
         unsafe=_UNSAFE.get(given.get("innodb_flush_log_at_trx_commit", "1"), ()),
         connect=MysqlSession.open,
         port=PORT,
+        user=USER,
+        database=DATABASE,
         nodes_needed=1,
     )
 

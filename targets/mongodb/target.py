@@ -9,13 +9,14 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
+from splitbrain.harness.contracts._load.endpoints import Endpoint
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import NodeError, UnknownName, UsageError
 from splitbrain.harness.contracts.options import choices, duration, integer
 from splitbrain.harness.contracts.target import Bug, CommandService, Daemon, Membership, OperatorCommand, Trial
 from splitbrain.targets.mongodb.clients import CLIENTS, DATABASE, Concerns, MongoClient
-from splitbrain.targets.mongodb.daemons import server
+from splitbrain.targets.mongodb.daemons import server, server_port
 from splitbrain.targets.mongodb.replica_set import ask, connection, initiate, leaders, statuses
 from splitbrain.targets.operator_commands import operator_command
 from splitbrain.targets.versions import downloads
@@ -71,6 +72,9 @@ class MongoDB:
             "step-down": operator_command(partial(_command, {"replSetStepDown": 11}), "primaries"),
             "fsync": operator_command(partial(_command, {"fsync": 1})),
         }
+
+    def endpoint_of(self, nodes: Sequence[str], node: str) -> Endpoint:
+        return Endpoint(server_port(nodes, node), database=DATABASE)
 
     def client(self, workload: str, cluster: Cluster, node: str) -> MongoClient:
         """Returns a client for the workload. The client asks `node` which node is primary."""

@@ -10,6 +10,7 @@ from functools import partial
 from itertools import count
 from typing import Any, ClassVar
 
+from splitbrain.harness.contracts._load.endpoints import Endpoint
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import NodeError, UnknownName
@@ -65,6 +66,9 @@ class Nats:
     def operator_commands(self) -> Mapping[str, OperatorCommand]:
         """The command that makes the stream's leader step down."""
         return {"step-down": operator_command(_step_down)}
+
+    def endpoint_of(self, nodes: Sequence[str], node: str) -> Endpoint:
+        return Endpoint(CLIENT_PORT)
 
     def client(self, workload: str, cluster: Cluster, node: str) -> NatsClient:
         if workload not in CLIENTS:

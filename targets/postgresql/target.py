@@ -14,7 +14,7 @@ from splitbrain.harness.contracts.target import CommandService, Daemon
 from splitbrain.targets.postgresql.cancelling import Impatient
 from splitbrain.targets.postgresql.daemons import DEBIAN, PORT, server
 from splitbrain.targets.postgresql.errors import definite
-from splitbrain.targets.postgresql.protocol import PostgresSession
+from splitbrain.targets.postgresql.protocol import USER, PostgresSession
 from splitbrain.targets.postgresql.replication import ANY, PRIMARY, READS, SYNCHRONOUS, Replication
 from splitbrain.targets.postgresql.standbys import Replicated
 from splitbrain.targets.sql import options
@@ -109,6 +109,8 @@ def postgresql(
         unsafe=_unsafe(given),
         connect=PostgresSession.open if patience is None else _impatient(patience),
         port=PORT,
+        user=USER,
+        database=USER,
         replication=replication,
     )
 

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import ClassVar
 
+from splitbrain.harness.contracts._load.endpoints import Endpoint
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import UsageError
@@ -43,6 +44,9 @@ class PySyncObj:
     def claims(self) -> Sequence[Claim]:
         """The guarantees of Raft. They do not cover power loss, because PySyncObj does not sync its journal to disk."""
         return registers.claims(self.name, FAULTS)
+
+    def endpoint_of(self, nodes: Sequence[str], node: str) -> Endpoint:
+        return Endpoint(registers.PORT)
 
     def client(self, workload: str, cluster: Cluster, node: str) -> registers.KeyClient:
         return registers.client(workload, cluster, node, system=self.name, definite=DEFINITE)

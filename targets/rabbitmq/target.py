@@ -7,6 +7,7 @@ from contextlib import closing
 from dataclasses import dataclass
 from functools import partial
 
+from splitbrain.harness.contracts._load.endpoints import Endpoint
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import UnknownName, Unsupported
@@ -58,6 +59,9 @@ class RabbitMQ:
 
     def meet(self, workload: Workload) -> None:
         self.queues = integer(NAME, "keys", getattr(workload, "keys", 1), min=1, max=QUEUES_MAX)
+
+    def endpoint_of(self, nodes: Sequence[str], node: str) -> Endpoint:
+        return Endpoint(CLIENT_PORT, user="guest", password="guest")
 
     def client(self, workload: str, cluster: Cluster, node: str) -> QueueClient:
         if workload not in self.workloads:

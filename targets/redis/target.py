@@ -9,6 +9,7 @@ from contextlib import closing
 from dataclasses import dataclass
 from functools import partial
 
+from splitbrain.harness.contracts._load.endpoints import Endpoint
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.client import Client
 from splitbrain.harness.contracts.cluster import Cluster
@@ -85,6 +86,9 @@ class Redis:
             "snapshot": operator_command(_background.SNAPSHOT.run),
             "failover": operator_command(_fail_over),
         }
+
+    def endpoint_of(self, nodes: Sequence[str], node: str) -> Endpoint:
+        return Endpoint(server_port(nodes, node))
 
     def client(self, workload: str, cluster: Cluster, node: str) -> Client:
         """Returns a client for the workload. The client asks the sentinel on `node` which server is primary."""

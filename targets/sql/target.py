@@ -10,6 +10,7 @@ from socket import socket
 from typing import Any
 
 from splitbrain.harness.contracts import payloads
+from splitbrain.harness.contracts._load.endpoints import Endpoint
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.client import Client
 from splitbrain.harness.contracts.cluster import Cluster
@@ -54,6 +55,8 @@ class Database:
     bugs: Sequence[Bug] = ()
     recovery_s: float = 2
     nodes_needed: int | None = None
+    user: str | None = field(default=None, kw_only=True)
+    database: str | None = field(default=None, kw_only=True)
     after_crash: Mapping[str, Any] | None = field(default=None, kw_only=True)
     """The properties to check under `kill` and `power` faults. If None, the properties in `expected` apply."""
     unsafe: Collection[str] = field(default=(), kw_only=True)
@@ -84,6 +87,9 @@ class Database:
         return {
             name: operator_command(partial(self._maintain, one), "primaries") for name, one in self.dialect.maintenance
         }
+
+    def endpoint_of(self, nodes: Sequence[str], node: str) -> Endpoint:
+        return Endpoint(self.port, user=self.user, password="", database=self.database)
 
     def client(self, workload: str, cluster: Cluster, node: str) -> Client:
         """Returns a client for the workload. The client connects to the node that accepts writes."""

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, ClassVar
 
+from splitbrain.harness.contracts._load.endpoints import Endpoint
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import NodeError, UnknownName, UsageError
@@ -74,6 +75,9 @@ class ZooKeeper:
     def meet(self, workload: Workload) -> None:
         """Records whether the workload deletes znodes."""
         self.files_vanish = isinstance(workload, Register) and workload.deletes
+
+    def endpoint_of(self, nodes: Sequence[str], node: str) -> Endpoint:
+        return Endpoint(CLIENT_PORT)
 
     def client(self, workload: str, cluster: Cluster, node: str) -> ZooKeeperClient:
         """Returns a client for the workload. The client opens a session with `node`."""

@@ -55,7 +55,8 @@ class Session:
 
 
 class Project:
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, python: str = sys.executable) -> None:
+        self._python = python
         self.folder = folder
         folder.mkdir(exist_ok=True)
         for name in ("server.py", "behaviour.py", "client.py"):
@@ -86,7 +87,7 @@ class Project:
         self.write("test_kv.py", _HEADER + dedent(text))
 
     def command(self, *words: str) -> list[str]:
-        return [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", *words]
+        return [self._python, "-m", "pytest", "-p", "no:cacheprovider", *words]
 
     def pytest(self, *words: str, directory: Path | None = None, **variables: str) -> Session:
         results = self.folder / "junit.xml"
@@ -99,7 +100,7 @@ class Project:
 
     def splitbrain(self, *words: str, directory: Path | None = None) -> subprocess.CompletedProcess[str]:
         """Runs a command with the module path of the installed program, which the simulated servers see."""
-        return _run([sys.executable, "-P", "-m", "splitbrain", *words], directory or self.folder, {})
+        return _run([self._python, "-P", "-m", "splitbrain", *words], directory or self.folder, {})
 
     def runs(self) -> list[Path]:
         return sorted(plan.parent for plan in self.folder.glob("runs/*/*/plan.yaml"))

@@ -221,10 +221,6 @@ def test_what_cannot_work_says_why(project: Project) -> None:
             os.environ["DATABASE_URL"]
 
         def test_plugin(system, worker_id):
-            pass
-
-        @pytest.mark.splitbrain("kv.yaml", plugins=["xdist"])
-        def test_listed_plugin(system, worker_id):
             assert worker_id == "master"
 
         def test_debugger(system):
@@ -253,10 +249,9 @@ def test_what_cannot_work_says_why(project: Project) -> None:
         """
     )
     session = project.pytest()
-    assert session.cases.pop("test_listed_plugin").outcome == "passed", session.output
+    assert session.cases.pop("test_plugin").outcome == "passed", session.output
     messages = [
         "env=['DATABASE_URL']",
-        "If a plugin provides 'worker_id'",
         "cannot start a debugger",
         "Published ports do not exist",
         "there is no node 'dbb': did you mean",

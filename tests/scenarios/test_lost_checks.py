@@ -74,8 +74,21 @@ def test_the_nodes_are_awaited_after_an_exception_that_the_test_may_catch(
 
 
 def test_a_fixture_named_system_of_an_earlier_plugin_is_left_alone(project: Project) -> None:
-    project.write("own.py", "import pytest\n\n@pytest.fixture(name='system')\ndef own():\n    return 'mine'\n")
-    project.write_tests("def test_own(system):\n    assert system == 'mine'\n")
+    project.write(
+        "own.py",
+        """
+        import pytest
+
+        @pytest.fixture(name="system")
+        def own():
+            return "mine"
+
+        @pytest.fixture
+        def cluster():
+            return "mine"
+        """,
+    )
+    project.write_tests("def test_own(system, cluster, seed):\n    assert system == cluster == 'mine'\n")
     assert project.pytest("-p", "own").outcomes == {"test_own": "passed"}
 
 
@@ -295,3 +308,45 @@ def test_a_failure_under_the_faults_of_a_plan_points_to_stop_faults(project: Pro
         assert "faults were active when it failed: pause-1; call system.stop_faults()" in text
     assert "no fault was active when it failed" in after
     assert "when it failed" not in stopped
+
+
+@needs_supervisor
+def test_a_check_in_a_task_or_at_the_end_of_the_session_is_not_lost(project: Project) -> None:
+    project.write(
+        "conftest.py",
+        """
+        def pytest_sessionfinish(session):
+            if hasattr(session, "has_leaked"):
+                session.exitstatus = 1
+        """,
+    )
+    project.write_tests(
+        """
+        import asyncio
+
+        KEPT = []
+
+        async def consume():
+            assert 1 == 2
+
+        async def beside(coroutine, finish):
+            task = asyncio.create_task(coroutine)
+            await asyncio.sleep(1)
+            finish(task)
+
+        @pytest.mark.xfail(raises=AssertionError, strict=True)
+        @pytest.mark.parametrize("finish", [KEPT.append, lambda task: task.cancel()])
+        def test_lost(system, finish):
+            asyncio.run(beside(consume(), finish))
+
+        def test_retrieved_or_of_a_library(system):
+            asyncio.run(beside(consume(), lambda task: task.exception()))
+            asyncio.run(beside(asyncio.open_connection("db", 1), id))
+
+        def test_session(system, request):
+            request.session.has_leaked = True
+        """
+    )
+    session = project.pytest()
+    assert list(session.outcomes.values()) == ["xfailed", "xfailed", "passed", "failure"], session.output
+    assert "exited with status 1" in session.cases["test_session"].text

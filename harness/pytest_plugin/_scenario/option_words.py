@@ -1,4 +1,4 @@
-"""Passes an option whose value JSON cannot hold, such as an enum, as the words from which pytest made that value.
+"""Finds out who defined an option, and from which words pytest made its value.
 
 A *use* of an option is its flag, followed by its arguments. pytest has no public way to reach its parser.
 """
@@ -8,7 +8,7 @@ from __future__ import annotations
 import argparse
 import os
 import shlex
-from collections.abc import Sequence
+from collections.abc import Collection, Iterable, Sequence
 from typing import Any
 
 import pytest
@@ -16,32 +16,58 @@ import pytest
 
 def uses_of(name: str, config: pytest.Config) -> list[list[str]]:
     """Returns the uses of the option that is stored under `name`. A default that is a text counts as a use."""
-    uses: list[list[str]] = []
+    actions = (action for action in _actions_of(config._parser) if action.dest == name)
+    converted = (action for action in actions if action.nargs in (None, argparse.OPTIONAL))
+    by_default = [[action.option_strings[0], action.default] for action in converted if type(action.default) is str]
+    return given(config).get(name, by_default)
+
+
+def given(config: pytest.Config) -> dict[str, list[list[str]]]:
+    """Returns the uses of each option on the command line, in `addopts` and in `PYTEST_ADDOPTS`."""
+    uses: dict[str, list[list[str]]] = {}
 
     class Record(argparse.Action):
         def __call__(self, parser: object, namespace: object, values: Any, option_string: str | None = None) -> None:
-            if self.dest == name and option_string:
-                uses.append([option_string, *([values] if isinstance(values, str) else values or ())])
+            arguments = [values] if isinstance(values, str) else values or ()
+            uses.setdefault(self.dest, []).append([str(option_string), *arguments])
 
-    actions = [action for action in _parser_of(config)._actions if action.option_strings]
     recorder = argparse.ArgumentParser(add_help=False, allow_abbrev=False, fromfile_prefix_chars="@")
-    for action in actions:
+    for action in _actions_of(config._parser):
         recorder._add_action(Record(action.option_strings, action.dest, action.nargs))
     from_environment = shlex.split(os.environ.get("PYTEST_ADDOPTS", ""))
     recorder.parse_known_args([*config.getini("addopts"), *from_environment, *map(str, config.invocation_params.args)])
-    converted = (action for action in actions if action.dest == name and action.nargs in (None, argparse.OPTIONAL))
-    return uses or [[action.option_strings[0], action.default] for action in converted if type(action.default) is str]
+    return uses
+
+
+def defaults(config: pytest.Config) -> dict[str, Any]:
+    return {action.dest: action.default for action in _actions_of(config._parser)}
+
+
+def of_pytest_and(plugins: Collection[object], config: pytest.Config) -> set[str]:
+    """Returns the names of the options that pytest itself or one of `plugins` defines."""
+    parser = pytest.Parser(_ispytest=True)
+    arguments = {"parser": parser, "pluginmanager": pytest.PytestPluginManager()}
+    for hook in config.hook.pytest_addoption.get_hookimpls():
+        if hook.plugin in plugins or hook.function.__module__.startswith("_pytest."):
+            hook.function(*(arguments[name] for name in hook.argnames))
+    return {action.dest for action in _actions_of(parser)}
+
+
+def words_of(uses: Iterable[Sequence[str]]) -> list[str]:
+    return [word for use in uses for word in (["=".join(use)] if len(use) == 2 else use)]
 
 
 def apply(name: str, uses: Sequence[Sequence[str]], config: pytest.Config) -> None:
     """Gives an option the value of its uses, if this session has the option. Raises what its conversion raises."""
-    words = [word for use in uses for word in (["=".join(use)] if len(use) == 2 else use)]
-    parsed, unknown = _parser_of(config).parse_known_args(words)
+    parsed, unknown = _parser_of(config._parser).parse_known_args(words_of(uses))
     if not unknown:
         setattr(config.option, name, getattr(parsed, name))
 
 
-def _parser_of(config: pytest.Config) -> argparse.ArgumentParser:
-    own: Any = config._parser
+def _actions_of(parser: pytest.Parser) -> list[argparse.Action]:
+    return [action for action in _parser_of(parser)._actions if action.option_strings]
+
+
+def _parser_of(own: Any) -> argparse.ArgumentParser:
     parser: argparse.ArgumentParser = own._getparser() if hasattr(own, "_getparser") else own.optparser
     return parser

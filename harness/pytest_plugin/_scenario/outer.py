@@ -11,9 +11,9 @@ import os
 import shlex
 import sys
 import time
-from collections.abc import Collection, Generator, Mapping
+from collections.abc import Generator, Mapping
 from contextlib import ExitStack
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -26,6 +26,8 @@ from splitbrain.harness.contracts.foreign_text import printable
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.pytest_plugin import _marker
 from splitbrain.harness.pytest_plugin._scenario import exchange, planning, worker
+from splitbrain.harness.pytest_plugin._scenario.sameness import differences, parameters
+from splitbrain.harness.pytest_plugin._scenario.startup import Startup
 from splitbrain.harness.pytest_plugin._scenario.worker import Executed
 from splitbrain.harness.running.execution._loads.scenario.protocol import Ending
 
@@ -57,11 +59,11 @@ _RUN = pytest.StashKey[_Run]()
 
 
 class Scenarios:
-    """A pytest plugin. `common_options` are the names of the options that no `conftest.py` has added."""
+    """A pytest plugin. It is registered only if the session has scenarios."""
 
-    def __init__(self, config: pytest.Config, common_options: Collection[str]) -> None:
+    def __init__(self, config: pytest.Config, startup: Startup) -> None:
         self._config = config
-        self._common_options = common_options
+        self._startup = startup
         self._pool: WorkerPool | None = None
         self._open = ExitStack()
 
@@ -70,17 +72,20 @@ class Scenarios:
         name = exchange.name_in_file(item)
         if _marker.has_seeds(item):
             name = _without_last_parameter(name)
+        item.stash[parameters.AS_COLLECTED] = parameters.digests(item)
         setattr(item, "setup", partial(self._set_up, item, name))  # noqa: B010
         setattr(item, "runtest", partial(self._conclude, item))  # noqa: B010
 
     def pytest_unconfigure(self) -> None:
         self._open.close()
 
-    @pytest.hookimpl(wrapper=True, tryfirst=True)
-    def pytest_runtest_makereport(self, item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-        report = yield
-        if (run := item.stash.get(_RUN, None)) is None:
-            return report
+    @pytest.hookimpl(hookwrapper=True, tryfirst=True)
+    def pytest_runtest_makereport(self, item: pytest.Item) -> Generator[None, Any]:
+        outcome = yield
+        if _RUN in item.stash and not outcome.excinfo:
+            self._complete(outcome.get_result(), item, item.stash[_RUN])
+
+    def _complete(self, report: pytest.TestReport, item: pytest.Item, run: _Run) -> None:
         inner = self._inner_report(run, report.when)
         if inner is not None:
             report.sections += inner.sections
@@ -97,19 +102,18 @@ class Scenarios:
             del item.stash[_RUN]
         elif report.when == "call" or report.passed:
             report.duration = run.duration_s if report.when == "call" else 0.0
-        return report
 
     def _set_up(self, item: pytest.Item, name: str) -> None:
         if self._config.getoption("setuponly", False):
             return
         began_s, marked = time.monotonic(), _marker.fields_of(item, _marker.seed_of(item))
         try:
-            fields = planning.plan_of(item, name, marked, self._common_options)
+            fields = planning.plan_of(item, name, marked, self._startup)
             if file := self._config.getoption("splitbrain_describe"):
                 with Path(file).open("a", encoding="utf-8") as described:
                     described.write(json.dumps(fields["target"]) + "\n")
                 return
-            executed = self._execute(fields)
+            executed = self._unless_different(item, self._execute(fields))
         except SplitbrainError as problem:
             executed = Executed(Verdict.ERROR, str(problem))
         item.stash[_RUN] = _Run(executed, marked["seed"], time.monotonic() - began_s)
@@ -117,17 +121,18 @@ class Scenarios:
         if executed.verdict is Verdict.ERROR and not executed.reports:
             pytest.fail(printable(executed.objections, keep="\n\t"), pytrace=False)
 
+    def _unless_different(self, item: pytest.Item, executed: Executed) -> Executed:
+        """Refuses a result that the test may owe to a difference between the sessions. A failure only gets a note."""
+        found = differences.between(item, executed.observed, self._startup)
+        if not found:
+            return executed
+        if executed.ending is Ending.BROKEN or any(report["outcome"] == "failed" for report in executed.reports):
+            return replace(executed, objections="\n".join([executed.objections, *(f"note: {one}" for one in found)]))
+        return Executed(Verdict.ERROR, "\n".join(f"{differences.REFUSED}: {one}" for one in found))
+
     def _conclude(self, item: pytest.Item) -> None:
         run = item.stash.get(_RUN, None)
-        if run is None:
-            return
-        if (
-            run.executed.ending is Ending.SKIPPED
-            and not run.executed.reports
-            and run.executed.verdict is not Verdict.FAIL
-        ):
-            pytest.skip("its file is skipped in the process of the scenario, whose environment is empty")
-        if run.overrules_test:
+        if run is not None and run.overrules_test:
             pytest.fail(printable(run.executed.objections, keep="\n\t"), pytrace=False)
 
     def _execute(self, fields: Mapping[str, Any]) -> Executed:

@@ -1,16 +1,18 @@
-"""The hooks that find the tests which use the `system` fixture. Every pytest session imports this module."""
+"""The hooks that find the tests which use the `system` fixture. Every pytest session imports this module.
+
+The wrappers in this package have the old style, because pytest 7.4 may come with pluggy 1.0.
+"""
 
 from __future__ import annotations
 
 import argparse
 from collections.abc import Generator
-from types import ModuleType
 from typing import TYPE_CHECKING
 
 import pytest
 
 from splitbrain.harness.pytest_plugin import _marker
-from splitbrain.harness.pytest_plugin._scenario import fixture
+from splitbrain.harness.pytest_plugin._scenario.startup import Startup
 
 if TYPE_CHECKING:
     from splitbrain.harness.pytest_plugin._scenario.system import System
@@ -18,15 +20,13 @@ if TYPE_CHECKING:
 RUNNING_SYSTEM: pytest.StashKey[System] = pytest.StashKey()
 """Only the session that executes a scenario within its run has a system."""
 
-_COMMON_OPTIONS = pytest.StashKey[frozenset[str]]()
+_STARTUP = pytest.StashKey[Startup]()
 
 _OWN_FIXTURE = "_splitbrain_scenario"
 """The fixture on which `system` depends. It tells that fixture from a project's own with the same name."""
 
 
-def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginManager) -> None:
-    if not any(map(_defines_system, pluginmanager.get_plugins())):  # the later of two plugins would take precedence
-        pluginmanager.register(fixture)
+def pytest_addoption(parser: pytest.Parser) -> None:
     group = parser.getgroup("splitbrain")
     group.addoption(
         "--splitbrain-keep",
@@ -37,12 +37,13 @@ def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginMa
     group.addoption("--splitbrain-describe", metavar="FILE", help=argparse.SUPPRESS)
 
 
-@pytest.hookimpl(tryfirst=True)
-def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
-    early_config.stash[_COMMON_OPTIONS] = frozenset(vars(early_config.known_args_namespace))
+@pytest.hookimpl(hookwrapper=True)
+def pytest_load_initial_conftests(early_config: pytest.Config) -> Generator[None]:
+    early_config.stash[_STARTUP] = Startup.now(early_config.known_args_namespace)
+    yield
 
 
-@pytest.hookimpl(wrapper=True)
+@pytest.hookimpl(hookwrapper=True)
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> Generator[None]:
     """Makes the seed the last parameter of a scenario. Within its run, the test has no such parameter."""
     yield
@@ -61,7 +62,7 @@ def pytest_collection_finish(session: pytest.Session) -> None:
         return
     from splitbrain.harness.pytest_plugin._scenario.outer import Scenarios
 
-    scenarios = Scenarios(config, config.stash.get(_COMMON_OPTIONS, frozenset(vars(config.option))))
+    scenarios = Scenarios(config, config.stash.get(_STARTUP, Startup.now(argparse.Namespace())))
     config.pluginmanager.register(scenarios)
     for item in items:
         scenarios.adopt(item)
@@ -80,9 +81,3 @@ def _running_system(request: pytest.FixtureRequest) -> System:
             pytrace=False,
         )
     return request.config.stash[RUNNING_SYSTEM]
-
-
-def _defines_system(plugin: object) -> bool:
-    members = vars(plugin).values() if isinstance(plugin, ModuleType) else ()
-    fixtures = (member for member in members if type(member) is type(_running_system))
-    return any(getattr(fixture, "name", None) == "system" for fixture in fixtures)

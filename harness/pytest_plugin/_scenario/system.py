@@ -8,30 +8,42 @@ from itertools import count
 from time import monotonic, sleep
 from typing import Any, Literal, Protocol, Self, TypeVar
 
-from splitbrain.harness.contracts.errors import NodeError, SplitbrainError, UsageError
+from splitbrain.harness.contracts._load.endpoints import Endpoint
+from splitbrain.harness.contracts.errors import SplitbrainError, UsageError
 from splitbrain.harness.contracts.suggestions import did_you_mean, listed
 from splitbrain.harness.contracts.system import Finished
+from splitbrain.harness.pytest_plugin._scenario import waiting
 from splitbrain.harness.pytest_plugin._scenario.unapplied import Unapplied
 
 T = TypeVar("T")
 
 Action = Literal["lose-request", "lose-reply", "hold-request", "hold-reply"]
 
-_PAUSE_S_MIN = 0.05
-_PAUSE_SHARE = 0.05
-"""The pause between two checks is this fraction of the time so far, so that a wait of an hour makes few requests."""
-
 
 class Call(Protocol):
     def __call__(self, name: str, /, **arguments: Any) -> Any: ...
 
 
-class Service:
-    """A node of the system under test. `host` is the address at which the test reaches it."""
+class CommandResult(Finished):
+    """The result of `Service.run`. It is true if the program succeeded."""
 
-    def __init__(self, name: str, host: str, call: Call, unapplied: Unapplied) -> None:
+    def __bool__(self) -> bool:
+        return self.status == 0
+
+
+class Service:
+    """A node of the system under test. `host` is the address at which the test reaches it.
+
+    `port` is the port for clients. A bundled database also gives `user`, `password` and `database`, if it has them.
+    """
+
+    def __init__(self, name: str, host: str, call: Call, unapplied: Unapplied, endpoint: Endpoint) -> None:
         self.name = name
         self.host = host
+        self.port = endpoint.port
+        self.user = endpoint.user
+        self.password = endpoint.password
+        self.database = endpoint.database
         self._call = call
         self._unapplied = unapplied
         self._kill: str | None = None
@@ -65,7 +77,7 @@ class Service:
             raise UsageError(f'run() takes a program and its arguments, as in run("ls", "/data"), not {argv!r}')
         if timeout is not None:
             _check_seconds("timeout", timeout)
-        return Finished(**self._call("run", node=self.name, argv=argv, timeout_s=timeout))
+        return CommandResult(**self._call("run", node=self.name, argv=argv, timeout_s=timeout))
 
     def logs(self) -> str:
         """Returns what the node's programs have logged since the system started."""
@@ -115,8 +127,12 @@ class Fault:
 class System:
     """The running system of a scenario. Indexing it with a name, or iterating over it, gives its nodes."""
 
-    def __init__(self, hosts: Mapping[str, str], call: Call, unapplied: Unapplied) -> None:
-        self._services = {name: Service(name, host, call, unapplied) for name, host in hosts.items()}
+    def __init__(
+        self, hosts: Mapping[str, str], call: Call, unapplied: Unapplied, endpoints: Mapping[str, Endpoint] = {}
+    ) -> None:
+        self._services = {
+            name: Service(name, host, call, unapplied, endpoints.get(name, Endpoint())) for name, host in hosts.items()
+        }
         self._call = call
         self._unapplied = unapplied
 
@@ -184,40 +200,27 @@ class System:
     def wait_until(self, check: Callable[[], T], timeout: float = 30) -> T:
         """Calls `check` until it returns a true value, and returns that value. An exception counts as false.
 
-        Raises `TimeoutError` after `timeout` seconds, with the last exception as its cause.
+        Raises `TimeoutError` after `timeout` seconds, with the last exception as its cause. A later result does not
+        count, and in the main thread, a check that is still running is interrupted.
         """
         __tracebackhide__ = True
-        if not callable(check):
-            raise UsageError(f"wait_until() takes a function, such as `lambda: ...`, not {check!r:.80}")
-        _check_seconds("timeout", timeout)
-        began_s = monotonic()
-        error: Exception | None
-        while True:
-            try:
-                value = check()
-            except Exception as problem:
-                if isinstance(problem, SplitbrainError) and not isinstance(problem, NodeError):
-                    raise
-                error, outcome = problem, f"raised {type(problem).__name__}: {problem}"
-            else:
-                if _must_be_awaited(value):
-                    raise UsageError("wait_until() cannot await a coroutine: pass a blocking function")
-                if value:
-                    return value
-                error, outcome = None, f"returned {value!r:.200}"
-            waited_s = monotonic() - began_s
-            if waited_s >= timeout:
-                raise TimeoutError(
-                    f"the condition did not hold within {timeout:g} s: the last check {outcome}"
-                ) from error
-            sleep(min(max(_PAUSE_S_MIN, waited_s * _PAUSE_SHARE), timeout - waited_s))
+        _check_wait(check, timeout)
+        return waiting.block(check, timeout)
+
+    def wait_until_async(self, check: Callable[[], Awaitable[T] | T], timeout: float = 30) -> Coroutine[Any, Any, T]:
+        """Waits like `wait_until`, while other asyncio tasks run. If `check` returns an awaitable, awaits that too."""
+        __tracebackhide__ = True
+        _check_wait(check, timeout)
+        wait = waiting.suspend(check, timeout)
+        self._unapplied.must_be_awaited(wait)
+        return wait
 
 
-def _must_be_awaited(value: object) -> bool:
-    """Returns whether a check returned an awaitable, which is always true, and closes it."""
-    if isinstance(value, Coroutine):
-        value.close()
-    return isinstance(value, Awaitable)
+def _check_wait(check: object, timeout: object) -> None:
+    __tracebackhide__ = True
+    if not callable(check):
+        raise UsageError(f"wait_until() takes a function, such as `lambda: ...`, not {check!r:.80}")
+    _check_seconds("timeout", timeout)
 
 
 def _check_seconds(name: str, seconds: object) -> None:

@@ -1,9 +1,11 @@
-"""Remembers the faults that a test asked for in vain, so that the test cannot pass by catching their errors."""
+"""Remembers the faults and waits that a test asked for in vain, so that the test cannot pass without them."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Coroutine, Iterator
 from contextlib import contextmanager
+from inspect import CORO_CREATED, getcoroutinestate
+from typing import Any
 
 from splitbrain.harness.contracts.errors import NodeError, SplitbrainError, UsageError
 
@@ -14,6 +16,7 @@ class Unapplied:
     def __init__(self) -> None:
         self._errors: dict[str, SplitbrainError] = {}
         self._applied: set[str] = set()
+        self._waits: list[Coroutine[Any, Any, object]] = []
 
     def created(self, fault: str) -> None:
         self._errors[fault] = UsageError(f"{fault} was never injected: use it in a `with` statement")
@@ -34,9 +37,16 @@ class Unapplied:
     def applied(self, fault: str) -> None:
         self._applied.add(fault)
 
+    def must_be_awaited(self, wait: Coroutine[Any, Any, object]) -> None:
+        self._waits.append(wait)
+
     def check(self) -> None:
-        """Raises the error of the first fault that was never applied."""
+        """Raises the error of the first fault that was never applied, or of a wait that never began."""
         __tracebackhide__ = True
         for fault, error in list(self._errors.items()):
             if fault not in self._applied:
                 raise error
+        for wait in self._waits:
+            if getcoroutinestate(wait) == CORO_CREATED:
+                wait.close()
+                raise UsageError("wait_until_async() was never awaited, so its condition was not checked")

@@ -19,7 +19,7 @@ class Executed:
     """The result of a scenario's run.
 
     `ending` is None if the test never reported one. `reports` are pytest's serialized reports. `objections` say why the
-    run did not pass, and `folder` is its directory if that was kept.
+    run did not pass, and `folder` is its directory if that was kept. `observed` is for `sameness.differences`.
     """
 
     verdict: Verdict
@@ -27,6 +27,7 @@ class Executed:
     ending: Ending | None = None
     reports: list[dict[str, Any]] = field(default_factory=list)
     folder: Path | None = None
+    observed: dict[str, Any] = field(default_factory=dict)
 
 
 def execute(fields: Mapping[str, Any], runs_root: Path, keeps_all: bool) -> Executed:
@@ -55,8 +56,9 @@ def execute(fields: Mapping[str, Any], runs_root: Path, keeps_all: bool) -> Exec
         lines += [f"note: {note}" for note in outcome.notes]
         lines += filter(None, [result.get("details"), _last_stack(folder.logs)])
     ending = Ending(result["ending"]) if result else None
+    kept = folder.path if run.is_kept else None
     return Executed(
-        outcome.verdict, "\n".join(lines), ending, result.get("reports", []), folder.path if run.is_kept else None
+        outcome.verdict, "\n".join(lines), ending, result.get("reports", []), kept, result.get("observed", {})
     )
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
+import sysconfig
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, NoReturn
@@ -11,13 +12,17 @@ from typing import Any, NoReturn
 import pytest
 
 from splitbrain.harness import pytest_plugin
+from splitbrain.harness.contracts._load.endpoints import Endpoint
 from splitbrain.harness.contracts.errors import Unsupported
 from splitbrain.harness.pytest_plugin._marker import SEED_OF_RUN
 from splitbrain.harness.pytest_plugin._scenario.inner.confinement import confine
 from splitbrain.harness.pytest_plugin._scenario.inner.connection import Connection
 from splitbrain.harness.pytest_plugin._scenario.inner.hangs import Hangs
+from splitbrain.harness.pytest_plugin._scenario.inner.lost_checks import LostChecks
+from splitbrain.harness.pytest_plugin._scenario.inner.plugin_loader import PluginLoader
 from splitbrain.harness.pytest_plugin._scenario.inner.session import Session
 from splitbrain.harness.pytest_plugin._scenario.plugin import RUNNING_SYSTEM
+from splitbrain.harness.pytest_plugin._scenario.sameness import variables
 from splitbrain.harness.pytest_plugin._scenario.system import System
 from splitbrain.harness.pytest_plugin._scenario.unapplied import Unapplied
 from splitbrain.harness.running.execution._loads.scenario.protocol import STACK_FILE
@@ -33,7 +38,7 @@ _LENIENT = (
     "-Wignore::pytest.PytestUnknownMarkWarning",
     "-Wignore::pytest.PytestAssertRewriteWarning",
 )
-"""The arguments that let this session use a configuration which refers to plugins that it does not load."""
+"""The arguments that let this session use a configuration which refers to plugins that are not active in it."""
 
 
 class _Provider:
@@ -63,9 +68,11 @@ def main() -> NoReturn:
     if not greeting["is_simulated"]:
         confine(greeting["names"])
     unapplied = Unapplied()
-    session = Session(scenario, seed, connection.call, temporary, unapplied)
-    provider = _Provider(System(greeting["hosts"], connection.call, unapplied), seed)
-    pytest.main(_arguments(scenario, temporary), [pytest_plugin, provider, session])
+    session = Session(scenario, seed, connection.call, temporary, variables.watch(scenario["folder"]))
+    endpoints = {name: Endpoint(**fields) for name, fields in greeting["endpoints"].items()}
+    provider = _Provider(System(greeting["hosts"], connection.call, unapplied, endpoints), seed)
+    plugins = [PluginLoader(scenario["installed"]), provider, LostChecks(unapplied, scenario["folder"]), session]
+    session.exited(pytest.main(_arguments(scenario, temporary), plugins))
     hangs.end()
     sys.stdout.flush()
     connection.call("finish", **session.result)
@@ -77,6 +84,7 @@ def _enter(scenario: Mapping[str, Any], temporary: Path) -> None:
     """Gives the process the same directory, environment and module path, wherever the run was started."""
     temporary.mkdir(exist_ok=True)
     kept = {name: os.environ[name] for name in _KEPT_VARIABLES if name in os.environ}
+    kept["PATH"] = os.pathsep.join([sysconfig.get_path("scripts"), *os.get_exec_path()])
     os.environ.clear()
     os.environ.update({**kept, "HOME": str(temporary), "TMPDIR": str(temporary), **scenario["env"]})
     os.chdir(scenario["folder"])
@@ -85,18 +93,18 @@ def _enter(scenario: Mapping[str, Any], temporary: Path) -> None:
 
 
 def _arguments(scenario: Mapping[str, Any], temporary: Path) -> list[str]:
-    plugins = [word for name in ("no:cacheprovider", *scenario["plugins"]) for word in ("-p", name)]
+    plugins = [word for name in (*scenario["plugins"], pytest_plugin.__name__) for word in ("-p", name)]
     return [
         scenario["file"],
         f"--rootdir={scenario['folder']}",
         f"--config-file={scenario['config'] or os.devnull}",
         f"--confcutdir={scenario['folder']}",
         f"--basetemp={temporary / 'pytest'}",
-        "--disable-plugin-autoload",
         "--no-header",
         "-rP",
         *plugins,
         *scenario["arguments"],
+        f"--override-ini=cache_dir={temporary / 'cache'}",
         *_LENIENT,
     ]
 

@@ -6,8 +6,6 @@ import re
 import traceback
 from collections.abc import Iterator
 
-import pytest
-
 _LOOPBACK = re.compile(r"localhost|127\.0\.0\.1")
 _REFUSED = re.compile(r"refused|Connect call failed", re.IGNORECASE)
 _CAUSES_MAX = 10
@@ -15,11 +13,6 @@ _CAUSES_MAX = 10
 
 def for_error(error: BaseException) -> str:
     """Returns a hint, or an empty string."""
-    if isinstance(error, pytest.FixtureLookupError):
-        return (
-            f"A scenario loads only some pytest plugins. If a plugin provides {error.argname!r}, "
-            'name it in the marker, as in plugins=["xdist"].'
-        )
     for cause in _causes(error):
         if isinstance(cause, KeyError) and _is_from_environment(cause):
             return f"A scenario has an empty environment. Name the variable in the marker, as in env=[{cause}]."

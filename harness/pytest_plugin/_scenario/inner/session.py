@@ -15,8 +15,8 @@ import pytest
 from splitbrain.harness.contracts.errors import NodeError, SplitbrainError
 from splitbrain.harness.pytest_plugin._scenario import exchange, option_words
 from splitbrain.harness.pytest_plugin._scenario.inner import hints
+from splitbrain.harness.pytest_plugin._scenario.sameness import differences, parameters, variables
 from splitbrain.harness.pytest_plugin._scenario.system import Call
-from splitbrain.harness.pytest_plugin._scenario.unapplied import Unapplied
 from splitbrain.harness.running.execution._loads.scenario.protocol import Ending, FaultNotApplied
 
 _LINES_MAX = 12
@@ -24,17 +24,14 @@ _CHARS_MAX = 300
 
 _ADDRESS = re.compile(r"\b0x[0-9a-f]{6,}")
 
-_AS_ERRORS = ["error::pytest.PytestUnhandledThreadExceptionWarning", "error::pytest.PytestReturnNotNoneWarning"]
-"""The warnings that mean a lost check. Nobody sees the warnings of a run that passes, so these fail the test."""
-
 
 class Session:
     """A pytest plugin. `result` is what the harness learns about the test."""
 
     def __init__(
-        self, scenario: Mapping[str, Any], seed: int, call: Call, temporary: Path, unapplied: Unapplied
+        self, scenario: Mapping[str, Any], seed: int, call: Call, temporary: Path, reads: list[variables.Read]
     ) -> None:
-        self._unapplied = unapplied
+        self._observed: dict[str, Any] = {"reads": reads}
         self._temporary = str(temporary)
         self._scenario = scenario
         self._seed = seed
@@ -47,24 +44,42 @@ class Session:
     @property
     def result(self) -> dict[str, Any]:
         unknown = {"ending": Ending.BROKEN, "text": "pytest did not run it; its output is in logs/clients/clients.log"}
-        return {**(self._ending or unknown), "reports": json.loads(json.dumps(self._reports, default=str))}
+        reports = json.loads(json.dumps(self._reports, default=str))
+        return {**(self._ending or unknown), "reports": reports, "observed": self._observed}
+
+    def exited(self, status: int) -> None:
+        """Takes note of pytest's exit status, by which a hook may fail the session after the test has passed."""
+        if status and self._reports and all(report["outcome"] != "failed" for report in self._reports):
+            text = f"its pytest session exited with status {status:d}; the output is in logs/clients/clients.log"
+            self._ending = {"ending": Ending.BROKEN, "text": text}
+
+    @pytest.hookimpl(hookwrapper=True)
+    def pytest_cmdline_parse(self) -> Generator[None, Any]:
+        if excinfo := (yield).excinfo:
+            self._end(Ending.BROKEN, f"pytest did not start: {self._portable(str(excinfo[1]))}")
+
+    def pytest_internalerror(self, excinfo: pytest.ExceptionInfo[BaseException]) -> None:
+        self._end(Ending.BROKEN, f"a hook failed: {self._portable(excinfo.exconly())}")
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_configure(self, config: pytest.Config) -> None:
         self._config = config
-        config.getini("filterwarnings")[:0] = _AS_ERRORS  # the project's own filters come later, and take precedence
+        config.getini("filterwarnings")[:0] = self._scenario["warnings"]
         for name, value in self._scenario["options"].items():
             if isinstance(value, dict) and exchange.USES in value:
                 self._parse_option(name, value[exchange.USES])
             else:
                 setattr(config.option, name, exchange.decoded_option(value))
+        if config.getoption("randomly_seed", None) == "default":  # pytest-randomly would choose another for each run
+            config.option.randomly_seed = self._seed
 
-    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    @pytest.hookimpl(hookwrapper=True, tryfirst=True)
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> Generator[None]:
         """Selects the test. The user's session has already decided that it is neither deselected nor skipped."""
         name = self._scenario["test"]
         chosen = [item for item in items if exchange.name_in_file(item) == name][:1]
         yield
+        chosen = chosen or [item for item in items if exchange.name_in_file(item) == name][:1]  # a hook may rename it
         items[:] = chosen
         for node in chosen[0].listchain() if chosen else ():
             node.own_markers[:] = [marker for marker in node.own_markers if marker.name not in ("skip", "skipif")]
@@ -74,12 +89,18 @@ class Session:
             text = f"{Path(self._scenario['file']).name} has no test {name}: its ID must be the same in every process"
             self._end(Ending.BROKEN, text)
 
+    @pytest.hookimpl(trylast=True)
+    def pytest_collection_finish(self, session: pytest.Session) -> None:
+        if session.items and (change := parameters.change(session.items[0], self._scenario["parameters"])):
+            self._end(Ending.BROKEN, f"{differences.REFUSED}: {change}")
+            session.items.clear()
+
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
         if report.failed:
             last = report.longreprtext.strip().splitlines()[-1].removeprefix("E").strip()
             self._end(Ending.BROKEN, f"its file could not be collected: {last}", details=report.longreprtext)
         elif report.skipped and isinstance(report.longrepr, tuple):
-            self._end(Ending.SKIPPED, report.longrepr[2])
+            self._end(Ending.BROKEN, f"its file is skipped only in the process of the scenario: {report.longrepr[2]}")
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_setup(self) -> None:
@@ -87,43 +108,49 @@ class Session:
         gc.collect()  # when a forgotten socket is closed must not depend on what was imported
         gc.freeze()
 
-    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    @pytest.hookimpl(hookwrapper=True, tryfirst=True)
     def pytest_runtest_call(self) -> Generator[None]:
         __tracebackhide__ = True
         self._call("begin")
         self._is_in_test = True
-        try:
-            yield
-            self._unapplied.check()
-        finally:
-            self._is_in_test = False
-            self._call("end")
+        yield
+        self._is_in_test = False
+        self._call("end")
 
-    @pytest.hookimpl(wrapper=True, tryfirst=True)
-    def pytest_runtest_makereport(
-        self, item: pytest.Item, call: pytest.CallInfo[None]
-    ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-        report = yield
+    @pytest.hookimpl(hookwrapper=True, tryfirst=True)
+    def pytest_runtest_makereport(self, item: pytest.Item, call: pytest.CallInfo[None]) -> Generator[None, Any]:
+        report = (yield).get_result()
+        self._observed["applied"] = differences.applied_to(item)
         if self._is_in_test and call.excinfo is not None:  # the report is a subtest's
             if _ending_of(call.excinfo.value, call.when) is Ending.SKIPPED:
-                return report  # as in pytest, the rest of the test decides
+                return  # as in pytest, the rest of the test decides
             self._call("note_faults")
         if call.excinfo is not None:
             self._end_by(call.excinfo, call.when, item.path)
             if report.failed and (hint := hints.for_error(call.excinfo.value)):
                 exchange.add_section(report, "hint", hint)
-        return report
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        self._reports.append(self._config.hook.pytest_report_to_serializable(config=self._config, report=report))
+        self._reports.append(self._serialized(report))
         if report.failed and not report.longreprtext.startswith("[XPASS(strict)]"):  # a plugin needs no exception
             lines = self._portable(report.longreprtext).strip().splitlines() or ["a plugin failed the test"]
             self._end(Ending.FAILED if report.when == "call" else Ending.BROKEN, lines[0][:_CHARS_MAX])
-        elif report.when == "teardown":
+        elif report.skipped and not self._is_in_test and self._ending is None:
+            ending = Ending.FAILED if hasattr(report, "wasxfail") else Ending.SKIPPED
+            self._end(ending, f"a plugin {ending} the test")
+        elif report.when == "teardown" and any(one["when"] == "call" for one in self._reports):
             self._end(Ending.PASSED, "")
 
     def pytest_keyboard_interrupt(self, excinfo: pytest.ExceptionInfo[BaseException]) -> None:
         self._end(Ending.BROKEN, f"it ended the pytest session: {excinfo.exconly()}")
+
+    def _serialized(self, report: pytest.TestReport) -> Any:
+        serialize = self._config.hook.pytest_report_to_serializable
+        try:
+            return serialize(config=self._config, report=report)
+        except (TypeError, AttributeError):  # a plugin's own description of a failure, such as that of pytest-check 2
+            report.longrepr = report.longreprtext
+            return serialize(config=self._config, report=report)
 
     def _parse_option(self, name: str, uses: list[list[str]]) -> None:
         try:

@@ -83,7 +83,9 @@ class OldNames:
         return other
 
     def _find_elsewhere(self, name: str, path: Sequence[str] | None) -> Any:
-        found = (finder.find_spec(name, path) for finder in sys.meta_path if finder is not self)
+        # Old copies of `six` install a finder without `find_spec`.
+        others = (finder for finder in sys.meta_path if finder is not self and hasattr(finder, "find_spec"))
+        found = (finder.find_spec(name, path) for finder in others)
         return next((spec for spec in found if spec is not None), None)
 
 

@@ -97,7 +97,12 @@ RENAMED: dict[str, dict[str, str]] = {
     "harness.cli.new_target": {"JOB": "harness.cli.ci_job:JOB"},
     "harness.contracts.cluster": {"HoldsHarness": "harness.contracts.cluster:SupervisedCluster"},
     "harness.judging.answers": {"NOBODY": "harness.judging.answers:NO_NODE"},
-    "harness.pytest_plugin": {"Any": "harness.pytest_plugin.fixtures:Any"},
+    "harness.pytest_plugin": {
+        "Any": "harness.pytest_plugin.fixtures:Any",
+        "seed": "harness.pytest_plugin._offered:seed",
+        "run_test": "harness.pytest_plugin._offered:run_test",
+        "cluster": "harness.pytest_plugin._offered:cluster",
+    },
     "harness.pytest_plugin.collect": {"Broken": "harness.pytest_plugin.collect:ClaimFailed"},
     "harness.running.execution._faults.active_faults": {"Toll": "harness.contracts.nemesis:FaultImpact"},
     "harness.running.execution.interpreter": {"Journal": "harness.running.execution.interpreter:OperationRecorder"},

@@ -169,6 +169,7 @@ class ScenarioLoad(Load):
             "scenario": self._scenario.model_dump(),
             "seed": self._experiment.load_streams.seed,
             "hosts": {node.name: cluster.address(node.name) for node in nodes},
+            "endpoints": self._services.endpoints(),
             "names": {name: cluster.address(node.name) for node in reversed(nodes) for name in node.names},
             "is_simulated": self._is_simulated,
         }

@@ -2,7 +2,7 @@
 
 That process imports this module, which therefore imports nothing costly.
 
-    harness: {"scenario": {...}, "seed": 1, "hosts": {"db": "10.0.0.1"}, "names": {...}, "is_simulated": true}
+    harness: {"scenario": {...}, "seed": 1, "hosts": {...}, "endpoints": {...}, "names": {...}, "is_simulated": true}
     test:    {"id": 1, "call": "kill", "arguments": {"node": "db"}}
     harness: {"id": 1, "result": 1}, or {"id": 1, "error": "UsageError", "text": "..."}
     harness: {"interrupt": "the test did not end within 60s"}

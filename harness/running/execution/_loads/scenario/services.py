@@ -12,6 +12,7 @@ from typing import Any
 
 from splitbrain.harness.contracts._abilities.capacity import ProvidesCapacity
 from splitbrain.harness.contracts._abilities.containers import as_running
+from splitbrain.harness.contracts._load.endpoints import Endpoint, HasEndpoints
 from splitbrain.harness.contracts.cluster import Cluster, RunsCommands
 from splitbrain.harness.contracts.dependencies import CLIENTS
 from splitbrain.harness.contracts.errors import NodeError, Unsupported, UsageError
@@ -50,6 +51,10 @@ class Services:
             async with asyncio.timeout(_FIRST_LISTEN_S):
                 await asyncio.gather(*map(self._await_any_port, unchecked))
 
+    def endpoints(self) -> dict[str, dict[str, Any]]:
+        """Returns the fields of each node's `Endpoint`."""
+        return {node.name: asdict(self._endpoint_of(node)) for node in self._system.nodes}
+
     async def are_ready(self, names: Iterable[str]) -> bool:
         """Waits until the nodes are as ready as when the test began. Returns false after `ready_timeout`."""
         nodes = [as_running(self._cluster, self._system.node(name)) for name in names]
@@ -87,6 +92,11 @@ class Services:
             await self._cluster.collect_logs(Path(directory))
             files = sorted(file for file in Path(directory, node).glob("*") if file.stem != _COMMAND_LOG)
             return "".join(file.read_text(encoding="utf-8", errors="replace") for file in files if file.is_file())
+
+    def _endpoint_of(self, node: SystemNode) -> Endpoint:
+        if isinstance(self._target, HasEndpoints):
+            return self._target.endpoint_of(self._system.names, node.name)
+        return Endpoint(next(iter(node.ports), None))
 
     async def _await_ready(self, node: SystemNode) -> None:
         if node.one_shot:

@@ -28,6 +28,9 @@ class Scenario(BaseModel):
     - `limit`: the time that the test may take, not counting the time under the plan's faults.
     - `prepare`: the nemeses, written as in a plan, for which the cluster is prepared before it starts.
     - `env`, `plugins`, `python_path`: the environment variables, pytest plugins and module directories of the session.
+    - `installed`: the entry points of the other plugins of the user's session, in their order.
+    - `warnings`: the warning filters of the user's interpreter.
+    - `parameters`: a digest of each parameter's value in the user's session.
     - `arguments`: further arguments for pytest. `options` are the values of the project's own command-line options.
     - `xfail`: whether each conditional `xfail` marker applied in the user's session.
     """
@@ -43,6 +46,9 @@ class Scenario(BaseModel):
     prepare: list[Any] = []
     env: dict[str, str] = {}
     plugins: list[str] = []
+    installed: list[str] = []
+    warnings: list[str] = []
+    parameters: dict[str, int] = {}
     python_path: list[str] = []
     arguments: list[str] = []
     options: dict[str, Any] = {}

@@ -1,0 +1,100 @@
+"""Fails a test for what pytest only warns of, or overlooks. Nobody reads the output of a run that passes."""
+
+from __future__ import annotations
+
+import gc
+import logging
+import sys
+import traceback
+from typing import Any
+
+import pytest
+
+from splitbrain.harness.pytest_plugin._scenario import waiting
+from splitbrain.harness.pytest_plugin._scenario.sameness.project_code import is_of_project
+from splitbrain.harness.pytest_plugin._scenario.unapplied import Unapplied
+
+_WARNINGS = ("PytestUnhandledThreadExceptionWarning", "PytestReturnNotNoneWarning")
+
+_FAILED_CHECKS = (AssertionError, pytest.fail.Exception)
+
+
+class LostChecks:
+    """A pytest plugin. `folder` holds the project's code."""
+
+    def __init__(self, unapplied: Unapplied, folder: str) -> None:
+        self._unapplied = unapplied
+        self._folder = folder
+        self._errors: list[BaseException] = []
+        self._has_call_passed = False
+
+    def pytest_configure(self, config: pytest.Config) -> None:
+        # pytest 8.4.0 lacks the second warning, and fails such a test by itself.
+        errors = [f"error::pytest.{name}" for name in _WARNINGS if hasattr(pytest, name)]
+        config.getini("filterwarnings")[:0] = errors  # the project's own filters come later, and take precedence
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_setup(self) -> None:
+        logging.getLogger("asyncio").addFilter(self._note_logged)
+        if "asyncio" in sys.modules:
+            self._watch_tasks()
+
+    @pytest.hookimpl(trylast=True)
+    def pytest_runtest_call(self) -> None:
+        """Runs after the test function, if that has returned. A fixture may still await the tasks that it holds."""
+        __tracebackhide__ = True
+        self._unapplied.check()
+        self._raise_lost(_FAILED_CHECKS)
+        self._has_call_passed = True
+
+    @pytest.hookimpl(trylast=True)
+    def pytest_runtest_teardown(self) -> None:
+        __tracebackhide__ = True
+        if self._has_call_passed:
+            self._raise_lost((BaseException,))
+
+    def _raise_lost(self, of_live_tasks: tuple[type[BaseException], ...]) -> None:
+        """Raises the first exception that nobody retrieved. Tasks that still exist count only with the given types."""
+        __tracebackhide__ = True
+        if asyncio := sys.modules.get("asyncio"):
+            gc.collect()
+            for future in (one for one in gc.get_objects() if issubclass(type(one), asyncio.Future)):
+                if isinstance(error := _unretrieved(future), of_live_tasks):
+                    self._note(error)
+        if self._errors:
+            self._errors[0].add_note("This was raised in an asyncio task or callback that nothing awaited.")
+            raise self._errors[0]
+
+    def _note(self, error: BaseException | None) -> None:
+        """Keeps an exception unless it is a library's own, whose background tasks may well end under a fault."""
+        if error is None:
+            return
+        files = (frame.f_code.co_filename for frame, _ in traceback.walk_tb(error.__traceback__))
+        if any(file == waiting.__file__ or is_of_project(file, self._folder) for file in files):
+            self._errors.append(error)
+
+    def _note_logged(self, record: logging.LogRecord) -> bool:
+        self._note(record.exc_info[1] if record.exc_info else None)
+        return True
+
+    def _watch_tasks(self) -> None:
+        """Covers what asyncio does not log: a failed task that is then cancelled, and any if logging is turned off."""
+        import asyncio
+
+        note = self._note
+
+        class Task(asyncio.Task[Any]):
+            def cancel(self, msg: object = None) -> bool:
+                return not isinstance(_unretrieved(self), _FAILED_CHECKS) and super().cancel(msg)
+
+            def __del__(self) -> None:
+                note(_unretrieved(self))
+                super().__del__()
+
+        setattr(asyncio.tasks, "Task", Task)  # noqa: B010 - a task factory would have to be set on every loop
+
+
+def _unretrieved(future: Any) -> BaseException | None:
+    """Returns the exception that asyncio would log for a future. `exception()` would mark it as retrieved."""
+    error: BaseException | None = future._exception if future._log_traceback else None
+    return error

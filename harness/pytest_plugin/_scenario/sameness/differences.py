@@ -1,0 +1,79 @@
+"""Compares what the session of a scenario observed with the user's session."""
+
+from __future__ import annotations
+
+import ast
+import linecache
+import os
+from collections.abc import Mapping
+from typing import Any
+
+import pytest
+
+from splitbrain.harness.pytest_plugin._marker import MARKER
+from splitbrain.harness.pytest_plugin._scenario.sameness.parameters import digest
+from splitbrain.harness.pytest_plugin._scenario.sameness.variables import Read
+from splitbrain.harness.pytest_plugin._scenario.startup import Startup
+
+REFUSED = "the test is refused as a scenario"
+
+
+def applied_to(item: pytest.Item) -> list[str]:
+    """Returns the fixtures of a test, and the markers with which pytest decides its outcome."""
+    fixtures = [f"the fixture {name}" for name in getattr(item, "fixturenames", ()) if name != "seed"]
+    return fixtures + [f"the marker {name}" for name in ("xfail", "filterwarnings") if item.get_closest_marker(name)]
+
+
+def between(item: pytest.Item, observed: Mapping[str, Any], startup: Startup) -> list[str]:
+    """Describes each difference, with its remedy. `item` is the test in the user's session."""
+    withheld = startup.variables.intersection(os.environ).difference(_marked(item, "unset"))
+    reads = (read for read in map(Read._make, observed.get("reads", ())) if read.name in withheld)
+    misled = {read.name: read for read in reads if _misleads(read, item)}
+    found = [
+        f"{os.path.relpath(read.file, item.config.rootpath)}:{read.line} reads the variable {name}, which is set but "
+        f'not passed on: add env=["{name}"] to the marker, or unset=["{name}"] to run without it'
+        for name, read in misled.items()
+    ]
+    if "applied" in observed and not any(name.startswith("no:") for name in _marked(item, "plugins")):
+        found += [
+            f"{missing} is missing in its process: provide it in the test's conftest.py, or in a module in `plugins`"
+            for missing in applied_to(item)
+            if missing not in observed["applied"]
+        ]
+    return found
+
+
+def _marked(item: pytest.Item, field: str) -> list[str]:
+    marker = item.get_closest_marker(MARKER)
+    names = marker.kwargs.get(field, []) if marker else []
+    return [names] if isinstance(names, str) else list(names)
+
+
+def _misleads(read: Read, item: pytest.Item) -> bool:
+    if read.name.startswith("PYTEST_XDIST_") or read.value == digest(os.environ[read.name]):
+        return False
+    source = ast.parse("".join(linecache.getlines(read.file)))
+    harmless = (part for node in ast.walk(source) for part in _harmless_parts(node, item))
+    return not any(part.lineno <= read.line <= (part.end_lineno or 0) for part in harmless)
+
+
+def _harmless_parts(node: ast.AST, item: pytest.Item) -> list[ast.expr]:
+    """Returns the parts of some code in which a missing variable cannot change the meaning of the test."""
+    match node:
+        case ast.Call(func=ast.Attribute(attr="skipif" | "xfail" | "splitbrain")):
+            return [node]  # the user's session has evaluated these
+        case ast.Call(func=ast.Attribute(attr="addoption")):
+            return [keyword.value for keyword in node.keywords if _is_passed_on(keyword.value)]
+        case ast.Assert(test=ast.Compare(ops=[ast.NotIn()], comparators=[ast.Attribute(attr="environ")])):
+            return [node.test]  # the test expects the empty environment
+        case ast.FunctionDef() | ast.AsyncFunctionDef():
+            is_other_test = node.name.startswith("test_") and node.name != getattr(item, "originalname", None)
+            is_fixture = node.name in getattr(item, "fixturenames", ())
+            return node.decorator_list if is_other_test and not is_fixture else []
+    return []
+
+
+def _is_passed_on(default: ast.expr) -> bool:
+    """Returns whether the default of an option certainly has a type whose values `passed_options` can pass."""
+    called = (ast.unparse(node.func).rpartition(".")[2] for node in ast.walk(default) if isinstance(node, ast.Call))
+    return {"get", "getenv", "int", "float", "bool", "lower", "split", "Path"}.issuperset(called)
