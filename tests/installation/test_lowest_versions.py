@@ -1,0 +1,67 @@
+"""The commands work with the lowest version of every dependency, and the plugin disturbs no old pytest."""
+
+from __future__ import annotations
+
+import subprocess
+from pathlib import Path
+
+import pytest
+from packaging.requirements import Requirement
+
+from tests.cli.conftest import ROOT, TIMEOUT_S
+from tests.installation.environments import PROJECT, Environment, wheel_in
+from tests.scenarios.project import Project
+from tests.supervised import needs_supervisor
+
+REQUIREMENTS = [Requirement(text) for text in PROJECT["dependencies"] if "platform_machine" not in text]
+"""Leaves out the limits for single processors, for which later versions have no wheels."""
+
+BEFORE_2024 = "--exclude-newer=2023-12-31"
+
+USES = {
+    "commands": [
+        "tests/cli/test_commands.py",
+        "tests/cli/test_completion.py",
+        "tests/cli/test_stored.py",
+        "tests/harness/contracts/test_history.py",
+        "tests/reports/serve/test_pages.py",
+        "tests/targets/test_target_file_roles.py",
+    ],
+}
+
+
+def test_every_dependency_has_only_a_lower_bound() -> None:
+    for requirement in (*REQUIREMENTS, *map(Requirement, PROJECT["optional-dependencies"]["ray"])):
+        assert [bound.operator for bound in requirement.specifier] == [">="], requirement
+
+
+@pytest.mark.network
+@pytest.mark.modules("uv")
+@pytest.mark.parametrize("use", ["commands"])
+def test_tests_pass_with_the_lowest_versions(tmp_path: Path, use: str) -> None:
+    environment = Environment(tmp_path / "venv")
+    lowest = [str(requirement).replace(">=", "==") for requirement in REQUIREMENTS]
+    environment.install(BEFORE_2024, *lowest, wheel_in(tmp_path))
+    environment.install(*lowest, *PROJECT["optional-dependencies"]["test"])
+    command = [environment.python, "-m", "pytest", f"--basetemp={tmp_path / 'tests'}", *USES[use]]
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+@needs_supervisor
+@pytest.mark.network
+@pytest.mark.modules("uv")
+def test_other_tests_pass_on_any_pytest(tmp_path: Path) -> None:
+    environment = Environment(tmp_path / "venv")
+    environment.install(BEFORE_2024, wheel_in(tmp_path))
+    project = Project(tmp_path / "project", environment.python)
+    project.write_tests("def test_unrelated(): pass\ndef test_scenario(system): pass\n")
+    for versions, outcome, reason in (
+        (["pytest==6.2.5", "pluggy==0.13.1"], "error", "fixture 'system' not found"),
+        (["pytest==7.3.1", "pluggy==1.0.0"], "error", "needs pytest 7.4 or newer"),
+        (["pytest==8.4.0"], "passed", ""),
+    ):
+        environment.install(*versions)
+        session = project.pytest()
+        assert session.outcomes == {"test_unrelated": "passed", "test_scenario": outcome}, session.output
+        assert reason in session.output
