@@ -42,7 +42,7 @@ def test_tests_pass_with_the_lowest_versions(tmp_path: Path, use: str) -> None:
     environment = Environment(tmp_path / "venv")
     lowest = [str(requirement).replace(">=", "==") for requirement in REQUIREMENTS]
     environment.install(BEFORE_2024, *lowest, wheel_in(tmp_path))
-    environment.install(*lowest, *PROJECT["optional-dependencies"]["test"])
+    environment.install(*lowest, *PROJECT["optional-dependencies"]["test"], "pyarrow==20.0.0")  # accepts NumPy 1
     command = [environment.python, "-m", "pytest", f"--basetemp={tmp_path / 'tests'}", *USES[use]]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
