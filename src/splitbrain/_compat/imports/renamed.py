@@ -99,6 +99,8 @@ RENAMED: dict[str, dict[str, str]] = {
     "harness.judging.answers": {"NOBODY": "harness.judging.answers:NO_NODE"},
     "harness.pytest_plugin": {
         "Any": "harness.pytest_plugin.fixtures:Any",
+        "Path": "harness.pytest_plugin._offered:Path",
+        "TYPE_CHECKING": "harness.pytest_plugin._offered:TYPE_CHECKING",
         "seed": "harness.pytest_plugin._offered:seed",
         "run_test": "harness.pytest_plugin._offered:run_test",
         "cluster": "harness.pytest_plugin._offered:cluster",
