@@ -27,6 +27,19 @@ USES = {
         "tests/reports/serve/test_pages.py",
         "tests/targets/test_target_file_roles.py",
     ],
+    "inputs": [
+        "tests/cli/test_bad_input.py",
+        "tests/cli/test_gate.py",
+        "tests/cli/test_progress.py",
+        "tests/cli/test_repeated_options.py",
+        "tests/openapi/test_learned_file.py",
+    ],
+    "clusters": [
+        "--tier=all",
+        "tests/api/test_api_runs.py::test_a_run_replays_without_the_file_and_notices_a_changed_description",
+        "tests/cli/test_ssh_command.py::test_a_password_opens_machines_and_is_written_nowhere",
+        "tests/scenarios/test_real_clusters.py::test_a_daemon_of_the_test_does_not_survive_ctrl_c_on_docker",
+    ],
 }
 
 
@@ -37,7 +50,10 @@ def test_every_dependency_has_only_a_lower_bound() -> None:
 
 @pytest.mark.network
 @pytest.mark.modules("uv")
-@pytest.mark.parametrize("use", ["commands"])
+@pytest.mark.parametrize(
+    "use",
+    ["commands", "inputs", pytest.param("clusters", marks=[pytest.mark.docker, pytest.mark.ssh, pytest.mark.alone])],
+)
 def test_tests_pass_with_the_lowest_versions(tmp_path: Path, use: str) -> None:
     environment = Environment(tmp_path / "venv")
     lowest = [str(requirement).replace(">=", "==") for requirement in REQUIREMENTS]
