@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-_PERF_EVENT_OPEN = 298
+_PERF_EVENT_OPEN = 241 if os.uname().machine == "aarch64" else 298
 _SOFTWARE, _TASK_CLOCK = 1, 1
 _INHERIT, _EXCLUDE_KERNEL, _EXCLUDE_HYPERVISOR = 1 << 1, 1 << 5, 1 << 6
 """Users without privileges must exclude the kernel. The task clock includes the time in the kernel all the same."""

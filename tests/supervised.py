@@ -8,13 +8,14 @@ import pytest
 
 from splitbrain.harness.clusters.supervised import machine
 from splitbrain.harness.clusters.supervised.cluster import ProgramsCluster
+from splitbrain.harness.contracts import _arch
 from tests.tiers import STRICT
 
 _OBSTACLE = ProgramsCluster.probe()["available"]
-_EXPECTED = STRICT and (platform.system(), platform.machine()) == ("Linux", "x86_64")
+_EXPECTED = STRICT and platform.system() == "Linux" and _arch.HOST is not None
 
 needs_supervisor = pytest.mark.skipif(bool(_OBSTACLE) and not _EXPECTED, reason=str(_OBSTACLE))
-"""Skips where this machine cannot simulate programs. In strict mode, x86-64 Linux must be able to."""
+"""Skips where this machine cannot simulate programs. In strict mode, Linux on x86-64 or arm64 must be able to."""
 
 needs_namespaces = pytest.mark.skipif(
     not machine.support().isolated and not _EXPECTED, reason=_OBSTACLE or "simulated nodes cannot have namespaces here"

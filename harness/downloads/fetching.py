@@ -20,6 +20,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
+from splitbrain.harness.contracts import _arch
 from splitbrain.harness.contracts.errors import HarnessError, UsageError
 from splitbrain.harness.contracts.files import cache as cache_directory
 from splitbrain.harness.downloads.package import Package
@@ -204,7 +205,10 @@ def _only_file(package: Package, folder: Path) -> Path:
     with files[0].open("rb") as file:
         found = hashlib.file_digest(file, "sha256").hexdigest()
     if package.sha256 not in (None, found):
-        raise HarnessError(f"{files[0].name} was rejected: its SHA-256 hash is {found}, expected {package.sha256}")
+        problem = f"{files[0].name} was rejected: its SHA-256 hash is {found}, expected {package.sha256}"
+        if _arch.HOST and (_arch.HOST.kernel_name in files[0].name or _arch.HOST.image_name in files[0].name):
+            problem += f"; this file is for {_arch.HOST_NAME}, and the file of each architecture has its own hash"
+        raise HarnessError(problem)
     return files[0]
 
 

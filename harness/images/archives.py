@@ -39,6 +39,10 @@ _QUIET_BYTES_MAX = 8_000_000
 _PROGRESS_BYTES = 100_000_000
 """The amount of unpacked data between two lines of progress."""
 
+_PLATFORM = f"linux/{ARCHITECTURE}"
+_ATTESTATION = "unknown/unknown"
+"""The platform of the entries of an index that are not images."""
+
 _NAMES = ("org.opencontainers.image.ref.name", "io.containerd.image.name")
 _GZIP, _ZSTD = b"\x1f\x8b", b"\x28\xb5\x2f\xfd"
 _MALFORMED = (tarfile.TarError, gzip.BadGzipFile, zlib.error, EOFError, ValueError, RecursionError)
@@ -48,6 +52,10 @@ _log = logging.getLogger(__name__)
 
 _Open = Callable[[str], IO[bytes]]
 """A function that opens a file of an archive by name. Raises ValueError if there is no such file."""
+
+
+class _OtherPlatform(Exception):
+    """An intact image that this machine cannot run. The argument names its platforms."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -129,6 +137,11 @@ def opened(source: Path | IO[bytes], label: str, name: str = "") -> Iterator[Arc
                 file = stack.enter_context(_regular(source)) if isinstance(source, Path) else source
                 open_file = _of_tar(stack.enter_context(_tar(file)))
             yield _image(open_file, name, label)
+    except _OtherPlatform as offered:
+        raise UsageError(
+            f"{label} is for {offered}, but this machine needs {_PLATFORM}: build or pull the image with "
+            f"`--platform {_PLATFORM}`, or replace it with the setting `images`"
+        ) from None
     except _MALFORMED as problem:
         raise UsageError(f"{label} cannot be read as an image: {problem}") from None
     except _MISSHAPEN as problem:
@@ -179,9 +192,8 @@ def _image(open_file: _Open, name: str, label: str) -> Archive:
         config, layers = chosen["Config"], chosen["Layers"] or []
     image = Archive(_read(open_file, config), tuple(layers), open_file, label)
     described = json.loads(image.config)
-    built_for = f"{described.get('os') or 'linux'}/{described.get('architecture') or ARCHITECTURE}"
-    if built_for != f"linux/{ARCHITECTURE}":
-        raise ValueError(f"the image is for {built_for}, but this machine needs linux/{ARCHITECTURE}")
+    if _platform(described) != _PLATFORM:
+        raise _OtherPlatform(_platform(described))
     return image
 
 
@@ -189,7 +201,10 @@ def _of_index(open_file: _Open, name: str) -> tuple[str, list[str]]:
     """Returns the file names of the configuration and the layers of an image in an OCI layout."""
     found = json.loads(_read(open_file, "index.json"))
     for _ in range(INDEXES_MAX):
-        fitting = [one for one in found["manifests"] if _fits(one.get("platform"))]
+        fitting = [one for one in found["manifests"] if _platform(one.get("platform") or {}) == _PLATFORM]
+        if found["manifests"] and not fitting:
+            offered = {_platform(one["platform"]) for one in found["manifests"]} - {_ATTESTATION}
+            raise _OtherPlatform(", ".join(sorted(offered)))
         named = [
             ([text for key, text in (one.get("annotations") or {}).items() if key in _NAMES], one) for one in fitting
         ]
@@ -199,8 +214,9 @@ def _of_index(open_file: _Open, name: str) -> tuple[str, list[str]]:
     raise ValueError(f"the archive has more than {INDEXES_MAX} nested indexes")
 
 
-def _fits(built_for: Mapping[str, str] | None) -> bool:
-    return not built_for or (built_for.get("os"), built_for.get("architecture")) == ("linux", ARCHITECTURE)
+def _platform(described: Mapping[str, str]) -> str:
+    """Returns the platform in an image's configuration or index. What is not stated fits this machine."""
+    return f"{described.get('os') or 'linux'}/{_arch.image_name(described.get('architecture') or ARCHITECTURE)}"
 
 
 def _only(images: list[tuple[list[str], Any]], name: str) -> Any:
@@ -208,7 +224,7 @@ def _only(images: list[tuple[list[str], Any]], name: str) -> Any:
     matching = [image for names, image in images if not name or name in names or f"{name}:latest" in names]
     known = listed(one for names, _ in images for one in names)
     if not matching:
-        raise ValueError(f"the archive has no image {name or f'for linux/{ARCHITECTURE}'}; it has: {known}")
+        raise ValueError(f"the archive has no image {name or f'for {_PLATFORM}'}; it has: {known}")
     if not name and any(names for names, _ in images[1:]):
         raise ValueError(f"the archive has several images: append `:NAME` to its path, with one of {known}")
     return matching[0]

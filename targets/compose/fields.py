@@ -13,6 +13,7 @@ from typing import Annotated, Any, Literal
 
 from pydantic import AfterValidator, BeforeValidator, Field, PlainValidator, model_validator
 
+from splitbrain.harness.contracts import _arch
 from splitbrain.harness.images.archives import ARCHITECTURE
 from splitbrain.targets.compose.confinement import Confinement, Resources
 from splitbrain.targets.compose.values import (
@@ -62,8 +63,12 @@ _VolumesFrom = Annotated[str, matching(r"(container:)?[\w.-]+(:r[ow])?", "SERVIC
 
 
 def _platform(name: str) -> str:
-    if name.replace("x86_64", "amd64").split("/")[:2] not in (["linux"], ["linux", ARCHITECTURE]):
-        raise ValueError(f"{name} is not supported: this machine runs linux/{ARCHITECTURE}")
+    system, architecture, *_ = (*name.split("/"), ARCHITECTURE)
+    if (system, _arch.image_name(architecture)) != ("linux", ARCHITECTURE):
+        raise ValueError(
+            f"{name} is not supported: this machine runs linux/{ARCHITECTURE}; if the image also exists for this "
+            "machine, add the setting `ignore: [platform]`"
+        )
     return name
 
 

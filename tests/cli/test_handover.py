@@ -115,6 +115,18 @@ def test_a_run_moves_with_its_project(recorded: Recorded, splitbrain: Splitbrain
 
 
 @needs_supervisor
+def test_a_run_of_another_architecture_opens_but_is_not_replayed(
+    recorded: Recorded, splitbrain: Splitbrain, refused: Callable[..., str]
+) -> None:
+    file = recorded.run / "inputs.json"
+    inputs = json.loads(file.read_text())
+    [other] = {"x86-64", "arm64"} - {inputs["architecture"]}
+    file.write_text(json.dumps(inputs | {"architecture": other}))
+    assert f"was recorded on {other}" in refused(splitbrain("replay", str(recorded.run)), 2)
+    assert splitbrain("report", str(recorded.run)).returncode == 0
+
+
+@needs_supervisor
 def test_a_changed_program_is_not_exported(
     recorded: Recorded, splitbrain: Splitbrain, refused: Callable[..., str]
 ) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import platform
 import shutil
 import subprocess
 from pathlib import Path
@@ -10,7 +11,7 @@ from tests.images import directory, entry, layer, programs, symlink
 
 HERE = Path(__file__).parent
 
-MUSL_LOADER = "/lib/ld-musl-x86_64.so.1"
+MUSL_LOADER = f"/lib/ld-musl-{platform.machine()}.so.1"
 MUSL_BUSYBOX = "/opt/busybox-musl/busybox"
 """BusyBox, dynamically linked with musl as in Alpine. `tools/build-busybox.sh` builds it."""
 

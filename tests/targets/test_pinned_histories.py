@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from splitbrain.harness.clusters.supervised import machine
+from splitbrain.harness.contracts import _arch
 from splitbrain.harness.contracts.errors import SplitbrainError
 from splitbrain.harness.downloads import fetching
 from splitbrain.harness.downloads.package import Package
@@ -18,6 +19,7 @@ from tests.tiers import unavailable
 
 
 @needs_supervisor
+@pytest.mark.skipif(_arch.HOST != _arch.X86_64, reason="the histories are those of an etcd for x86-64")
 @pytest.mark.download
 @pytest.mark.parametrize("seed", pinned_histories.FAULTS)
 def test_etcd_gives_the_recorded_history(seed: int, tmp_path: Path) -> None:

@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import os
+import shlex
 
+from splitbrain.harness.contracts import _arch
+from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.running.planning._resolving.experiment import secrets_of
 from splitbrain.harness.running.planning._script.entries import Entry
 from splitbrain.harness.running.planning._secrets import literal_secrets, secret_references
@@ -49,7 +52,20 @@ def to_repeat(folder: RunFolder) -> Plan:
     plan, inputs = load(folder.plan), Inputs.read(folder)
     if inputs:
         plan._absent_bytecode = inputs.absent_bytecode
+    if folder.simulation.exists():
+        _require_same_architecture(folder, inputs)
     if plan.cluster.name != "sim" or (inputs and inputs.revision >= _EXT4_REVISION):
         return plan
     options = {"file_system": "unordered"} | plan.cluster.options
     return plan.model_copy(update={"cluster": PluginSpec(name="sim", options=options)})
+
+
+def _require_same_architecture(folder: RunFolder, inputs: Inputs | None) -> None:
+    """Refuses to repeat a run of simulated programs whose history depends on another architecture's machine code."""
+    # The releases that recorded no architecture could simulate programs only on x86-64.
+    recorded = (inputs and inputs.architecture) or _arch.X86_64.name
+    if recorded != _arch.HOST_NAME:
+        raise UsageError(
+            f"{folder.path} was recorded on {recorded}, and its programs cannot be replayed on {_arch.HOST_NAME}: use "
+            f"a machine with {recorded}, or run its plan with `splitbrain run --plan {shlex.quote(str(folder.plan))}`"
+        )

@@ -106,17 +106,25 @@ def test_an_archive_with_several_images_needs_a_name(tmp_path: Path) -> None:
         (oci_files({"x": (CONFIG, [LAYERS[0], LAYERS[0]])}), "has the digest sha256:"),
         (oci_files({"x": (CONFIG, LAYERS[:1])}), "the manifest lists 1 layers, but the configuration lists 2"),
         (oci_files({"x": (CONFIG, [gzip.compress(LAYERS[0])[:30], LAYERS[1]])}), "ended before"),
-        (oci_files({"x": (configuration(LAYERS, "s390x"), LAYERS)}), "is for linux/s390x"),
         (oci_files({"x": (b"[]", LAYERS)}), "malformed"),
         ({"index.json": b'{"manifests": [{"digest": "sha256:../../x"}]}'}, "is not a SHA-256 digest"),
         ({"readme": b""}, "the archive has no file index.json"),
     ],
-    ids=["digest", "count", "truncated", "architecture", "configuration", "blob name", "no image"],
+    ids=["digest", "count", "truncated", "configuration", "blob name", "no image"],
 )
 def test_a_damaged_archive_is_refused_and_leaves_nothing(tmp_path: Path, files: dict[str, bytes], message: str) -> None:
     with pytest.raises(UsageError, match=f"a.tar cannot be read as an image: .*{message}"):
         sources.fetch(f"oci-archive:{write_tar(tmp_path / 'a.tar', files)}")
     assert cached() in ([], names(images.digest(LAYERS[0]))), "only an intact layer may remain"
+
+
+@pytest.mark.parametrize("stated", [{}, {"platform": {"os": "linux", "architecture": "s390x"}}], ids=["image", "index"])
+def test_an_image_for_another_architecture_is_refused_with_advice(tmp_path: Path, stated: dict[str, object]) -> None:
+    files = oci_files({"x": (configuration(LAYERS, "s390x"), LAYERS)})
+    [manifest] = json.loads(files["index.json"])["manifests"]
+    files["index.json"] = json.dumps({"manifests": [manifest | stated]}).encode()
+    with pytest.raises(UsageError, match=r"a\.tar is for linux/s390x, but this machine needs linux/.*--platform"):
+        sources.fetch(f"oci-archive:{write_tar(tmp_path / 'a.tar', files)}")
 
 
 def test_a_cache_that_cannot_be_written_is_one_message(tmp_path: Path) -> None:

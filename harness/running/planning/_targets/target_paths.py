@@ -18,7 +18,7 @@ from typing import Any
 from urllib.parse import quote, unquote
 
 from splitbrain.harness.clusters.supervised.view import TEMPORARY
-from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts import _arch, plugins
 from splitbrain.harness.running.planning import file_records
 from splitbrain.harness.running.planning._reading.documents import Document
 from splitbrain.harness.running.planning.file_records import is_below
@@ -63,6 +63,7 @@ def inputs_of(fields: Mapping[str, Any]) -> Inputs:
     used = [*named, *chain(*sources.values()), *(file for directory in mounted for file in _files_in(directory))]
     files = {path: file_records.describe(path, folders) for path in used if is_recordable(path)}
     return Inputs(
+        architecture=_arch.HOST_NAME,
         machine=describe_machine(),
         folders=folders,
         named=[path for path in dict.fromkeys(named) if is_recordable(path) and is_below(path, folders)],
