@@ -12,6 +12,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: demo setup check test test-python test-rust test-system test-long durations provide coverage selftest expected
 .PHONY: lint ruff imports mypy rustfmt clippy docs wheel try-wheel bench clean
+.PHONY: test-arm64 cross-check
 .DEFAULT_GOAL := demo
 
 $(VENV)/.built: pyproject.toml $(CORE)
@@ -57,7 +58,12 @@ test-system: provide $(SYSTEM)
 SHARD ?= all
 test-long: $(SYSTEM)
 	tools/provide.sh --long
+	$(if $(filter all arm64,$(SHARD)),tools/arm64/provide.sh)
 	$(BIN)/python -m tools.suite.long --shard $(SHARD) $(ARGS)
+
+test-arm64: $(TEST)
+	tools/arm64/provide.sh
+	SPLITBRAIN_TEST_STRICT=1 $(BIN)/python -m tools.suite.long --shard arm64 $(ARGS)
 
 durations: $(TEST)
 	$(if $(ARGS),,$(error name the tests to measure, as in ARGS=tests/cli/test_run.py or ARGS="--tier quick"))
@@ -103,6 +109,11 @@ rustfmt:
 
 clippy:
 	MAKEFLAGS= cargo clippy --quiet --manifest-path core/Cargo.toml --workspace --all-targets --test system -- -D warnings
+
+# The supervisor is the only crate whose code depends on the platform.
+cross-check:
+	MAKEFLAGS= tools/arm64/cross.sh cargo check --quiet --manifest-path core/supervisor/Cargo.toml \
+		--lib --bins --test quick --test system --target aarch64-unknown-linux-gnu --target aarch64-apple-darwin
 
 # Reads every page again, because a change to one page can break the links of another.
 docs: $(VENV)/.extra-docs

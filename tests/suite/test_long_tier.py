@@ -38,6 +38,15 @@ def test_commits_choose_each_shard() -> None:
     assert list(long.chosen_shards("2/3", COSTS, "0")) == ["2/3"]
 
 
+def test_emulated_cases_have_a_shard_that_no_commit_chooses() -> None:
+    emulated = "tests/arm64/test_slow.py::test"
+    costs = COSTS | {emulated: 200.0}
+    assert long.chosen_shards("arm64", costs, "0") == {"arm64": [emulated]}
+    assert long.chosen_shards("all", costs, "0") == long.chosen_shards("all", COSTS, "0") | {"arm64": [emulated]}
+    for commit in "0123456789abcdef":
+        assert long.chosen_shards("commit", costs, commit) == long.chosen_shards("commit", COSTS, commit)
+
+
 @pytest.mark.parametrize("choice", ["0", "10", "4/3", "1/0", "first", ""])
 def test_a_shard_that_does_not_exist_is_refused(choice: str) -> None:
     with pytest.raises(ValueError, match="expected"):

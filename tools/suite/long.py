@@ -22,6 +22,9 @@ SHARD = re.compile(r"([1-9]\d*)(?:/([1-9]\d{0,3}))?")
 def chosen_shards(choice: str, durations: Mapping[str, float | None], commit: str) -> dict[str, list[str]]:
     """Returns the cases of the chosen shards, by names such as `3/20`."""
     everything = shards.split(durations)
+    emulated = [case for case in durations if shards.is_emulated(case)]
+    if choice == shards.ARM64:
+        return {shards.ARM64: emulated}
     if choice == "all":
         numbers = list(range(1, len(everything) + 1))
     elif choice == "commit":
@@ -31,10 +34,13 @@ def chosen_shards(choice: str, durations: Mapping[str, float | None], commit: st
         if match[2]:
             everything = shards.split(durations, int(match[2]))
     else:
-        raise ValueError(f"expected K, K/N, commit or all as the shard, got {choice!r}")
+        raise ValueError(f"expected K, K/N, arm64, commit or all as the shard, got {choice!r}")
     if numbers[0] > len(everything):
         raise ValueError(f"expected a shard from 1 to {len(everything)}, got {numbers[0]}")
-    return {f"{number}/{len(everything)}": everything[number - 1] for number in numbers}
+    chosen = {f"{number}/{len(everything)}": everything[number - 1] for number in numbers}
+    if choice == "all" and emulated:
+        chosen[shards.ARM64] = emulated
+    return chosen
 
 
 def run_shard(name: str, cases: Sequence[str], journal: Journal) -> bool:
@@ -64,7 +70,7 @@ def print_summary(journal: Journal, cases: Sequence[str]) -> None:
 
 def main(arguments: Sequence[str] | None = None) -> bool:
     parser = argparse.ArgumentParser(prog="tools.suite.long", description=__doc__)
-    parser.add_argument("--shard", default="all", help="K, K/N, commit (one that depends on the commit) or all")
+    parser.add_argument("--shard", default="all", help="K, K/N, arm64, commit (one that depends on the commit) or all")
     parser.add_argument("--again", choices=("failed", "skipped", "all"), help="discard these results of the shards")
     options = parser.parse_args(arguments)
     durations = Durations.load(Path()).tiers["long"]

@@ -23,6 +23,14 @@ BATCH_S_MAX = SHARD_S / 10
 UNMEASURED_S = SYSTEM_S_MAX
 """The cost assumed for a case without a duration: the least that places a new case in the long tier."""
 
+ARM64 = "arm64"
+"""The name of a shard without a number. Its tests share a machine that takes longer to build than a shard may run."""
+
+
+def is_emulated(case: str) -> bool:
+    """Returns whether a case belongs to the shard `ARM64`."""
+    return case.startswith("tests/arm64/")
+
 
 @dataclass
 class Batch:
@@ -35,8 +43,8 @@ class Batch:
 
 
 def split(durations: Mapping[str, float | None], count: int | None = None) -> list[list[str]]:
-    """Returns the cases of `count` shards; by default, of as many as the cost requires."""
-    batches = _batches(durations)
+    """Returns the cases of `count` numbered shards; by default, of as many as the cost requires."""
+    batches = _batches({case: seconds for case, seconds in durations.items() if not is_emulated(case)})
     if count is None:
         count = max(1, math.ceil(sum(batch.seconds for batch in batches) / SHARD_S))
     shards = [Batch() for _ in range(count)]

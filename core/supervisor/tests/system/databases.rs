@@ -81,7 +81,7 @@ for policy in ("everysec", "always"):
     let (report, text) = Simulation { programs: vec![], ..Simulation::of(&folder, 1, &[]) }
         .and("redis", "n1", 0, &[&redis, "--appendonly", "yes", "--protected-mode", "no", "--save", ""])
         .and("main", "harness", 500, &[&python, "-B", "-c", &script])
-        .run();
+        .run_twice();
     assert_eq!(text, "everysec True\nalways False\n", "{report}\n{}", folder.read("redis.log"));
 }
 
