@@ -1,4 +1,4 @@
-"""Clock faults: the wall clocks of some nodes jump, or run too fast or too slow. Monotonic clocks are unaffected.
+"""Clock faults: the wall clocks of some nodes jump, or run too fast or too slow.
 
 - `bump`: each clock gets its own offset, forwards or backwards, until the fault is healed.
 - `strobe`: each clock alternates between the true time and an offset, so time goes backwards many times a second.
@@ -10,6 +10,9 @@ An offset is the option `max`, halved a random number of times (at most ten). A 
 in the same way. Small errors, which pass plausibility checks, are therefore as common as large errors. Halving also
 gives exactly the same result on every machine. The option `offset` sets the size exactly instead. Healing undoes
 every kind but `step`.
+
+Monotonic clocks are unaffected, unless the option `monotonic` is set. The rate is then exactly `drift`, because a
+safety margin is tested at its limit.
 """
 
 from __future__ import annotations
@@ -22,7 +25,9 @@ from dataclasses import dataclass, field, replace
 from typing import Any, ClassVar
 
 from splitbrain.harness.contracts import options
+from splitbrain.harness.contracts._abilities.clocks import CLOCK_RATE, SimulatedClocks
 from splitbrain.harness.contracts.cluster import Clocks, Cluster
+from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection, Status
 from splitbrain.harness.contracts.nemesis import FaultImpact
 from splitbrain.nemeses.targeted import Targeted
@@ -58,12 +63,14 @@ class Clock(Targeted):
         offset: exact size of every jump, such as `90d`, in place of a random size up to `max`.
         direction: `forward`, `backward` or `both`; a drifting clock runs fast if it is `forward`.
         together: whether all affected clocks change by the same amount; `targets` is then `all` by default.
+        monotonic: whether monotonic clocks and timers drift too, by exactly `drift`; `kinds` is then `drift` by
+            default. Needs the `sim` cluster, and an expectation, because no claim of a target covers it.
     """
 
     family: ClassVar[str] = "clock"
     description = FaultDescription({Effect.SKEWS}, "Change the clock of {nodes}", "reset it", like=["clock"])
     usual_targets: ClassVar[Sequence[str]] = TARGETS
-    needs: ClassVar[frozenset[str]] = frozenset({"clock"})
+    needs: frozenset[str] = frozenset({"clock"})
 
     def __init__(
         self,
@@ -76,6 +83,7 @@ class Clock(Targeted):
         offset: float | str | None = None,
         direction: str = "both",
         together: bool = False,
+        monotonic: bool = False,
     ) -> None:
         together = options.flag(self.family, "together", together)
         super().__init__(interval=interval, targets="all" if together and targets is None else targets)
@@ -87,7 +95,14 @@ class Clock(Targeted):
             self._chosen["exact"] = True
         self.max_ms = options.duration(self.family, "max", max, min_s=0.001, max_s=_OFFSET_S_MAX) * 1000
         self.max_ppm = round(options.number(self.family, "drift", drift, min=0.001, max=0.9) * 1_000_000)
-        self.kinds = options.choices(self.family, "kinds", list(KINDS) if kinds is None else kinds, (*KINDS, _STEP))
+        monotonic = options.flag(self.family, "monotonic", monotonic)
+        usual_kinds = ["drift"] if monotonic else list(KINDS)
+        self.kinds = options.choices(self.family, "kinds", usual_kinds if kinds is None else kinds, (*KINDS, _STEP))
+        if monotonic:
+            if "drift" not in self.kinds:
+                raise UsageError(f"{self.family}: monotonic clocks never jump, so `monotonic` needs the kind `drift`")
+            self._chosen["monotonic"] = True
+            self.needs |= {CLOCK_RATE}
         self._steps_ms: defaultdict[str, float] = defaultdict(float)
         self._hit: dict[str, list[str]] = {}
         self._strobes: dict[str, _Strobe] = {}
@@ -106,6 +121,8 @@ class Clock(Targeted):
         """Words the faults whose size, direction or permanence was chosen."""
         if draw.get("kind") == _STEP:
             return replace(self.description, action="Set the clock of {nodes} {change}, for good", undo="")
+        if draw.get("kind") == "drift" and draw.get("monotonic"):
+            return replace(self.description, action="Run the clocks and timers of {nodes} {change}", undo="reset them")
         if draw.get("kind") != "drift" and _is_chosen(draw):
             return replace(self.description, action="Set the clock of {nodes} {change}")
         return self.description
@@ -123,8 +140,10 @@ class Clock(Targeted):
         self._hit[fault.id] = nodes
         if draw["kind"] == "drift":
             rates = {node: round(ppm) for node, ppm in _amounts(random, draw, nodes).items()}
-            drifting = {node: await clocks.drift(node, ppm) for node, ppm in rates.items()}
             self._drifts.add(fault.id)
+            if draw.get("monotonic"):
+                return await _drift_all(clocks, rates)
+            drifting = {node: await clocks.drift(node, ppm) for node, ppm in rates.items()}
             return Injection({"nodes": nodes, "ppm": rates}, drifting)
         offsets = _amounts(random, draw, nodes)
         resolved: dict[str, Any] = {"nodes": nodes, "offsets_ms": offsets}
@@ -192,6 +211,13 @@ class Clock(Targeted):
         self._strobes[id] = _Strobe(asyncio.create_task(flip(), name=id), flips)
 
 
+async def _drift_all(clocks: object, rates: Mapping[str, int]) -> Injection:
+    assert isinstance(clocks, SimulatedClocks), "a run is refused before it starts on any other cluster"
+    change = _listed([f"{abs(ppm) / 10_000:g} % too {'fast' if ppm > 0 else 'slow'}" for ppm in rates.values()])
+    evidence = {node: await clocks.drift_all(node, ppm) for node, ppm in rates.items()}
+    return Injection({"nodes": list(rates), "ppm": rates, "change": change}, evidence)
+
+
 async def _end(strobe: _Strobe) -> str:
     """Stops the task that switches the clocks between the true time and a wrong time.
 
@@ -212,7 +238,7 @@ def _amounts(random: _random.Random, draw: Mapping[str, Any], nodes: Sequence[st
     def amount() -> float:
         sign, halvings = 1 if random.getrandbits(1) else -1, random.randrange(HALVINGS_MAX + 1)
         most: float = draw["max_ppm" if draw["kind"] == "drift" else "max_ms"]
-        is_exact = draw.get("exact") and draw["kind"] != "drift"
+        is_exact = draw.get("monotonic" if draw["kind"] == "drift" else "exact")
         return (_DIRECTIONS[draw.get("direction", "both")] or sign) * most / (1 if is_exact else 1 << halvings)
 
     return dict.fromkeys(nodes, amount()) if draw.get("together") else {node: amount() for node in nodes}
@@ -226,7 +252,10 @@ def _in_words(offsets_ms: Mapping[str, float]) -> str:
         unit, ms = next((pair for pair in units if abs(offset_ms) >= 2 * pair[1]), ("ms", 1))
         return f"{'forward' if offset_ms > 0 else 'back'} by {abs(offset_ms) / ms:.4g} {unit}"
 
-    words = [one(offset_ms) for offset_ms in offsets_ms.values()]
+    return _listed([one(offset_ms) for offset_ms in offsets_ms.values()])
+
+
+def _listed(words: Sequence[str]) -> str:
     return words[0] if len(set(words)) == 1 else ", ".join(words)
 
 

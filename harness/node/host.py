@@ -18,7 +18,7 @@ Body = dict[str, Any]
 
 
 class Clock(Protocol):
-    """The two clocks of a node. Faults affect only `wall`, so a store should measure durations with `monotonic`."""
+    """The two clocks of a node. Only `wall` can jump, so a store should measure durations with `monotonic`."""
 
     def wall(self) -> int:
         """Returns the node's wall-clock time in nanoseconds since 1970. A clock fault can move the time forward or

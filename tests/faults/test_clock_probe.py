@@ -12,6 +12,7 @@ import splitbrain
 from splitbrain import Outcome, Verdict
 from splitbrain.harness.images import sources
 from tests import images
+from tests.supervised import needs_supervisor
 
 PROBE = Path(__file__).with_name("clock_probe")
 
@@ -30,6 +31,7 @@ ANSWERS = {
 }
 
 CLUSTERS = [
+    pytest.param("sim", marks=needs_supervisor),
     pytest.param("process", marks=pytest.mark.process),
     pytest.param("docker", marks=pytest.mark.docker),
 ]

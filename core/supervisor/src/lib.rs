@@ -93,7 +93,7 @@
 //! | `{"do": "sweep-disarm", "names": ["o1"]}` | Removes orders. Their hits remain. |
 //! | `{"do": "sweep-hits"}` | Lists the hits that were not released. `held_ms` is null until a hit has ended. |
 //! | `{"do": "sweep-release", "key": 1}` | Ends a hit, forgets it, and returns it. A node that was paused for a kill stays paused. |
-//! | `{"do": "clock", "node": "n1", "offset_ms": 200.5}` | Sets the wall-clock offset and returns `{"offset_ms": 200.5}`. `"drift_ppm": 1000` makes the clock drift from its current value. With neither field, only reads the offset. |
+//! | `{"do": "clock", "node": "n1", "offset_ms": 200.5}` | Sets the wall-clock offset and returns `{"offset_ms": 200.5}`. `"drift_ppm": 1000` makes the clock drift from its current value until the next offset, and with `"monotonic": true` also the monotonic clock and all timers. With neither field, only reads the offset. |
 //! | `{"do": "power", "node": "n1", "loses": "some"}` | Cuts power until the next program starts on the node. The disk loses `some` or `all` of its unsynced changes. In the reply, `bytes` and `names` count what was lost, and `kept_bytes` and `kept_names` count what survived. The reply also has the fields `file_system`, `torn_pages`, `reordered`, `reverted` and `files`. |
 //! | `{"do": "replaced", "path": "/host/volume"}` | Reports that the harness has replaced the files in a directory, whose owners and times are then read again. |
 //! | `{"do": "aim", "fault": "f4", "node": "n1", "at": "during-sync", "selective_ms": 0, "sync_delay_ms": 0}` | Pauses the node when it reaches the event. Returns `false` if another fault is already aimed at the node. |

@@ -22,7 +22,7 @@ from splitbrain.harness.judging._pass_rule import measuring
 from splitbrain.harness.judging._pass_rule.planned import Planned
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running._launch import default_claims
-from splitbrain.harness.running.planning._resolving.claims import claims_of
+from splitbrain.harness.running.planning._resolving.claims import claims_of, exceeds_claims
 from splitbrain.harness.running.results.outcome import Outcome
 
 _SLOWER = 2
@@ -51,10 +51,9 @@ def _of_other_claims(outcome: Outcome, expectations: Sequence[Any]) -> list[Clai
         return []
     expecting = plan.model_copy(update={"expect": list(expectations)})
     expected = claims_of(expecting, experiment.target) if expectations else []
+    offered = () if exceeds_claims(experiment.nemeses) else experiment.offer.claims
     promised = [
-        claim
-        for claim in experiment.offer.claims
-        if claim.speaks_for(plan.workload.name, plan.families) and claim.id not in plan.skip
+        claim for claim in offered if claim.speaks_for(plan.workload.name, plan.families) and claim.id not in plan.skip
     ]
     # The plan's own expectation of a checker, with its options, takes the place of the target's.
     replaced = {claim.expect.name for claim in (*experiment.claims, *expected)}

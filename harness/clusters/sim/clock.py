@@ -1,9 +1,10 @@
-"""Simulated clocks. Each node's wall clock has its own offset from true time, and monotonic clocks are always exact."""
+"""Simulated clocks. Each node's wall clock has its own offset and rate, and its monotonic clock has its own rate."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 
+from splitbrain.harness.clusters.sim._monotonic import MonotonicClock
 from splitbrain.harness.clusters.sim.loop import SimLoop
 from splitbrain.harness.contracts.errors import check_nodes
 from splitbrain.harness.contracts.faults import Evidence, Status
@@ -22,9 +23,11 @@ class SimClock:
         self._offset_ns = 0
         self._since_ns = 0
         self._loop = loop
+        self.monotonic_clock = MonotonicClock(loop)
 
-    def set(self, offset_ns: int, ppm: int = 0) -> None:
-        """Sets the current offset from true time, and the future drift in parts per million."""
+    def set(self, offset_ns: int, ppm: int = 0, monotonic_ppm: int = 0) -> None:
+        """Sets the current offset from true time, and the future drift of each clock in parts per million."""
+        self.monotonic_clock.set_drift(monotonic_ppm)
         self._offset_ns, self.ppm, self._since_ns = offset_ns, ppm, self._loop.now_ns
 
     @property
@@ -37,7 +40,7 @@ class SimClock:
         return EPOCH_NS + self._loop.now_ns + self._offset_ns
 
     def monotonic(self) -> int:
-        return self._loop.now_ns
+        return self.monotonic_clock.shown_ns(self._loop.now_ns)
 
 
 class SimClocks:
@@ -56,6 +59,13 @@ class SimClocks:
         clock = self._clock(node)
         clock.set(clock.offset_ns, ppm)
         return Evidence(Status.APPLIED, {"offset_ms": self._read_ms(node), "ppm": clock.ppm})
+
+    async def drift_all(self, node: str, ppm: int) -> Evidence:
+        """See `harness.contracts._abilities.clocks.SimulatedClocks`."""
+        clock = self._clock(node)
+        clock.set(clock.offset_ns, ppm, ppm)
+        rates = {"ppm": clock.ppm, "monotonic_ppm": clock.monotonic_clock.ppm}
+        return Evidence(Status.APPLIED, {"offset_ms": self._read_ms(node), **rates})
 
     async def offsets(self) -> Mapping[str, float]:
         return {node: self._read_ms(node) for node in self._clocks}

@@ -28,6 +28,7 @@ from splitbrain.harness.clusters.sim.network import SimNetwork
 from splitbrain.harness.clusters.sim.processes import SimProcesses
 from splitbrain.harness.clusters.sim.quotas import enforced
 from splitbrain.harness.clusters.sim.tapped import TappedConnection, TappedLink
+from splitbrain.harness.contracts._abilities.clocks import CLOCK_RATE
 from splitbrain.harness.contracts._layout import Delays
 from splitbrain.harness.contracts.cluster import CAPABILITIES, IMPAIRMENTS, PACKETS, Cluster, Shape
 from splitbrain.harness.contracts.dependencies import DISRUPTION_CAPABILITIES, EXCHANGES
@@ -43,7 +44,7 @@ T = TypeVar("T")
 
 _DISK = (*(f"disk-{kind}" for kind in IMPAIRMENTS), "power-loss", "corrupt")
 _NETWORK = ("partition", *PACKETS, "connection-delay", "connection-stall")
-_SUPPORTED = (*_NETWORK, "kill", "signal", "pause", "clock", "wipe", *_DISK)
+_SUPPORTED = (*_NETWORK, "kill", "signal", "pause", "clock", CLOCK_RATE, "wipe", *_DISK)
 
 RANGE_MS_MAX = 3_600_000.0
 

@@ -167,6 +167,14 @@ class VirtualLoop(asyncio.AbstractEventLoop):
     ) -> Timer:
         return self.call_at_ns(round(when * SECOND_NS), callback, *args, context=context)
 
+    def move_timers(self, moved: Callable[[int], int]) -> None:
+        """Reschedules the timers of this loop. `moved` maps the old time of each to the new one."""
+        for place, (when_ns, sequence, function, args) in enumerate(self.heap):
+            timer = getattr(function, "__self__", None)
+            if isinstance(timer, Timer) and timer._loop is self:
+                self.heap[place] = (moved(when_ns), sequence, function, args)
+        heapq.heapify(self.heap)
+
     # Futures and tasks
 
     def create_future(self) -> asyncio.Future[Any]:

@@ -79,7 +79,9 @@ class Process:
         self.node: Node | None = None
         name = f"{machine.name}#{incarnation}"
         # The loop is abstract only to the type checker. Its socket and subprocess methods raise on purpose.
-        self.loop = NodeLoop(machine.root, name, log=self.log, exited=self._exited)  # type: ignore[abstract]
+        self.loop = NodeLoop(  # type: ignore[abstract]
+            machine.root, name, log=self.log, exited=self._exited, clock=self.clock.monotonic_clock
+        )
         self.disk = MountedDisk(machine.disk, self.loop)
         self._machine = machine
         self._links = machine.links
@@ -102,7 +104,7 @@ class Process:
         timers_s = self._machine.timers_s
         if seconds in timers_s or len(timers_s) < _TIMERS_MAX:
             timers_s[seconds] += 1
-        return self.loop.call_at_ns(self.loop.root.now_ns + round(seconds * SECOND_NS), callback)
+        return self.loop.call_at_ns(self.clock.monotonic_clock.after_ns(round(seconds * SECOND_NS)), callback)
 
     def run(self, coroutine: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         return self.loop.run_now(coroutine)

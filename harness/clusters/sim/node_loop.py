@@ -21,9 +21,10 @@ import ctypes
 from asyncio.events import _set_running_loop
 from collections import deque
 from collections.abc import Callable, Coroutine, Generator
-from typing import Any, TypeVar
+from typing import Any, TypeVar, Unpack
 
-from splitbrain.harness.clusters.sim.loop import SimLoop, VirtualLoop, describe
+from splitbrain.harness.clusters.sim._monotonic import MonotonicClock
+from splitbrain.harness.clusters.sim.loop import SECOND_NS, SimLoop, Timer, Ts, VirtualLoop, describe
 
 T = TypeVar("T")
 
@@ -35,10 +36,18 @@ class NodeLoop(VirtualLoop):
     """The event loop of a node. A new loop is created each time the node starts, and ends when the node stops.
 
     `log` is called with the text of each unhandled exception. `exited` is called with the reason if the node's code
-    raises SystemExit.
+    raises SystemExit. The loop's time and timers follow `clock`.
     """
 
-    def __init__(self, root: SimLoop, name: str, *, log: Callable[[str], None], exited: Callable[[str], None]) -> None:
+    def __init__(
+        self,
+        root: SimLoop,
+        name: str,
+        *,
+        log: Callable[[str], None],
+        exited: Callable[[str], None],
+        clock: MonotonicClock | None = None,
+    ) -> None:
         self.root = root
         self.ready = root.ready
         self.heap = root.heap
@@ -46,9 +55,32 @@ class NodeLoop(VirtualLoop):
         self.context = contextvars.Context()
         self._log = log
         self._exited = exited
+        self._clock = clock or MonotonicClock(root)
+        self._clock.loop = self
 
     def __repr__(self) -> str:
         return f"<NodeLoop {self.name}>"
+
+    def time(self) -> float:
+        return self._clock.shown_ns(self.root.now_ns) / SECOND_NS
+
+    def call_later(
+        self,
+        delay: float,
+        callback: Callable[[Unpack[Ts]], object],
+        *args: *Ts,
+        context: contextvars.Context | None = None,
+    ) -> Timer:
+        return self.call_at_ns(self._clock.after_ns(round(delay * SECOND_NS)), callback, *args, context=context)
+
+    def call_at(
+        self,
+        when: float,
+        callback: Callable[[Unpack[Ts]], object],
+        *args: *Ts,
+        context: contextvars.Context | None = None,
+    ) -> Timer:
+        return self.call_at_ns(self._clock.true_ns(round(when * SECOND_NS)), callback, *args, context=context)
 
     def enter(self, function: Callable[..., object], *args: Any) -> None:
         """Calls `function` with this loop as the running loop. Any exception is written to the node's log. Do not call

@@ -1,4 +1,4 @@
-"""The wall clocks of simulated programs."""
+"""The clocks of simulated programs."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from splitbrain.harness.contracts.faults import Evidence, Status
 
 
 class Clocks:
-    """The capability to change the wall clocks of simulated programs. A node's offset persists across restarts."""
+    """The capability to change the clocks of simulated programs. A node's offset persists across restarts."""
 
     def __init__(self, control: Control, nodes: Sequence[str]) -> None:
         self._control = control
@@ -27,6 +27,12 @@ class Clocks:
         check_nodes(self._nodes, [node])
         found = self._control.ask("clock", node=node, drift_ppm=ppm)
         return Evidence(Status.APPLIED, {"offset_ms": found["offset_ms"], "ppm": ppm})
+
+    async def drift_all(self, node: str, ppm: int) -> Evidence:
+        """See `harness.contracts._abilities.clocks.SimulatedClocks`."""
+        check_nodes(self._nodes, [node])
+        found = self._control.ask("clock", node=node, drift_ppm=ppm, monotonic=True)
+        return Evidence(Status.APPLIED, {"offset_ms": found["offset_ms"], "ppm": ppm, "monotonic_ppm": ppm})
 
     async def offsets(self) -> Mapping[str, float]:
         """See `harness.contracts.cluster.Clocks`."""

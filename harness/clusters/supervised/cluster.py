@@ -36,6 +36,7 @@ from splitbrain.harness.clusters.supervised.nodes import HARNESS, Node
 from splitbrain.harness.clusters.supervised.processes import Processes
 from splitbrain.harness.clusters.supervised.view import View, is_native
 from splitbrain.harness.contracts import dependencies
+from splitbrain.harness.contracts._abilities.clocks import CLOCK_RATE
 from splitbrain.harness.contracts._abilities.volumes import Volumes
 from splitbrain.harness.contracts.cluster import CAPABILITIES, IMPAIRMENTS, Cluster, Connection
 from splitbrain.harness.contracts.dependencies import DISRUPTION_CAPABILITIES, EXCHANGES
@@ -147,7 +148,7 @@ class ProgramsCluster(Cluster):
     def capabilities(cls) -> Mapping[str, str | None]:
         """Returns the part of `probe` that is the same on every machine."""
         missing = {"memory": "simulated programs share this machine's memory", "cpu": NO_CPU}
-        return dict.fromkeys((*CAPABILITIES, *DISRUPTION_CAPABILITIES, EXCHANGES, "aimed-faults")) | missing
+        return dict.fromkeys((*CAPABILITIES, *DISRUPTION_CAPABILITIES, EXCHANGES, CLOCK_RATE, "aimed-faults")) | missing
 
     @classmethod
     def sweep(cls) -> list[str]:

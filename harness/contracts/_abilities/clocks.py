@@ -5,6 +5,23 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Protocol, runtime_checkable
 
+from splitbrain.harness.contracts.faults import Evidence
+
+CLOCK_RATE = "clock-rate"
+"""The capability of a cluster whose clocks are `SimulatedClocks`."""
+
+
+@runtime_checkable
+class SimulatedClocks(Protocol):
+    """Clocks on virtual time, where everything that a node measures can run at a wrong rate."""
+
+    async def drift_all(self, node: str, ppm: int) -> Evidence:
+        """Acts like `drift`, and gives the node's monotonic clocks and timers the same rate.
+
+        The next `skew` or `drift` restores their rate. They keep the time that they have gained or lost.
+        """
+        ...
+
 
 @runtime_checkable
 class ImitatedClocks(Protocol):

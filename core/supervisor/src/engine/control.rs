@@ -1,6 +1,6 @@
 //! The control protocol, with which the harness sends JSON commands from inside the simulation. The crate documentation
 //! lists the commands.
-use super::clock::{MILLISECOND, START};
+use super::clock::{NodeClock, MILLISECOND, START};
 use super::schedule::Pause;
 use super::world::links::{Effect, Link, Shape};
 use super::world::object::Kind;
@@ -252,12 +252,14 @@ impl Engine {
     fn set_clock(&mut self, command: &Value) -> Reply {
         let node = self.node(&command["node"])?;
         if let Some(offset_ms) = command["offset_ms"].as_f64() {
-            let before = self.clock.skew(node);
-            self.clock.set_skew(node, (offset_ms * MILLISECOND as f64) as i64);
-            self.follow_jump(&self.processes_of(node), self.clock.skew(node) - before);
+            self.set_skew(node, (offset_ms * MILLISECOND as f64) as i64);
         }
-        if let Some(millionths) = command["drift_ppm"].as_f64() {
-            self.clock.set_drift(node, millionths as i64);
+        if let Some(ppm) = command["drift_ppm"].as_f64().map(|ppm| ppm as i64) {
+            if !(-999_999..=100_000_000).contains(&ppm) {
+                return Err(format!("a drift of {ppm} ppm stops the clock, or makes it over 100 times too fast"));
+            }
+            self.set_drift(node, NodeClock::Wall, ppm);
+            self.set_drift(node, NodeClock::Monotonic, if command["monotonic"] == true { ppm } else { 0 });
         }
         Ok(json!({"offset_ms": self.clock.skew(node) as f64 / MILLISECOND as f64}))
     }

@@ -18,7 +18,7 @@ mod arch;
 mod capacity;
 mod changes;
 mod clock;
-mod clock_jumps;
+mod clock_changes;
 mod clone;
 mod container;
 mod control;

@@ -1,6 +1,7 @@
 //! The supervisor's state for each process and thread.
 use super::arch::abi;
 use super::clock::streaks::{Streak, EXTRA_TIME_MAX};
+use super::clock::NodeClock;
 use super::disk::OpenFile;
 use super::kernel::{listener::Call, root::Root};
 use super::random::Random;
@@ -64,8 +65,8 @@ pub struct Thread {
     pub waits: u64,
     /// The deadline of the current system call. A retry of the call keeps the same deadline.
     pub deadline: Option<u64>,
-    /// Whether the deadline was given as a time on the node's wall clock.
-    pub waits_for_wall_clock: bool,
+    /// The clock that the deadline follows.
+    pub deadline_clock: NodeClock,
     pub is_timed_out: bool,
     pub has_waited: bool,
     /// The time at which the current system call first blocked.
@@ -109,7 +110,7 @@ impl Thread {
             wait: WaitFor::Time(0),
             waits: 0,
             deadline: None,
-            waits_for_wall_clock: false,
+            deadline_clock: NodeClock::Monotonic,
             is_timed_out: false,
             has_waited: false,
             blocked_at: 0,
@@ -140,7 +141,7 @@ impl Thread {
             self.empty_polls = 0;
         }
         (self.deadline, self.is_timed_out, self.has_waited, self.moved) = (None, false, false, 0);
-        (self.waits_for_wall_clock, self.is_suspending) = (false, false);
+        (self.deadline_clock, self.is_suspending) = (NodeClock::Monotonic, false);
     }
     pub fn is_in(&self, calls: &[i64]) -> bool {
         calls.contains(&i64::from(self.call.number))

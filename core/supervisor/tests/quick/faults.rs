@@ -144,6 +144,36 @@ for is_absolute, ahead_s in (1, 4), (1, -60), (1, 60), (0, 4):
 }
 
 #[test]
+fn waits_and_timers_follow_the_rate_of_the_monotonic_clock() {
+    let script = r#"
+import ctypes, select, signal
+c = ctypes.CDLL(None)
+signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGALRM})
+def clock(**change): return do("clock", node=socket.gethostname(), **change)["offset_ms"] / 1000
+def alarms():
+    signal.setitimer(signal.ITIMER_REAL, 5, 5)
+    signal.sigwait({signal.SIGALRM}); signal.sigwait({signal.SIGALRM}); signal.alarm(0)
+def ticks():
+    number = c.timerfd_create(1, 0)
+    c.timerfd_settime(number, 0, (ctypes.c_long * 4)(5, 0, 5, 0), None)
+    os.read(number, 8); os.read(number, 8); os.close(number)
+waits = [
+    lambda: time.sleep(10), lambda: c.sleep(10), lambda: threading.Event().wait(10), lambda: c.poll(None, 0, 10000),
+    lambda: select.epoll().poll(10), lambda: signal.sigtimedwait({signal.SIGALRM}, 10), alarms, ticks,
+]
+for wait in waits:
+    clock(offset_ms=0, drift_ppm=250000, monotonic=True)
+    threading.Timer(2.5, lambda: clock(drift_ppm=-500000, monotonic=True)).start()
+    began = time.monotonic(); wait()
+    print(round(time.monotonic() - began, 1), round(clock(), 1))
+began = time.monotonic(); clock(offset_ms=0); print(0 <= time.monotonic() - began < 0.1)
+"#;
+    let Some((_, text)) = harness("rates", script) else { return };
+    // The first 2.5 s truly take 2 s, and the other 7.5 s take 15 s.
+    assert_eq!(text, "10.0 -7.0\n".repeat(8) + "True\n");
+}
+
+#[test]
 fn a_step_of_the_wall_clock_cancels_the_timers_that_ask_for_it() {
     let script = r#"
 import ctypes, errno, select

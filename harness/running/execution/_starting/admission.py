@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from splitbrain.harness.contracts._abilities.clocks import CLOCK_RATE
 from splitbrain.harness.contracts._layout import DelaysLinks
 from splitbrain.harness.contracts._load.command_suite import HasCommandSuite
 from splitbrain.harness.contracts.dependencies import EXCHANGES
@@ -13,7 +14,10 @@ from splitbrain.harness.running.planning._resolving.blame import about
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning.plan import Plan
 
-_UNSEEN = "only the simulator sees single requests: use --cluster sim"
+_ONLY_SIMULATED = {
+    EXCHANGES: "only the simulator sees single requests: use --cluster sim",
+    CLOCK_RATE: "only the simulator can change the rate of monotonic clocks: use --cluster sim",
+}
 
 
 def check_nodes(experiment: Experiment) -> None:
@@ -67,5 +71,5 @@ def admit(experiment: Experiment) -> None:
         raise Unsupported(f"cluster {cluster} cannot delay the links between regions here: {reason}")
     for nemesis in (*experiment.nemeses, *experiment.prepared):
         for need in sorted(nemesis.needs):
-            if reason := capabilities.get(need, _UNSEEN if need == EXCHANGES else "it does not support this fault"):
+            if reason := capabilities.get(need, _ONLY_SIMULATED.get(need, "it does not support this fault")):
                 raise Unsupported(f"cluster {cluster} does not support {nemesis.family}: {reason}")

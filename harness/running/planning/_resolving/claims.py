@@ -7,15 +7,22 @@ from dataclasses import replace
 from typing import Any
 
 from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts._abilities.clocks import CLOCK_RATE
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.nemesis import Nemesis
 from splitbrain.harness.contracts.suggestions import listed
 from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.running.planning._loads.offer import Offer
 from splitbrain.harness.running.planning.plan import Plan
 
 
-def claims_of(plan: Plan, target: Target) -> list[Claim]:
+def exceeds_claims(nemeses: Sequence[Nemesis]) -> bool:
+    """Returns whether the faults change the rate of monotonic clocks, on which a target's claims may rely."""
+    return any(CLOCK_RATE in nemesis.needs for nemesis in nemeses)
+
+
+def claims_of(plan: Plan, target: Target, nemeses: Sequence[Nemesis] = ()) -> list[Claim]:
     """Returns the claims to check.
 
     If the plan has expectations, each expectation becomes a claim. Otherwise, returns the target's claims that cover
@@ -24,6 +31,11 @@ def claims_of(plan: Plan, target: Target) -> list[Claim]:
     if plan.expect:
         named = zip(_claim_ids(plan.expect), plan.expect, strict=True)
         return [_spelled(Claim.of(id, raw, workload=plan.workload.name, nemeses=plan.families)) for id, raw in named]
+    if exceeds_claims(nemeses):
+        raise UsageError(
+            f"the claims of {plan.target.name} do not cover a drift of monotonic clocks: "
+            "specify an expectation, for example --expect linearizable"
+        )
     offered = Offer.of(plan.target, target).claims
     claims = [claim for claim in offered if claim.speaks_for(plan.workload.name, plan.families)]
     ids = [claim.id for claim in offered]

@@ -202,7 +202,7 @@ def resolve(plan: Plan) -> Experiment:
         if upgrades := next((one for one in (*made, *prepared) if isinstance(one, Upgrades)), None):
             upgrades.meet_successor(successor := successor_of(plan, target, upgrades, partial(make, "targets")))
     with about("expect"):
-        claims = claims_of(plan, target)
+        claims = claims_of(plan, target, nemeses)
         judge.validate(claims, workload, checker_factory)
     with about("arrivals", "workload"):
         opened = open_load.opened(plan, workload, system, nemeses, claims, keeps_clients=keeps_clients)

@@ -4,11 +4,14 @@
 //! functions. Every read advances the clock slightly, because a loop that waits for time to pass would otherwise never
 //! end (see `streaks`).
 //!
-//! The shared memory begins with the code page and the time page. Next, each node has a page that holds its wall-clock
-//! offset. The rest of the memory holds one hint page per process (see `shortcuts`).
+//! The shared memory begins with the code page and the time page. Next, each node has a page that holds its two clocks
+//! (see `dial`). The rest of the memory holds one hint page per process (see `shortcuts`).
 pub mod code;
+mod dial;
 pub mod shortcuts;
 pub mod streaks;
+
+pub use dial::{Dial, NodeClock};
 
 use super::kernel::sys;
 use std::io::{Error, Result};
@@ -40,10 +43,7 @@ pub const EXTRA_TIME: usize = NOW + 12;
 /// The first of two words.
 pub const SITES: usize = NOW + 13;
 pub const OUTPUT: usize = NOW + 15;
-// Offsets of the words in a node's page.
-const OFFSET: usize = 0;
-const DRIFT: usize = 1;
-const DRIFT_SINCE: usize = 2;
+/// The word between the two clocks in a node's page.
 const STALLS: usize = 3;
 
 /// A handle to the virtual clock. All copies refer to the same clock.
@@ -77,7 +77,7 @@ impl Clock {
         let clock = Clock { words: words.cast(), nodes, epoch };
         clock.set(NOW, START);
         for node in 0..nodes {
-            clock.set(clock.node(node) + OFFSET, epoch.wrapping_sub(START));
+            clock.set_dial(node, NodeClock::Wall, clock.skewed(0));
         }
         Ok((clock, file.into()))
     }
@@ -95,7 +95,7 @@ impl Clock {
         PAGE / 8 * (2 + node)
     }
 
-    /// Returns the monotonic time in nanoseconds.
+    /// Returns the true time in nanoseconds. A monotonic clock shows it, unless its rate has been changed.
     pub fn now(&self) -> u64 {
         self.word(NOW)
     }
@@ -126,29 +126,15 @@ impl Clock {
         self.word(READS)
     }
 
-    /// Returns the node's wall-clock time minus the monotonic time.
-    pub fn wall_offset(&self, node: usize) -> i64 {
-        let at = self.node(node);
-        let (drift, since) = (self.word(at + DRIFT) as i64, self.word(at + DRIFT_SINCE) as i64);
-        // The rounding must match the assembly in `code`.
-        self.word(at + OFFSET) as i64 + (self.now() as i64 - since) / 1000 * drift / 1000
+    /// Returns a wall clock that is `nanoseconds` ahead of the true time.
+    pub fn skewed(&self, nanoseconds: i64) -> Dial {
+        Dial { offset: self.epoch.wrapping_sub(START) as i64 + nanoseconds, ..Dial::default() }
     }
-    /// Returns how far the node's wall clock is ahead of the true time, in nanoseconds.
+    /// Returns how far the node's wall clock is ahead, in nanoseconds, after the last whole microsecond of its drift.
     pub fn skew(&self, node: usize) -> i64 {
-        self.wall_offset(node) - (self.epoch.wrapping_sub(START) as i64)
-    }
-    pub fn set_skew(&self, node: usize, nanoseconds: i64) {
-        let offset = self.epoch.wrapping_sub(START) as i64 + nanoseconds;
-        self.set(self.node(node) + DRIFT, 0);
-        self.set(self.node(node) + OFFSET, offset as u64);
-    }
-    /// Sets the drift of the node's wall clock to `millionths` parts per million. The drift applies from now on, so the
-    /// clock does not jump.
-    pub fn set_drift(&self, node: usize, millionths: i64) {
-        let offset = self.wall_offset(node);
-        self.set(self.node(node) + OFFSET, offset as u64);
-        self.set(self.node(node) + DRIFT_SINCE, self.now());
-        self.set(self.node(node) + DRIFT, millionths as u64);
+        let dial = self.dial(node, NodeClock::Wall);
+        let time = self.now() - (self.now() - dial.since) % MICROSECOND;
+        dial.shown(time).wrapping_sub(self.skewed(0).shown(time)) as i64
     }
 
     /// Enables stalls for the node's threads. See `stall_after`.

@@ -53,7 +53,7 @@ pub struct Caller {
     pub args: [u64; 6],
 }
 
-/// Blocks the calling thread until the monotonic time `time`. The thread's system call then returns `answer`.
+/// Blocks the calling thread until the true time `time`. The thread's system call then returns `answer`.
 fn sleep_until(time: u64, answer: i64) -> Answer {
     Ok(Wait(WaitFor::Time(answer), Some(time)))
 }

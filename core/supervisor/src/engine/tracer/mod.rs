@@ -139,16 +139,16 @@ impl Tracer {
     /// Emulates a trapped instruction that has faulted. Returns `false` if the fault had another cause.
     fn emulate(&self, tid: i32) -> bool {
         let Ok(before) = registers::get(tid) else { return false };
-        let read_counter = || self.time_stamp(before.stack_pointer());
+        let read_counter = || self.time_stamp(tid, before.stack_pointer());
         let Some(after) = instructions::emulate(tid, before, read_counter) else { return false };
         let _ = registers::set(tid, &after);
         true
     }
 
-    /// Reads the time stamp counter, which counts virtual nanoseconds.
-    fn time_stamp(&self, stack: u64) -> u64 {
+    /// Reads the time stamp counter, which counts the nanoseconds of the node's monotonic clock.
+    fn time_stamp(&self, tid: i32, stack: u64) -> u64 {
         self.clock.charge(20, stack);
-        self.clock.now()
+        self.clock.monotonic_of_thread(tid)
     }
 }
 

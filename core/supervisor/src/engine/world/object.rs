@@ -6,7 +6,7 @@ use super::pipe::{Pipe, PipeEnd};
 use super::stream::Stream;
 use super::terminal::Terminal;
 use super::World;
-use crate::engine::clock::shortcuts::Hint;
+use crate::engine::clock::{shortcuts::Hint, NodeClock};
 use crate::engine::kernel::procfs::Status;
 use std::collections::VecDeque;
 
@@ -67,6 +67,12 @@ pub struct Timer {
     pub is_cancelled_by_step: bool,
     /// Whether such a step has happened, and no call has reported it yet.
     pub is_cancelled: bool,
+}
+
+impl Timer {
+    pub fn clock(&self) -> NodeClock {
+        NodeClock::of_timer(self.is_wall_clock, self.is_absolute)
+    }
 }
 
 #[derive(Clone, Copy)]

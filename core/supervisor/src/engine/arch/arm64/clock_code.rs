@@ -24,7 +24,7 @@ global_asm!(
     ".balign 16",
     "mov x15, x30",
     "b 60f",
-    // Reads the monotonic clock into x3. Leaves the address of the time page in x9, and that of the node's page in x10.
+    // Reads the true time into x3. Leaves the address of the time page in x9, and that of the node's page in x10.
     // The time page starts with the current time, the cost of the last read, the number of reads, and the reads left
     // until the next stall.
     "70:",
@@ -96,15 +96,19 @@ global_asm!(
     "78:",
     "str x4, [x9, 8]",
     "ret",
-    // Converts x3 to the node's wall clock. x10 points to the offset, the drift in ppm and the drift's start.
+    // Converts the true time in x3 by the `Dial` at x10: an offset, a drift in ppm and the drift's start. Whole
+    // milliseconds are multiplied separately, because there is no division of 128 bits.
     "80:",
     "ldp x4, x5, [x10]",
     "ldr x6, [x10, 16]",
     "mov x7, 1000",
+    "mul x7, x7, x7",
     "sub x6, x3, x6",
-    "sdiv x6, x6, x7",
+    "udiv x2, x6, x7",
+    "msub x6, x2, x7, x6",
     "mul x6, x6, x5",
     "sdiv x6, x6, x7",
+    "madd x6, x2, x5, x6",
     "add x3, x3, x4",
     "add x3, x3, x6",
     "ret",
@@ -126,11 +130,12 @@ global_asm!(
     "lsr w2, w2, w0",
     "tbz w2, 0, 28f",
     "bl 70b",
+    "add x10, x10, {monotonic_dial}",
     "b 27f",
     "26:",
     "bl 70b",
-    "bl 80b",
     "27:",
+    "bl 80b",
     "bl 90b",
     "stp x2, x3, [x1]",
     "b 22f",
@@ -168,6 +173,7 @@ global_asm!(
     page = const clock::PAGE,
     second = const clock::SECOND,
     clock_gettime = const libc::SYS_clock_gettime,
+    monotonic_dial = const 8 * clock::NodeClock::Monotonic as usize,
     may_be_free = const 8 * (clock::MAY_BE_FREE - clock::NOW),
     free_reads = const 8 * (clock::FREE_READS - clock::NOW),
     streak = const 8 * (clock::STREAK - clock::NOW),

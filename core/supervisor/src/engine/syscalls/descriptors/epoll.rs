@@ -75,7 +75,7 @@ impl Engine {
         if limit == Some(0) || thread.is_timed_out {
             return Ok(Return(0));
         }
-        let deadline = thread.deadline.or(limit.map(|limit| self.deadline_after(limit)));
+        let deadline = thread.deadline.or(limit.map(|limit| self.deadline_after(c.node, limit)));
         Ok(Wait(WaitFor::Objects(vec![poll]), deadline))
     }
 }

@@ -1,5 +1,5 @@
 //! The `eventfd`, `timerfd`, `signalfd` and `inotify` system calls.
-use crate::engine::clock::SECOND;
+use crate::engine::clock::{NodeClock, SECOND};
 use crate::engine::kernel::memory::{self, pair};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::world::event_queue::Event;
@@ -56,8 +56,9 @@ impl Engine {
     }
     fn put_timer(&self, c: Caller, address: u64, timer: Timer) -> Answer {
         let left = if timer.next == 0 { 0 } else { timer.next.saturating_sub(self.clock.now()).max(1) };
-        let (interval, left) =
-            (pair(timer.interval / SECOND, timer.interval % SECOND), pair(left / SECOND, left % SECOND));
+        let dial = self.clock.dial(c.node, timer.clock());
+        let encode = |time: u64| pair(time / SECOND, time % SECOND);
+        let [interval, left] = [timer.interval, left].map(|duration| encode(dial.shown_duration(duration)));
         if address != 0 && !memory::write(c.tid, address, &[interval, left].concat()) {
             return Err(EFAULT);
         }
@@ -73,12 +74,13 @@ impl Engine {
         let (object, before) = self.timer(c)?;
         let (interval, first) = (self.duration_at(c, new_at)?, self.duration_at(c, new_at + 16)?);
         let is_absolute = flags as i32 & TFD_TIMER_ABSTIME != 0;
+        let dial = self.clock.dial(c.node, NodeClock::of_timer(before.is_wall_clock, is_absolute));
         let next = match first {
             0 => 0,
-            _ if !is_absolute => self.clock.now().saturating_add(first),
-            _ if before.is_wall_clock => self.on_monotonic_clock(c, first),
-            _ => first,
+            _ if is_absolute => dial.true_time(first),
+            _ => self.clock.after(c.node, first),
         };
+        let interval = dial.true_duration(interval);
         let is_cancelled_by_step = is_absolute && before.is_wall_clock && flags as i32 & TFD_TIMER_CANCEL_ON_SET != 0;
         let generation = before.generation + 1;
         let timer =

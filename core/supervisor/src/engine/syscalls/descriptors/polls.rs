@@ -37,7 +37,7 @@ impl Engine {
     }
     /// Blocks a polling thread on `objects`. Returns `None` if a descriptor is ready or the timeout has expired.
     fn wait_for_any(&mut self, c: Caller, hits: i64, objects: Vec<usize>, limit: Option<u64>) -> Option<Answer> {
-        let (now, late) = (self.clock.now(), limit.map(|limit| self.deadline_after(limit)));
+        let (now, late) = (self.clock.now(), limit.map(|limit| self.deadline_after(c.node, limit)));
         let thread = self.threads.get_mut(&c.tid)?;
         thread.empty_polls = if hits == 0 { thread.empty_polls + 1 } else { 0 };
         let deadline = thread.deadline.or(match limit {

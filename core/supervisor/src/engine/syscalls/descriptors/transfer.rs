@@ -35,7 +35,7 @@ impl Engine {
                 moved => Ok(Return(moved as i64)),
             };
         }
-        let deadline = thread.deadline.or((limit > 0).then(|| self.clock.now().saturating_add(limit)));
+        let deadline = thread.deadline.or((limit > 0).then(|| self.clock.after(c.node, limit)));
         Ok(Wait(WaitFor::Objects(vec![object]), deadline))
     }
     /// Records how much the caller's system call has transferred, and returns the previous amount.

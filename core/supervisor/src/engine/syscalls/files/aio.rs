@@ -131,7 +131,7 @@ impl Engine {
         let deadline = match timeout {
             0 => None,
             _ if known.is_some() => known,
-            _ => Some(now.saturating_add(self.duration_at(c, timeout)?)),
+            _ => Some(self.clock.after(c.node, self.duration_at(c, timeout)?)),
         };
         let context = self.context(c)?;
         if context.completed.len() < least as usize && deadline.is_none_or(|deadline| now < deadline) {

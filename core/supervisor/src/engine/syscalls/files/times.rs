@@ -1,7 +1,7 @@
 //! The times of files, which follow the node's virtual wall clock.
 use super::inodes::Time;
 use crate::engine::arch::abi::*;
-use crate::engine::clock::SECOND;
+use crate::engine::clock::{NodeClock, SECOND};
 use crate::engine::disk::handles::link_to;
 use crate::engine::kernel::{memory, sys::errno};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
@@ -14,7 +14,7 @@ use std::os::unix::fs::FileTypeExt;
 
 impl Engine {
     pub(super) fn file_time(&self, node: usize) -> Time {
-        let now = self.clock.now() as i64 + self.clock.wall_offset(node);
+        let now = self.clock.shown(node, NodeClock::Wall) as i64;
         (now.div_euclid(SECOND as i64), now.rem_euclid(SECOND as i64) as u32)
     }
     pub(super) fn touch(&mut self, file: &File, now: Time) {

@@ -1,6 +1,6 @@
 //! System calls that describe the hardware. Every node appears as a small machine with one CPU.
 use super::system_files::{KERNEL_RELEASE, KERNEL_VERSION};
-use crate::engine::clock::SECOND;
+use crate::engine::clock::{NodeClock, SECOND};
 use crate::engine::disk::handles::{mount_of, path_of};
 use crate::engine::kernel::{memory, sys};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
@@ -46,7 +46,9 @@ impl Engine {
         let [info_at, ..] = c.args;
         let mut bytes = [0u8; 112];
         // The fields are uptime, total memory, free memory and the memory unit.
-        for (at, word) in [(0, self.clock.now() / SECOND), (32, MEMORY), (40, MEMORY / 2), (104, 1)] {
+        for (at, word) in
+            [(0, self.clock.shown(c.node, NodeClock::Monotonic) / SECOND), (32, MEMORY), (40, MEMORY / 2), (104, 1)]
+        {
             bytes[at..at + 8].copy_from_slice(&word.to_le_bytes());
         }
         bytes[80..82].copy_from_slice(&100u16.to_le_bytes());

@@ -1,4 +1,5 @@
 //! The files in `/proc`, `/sys` and `/etc` that describe a node's machine.
+use crate::engine::clock::NodeClock;
 use crate::engine::launch::DEFAULT_ID;
 use crate::engine::syscalls::Caller;
 use crate::engine::Engine;
@@ -59,7 +60,7 @@ const PROC_FILES: &[(&str, &str)] = &[
 impl Engine {
     /// Returns the contents of `/proc/NAME`, or `None` if the simulated kernel has no such file.
     pub(super) fn kernel_file(&mut self, c: Caller, name: &str) -> Option<String> {
-        let uptime = self.clock.now() as f64 / 1e9;
+        let uptime = self.clock.shown(c.node, NodeClock::Monotonic) as f64 / 1e9;
         Some(match name {
             "sys/kernel/random/uuid" => self.uuid(c),
             "sys/kernel/hostname" => format!("{}\n", self.hostname(c.node)),

@@ -1,4 +1,5 @@
 //! The `futex` system call.
+use crate::engine::clock::NodeClock;
 use crate::engine::kernel::{memory, procfs};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::threads::{FutexKey, Thread, WaitFor};
@@ -88,9 +89,9 @@ impl Engine {
         let now = self.clock.now();
         let is_relative = operation as i32 & !(FUTEX_PRIVATE_FLAG | FUTEX_CLOCK_REALTIME) == FUTEX_WAIT;
         let deadline = self.timeout_at(c, timeout)?.map(|time| match () {
-            () if is_relative => now.saturating_add(time),
-            () if operation as i32 & FUTEX_CLOCK_REALTIME != 0 => self.wall_clock_deadline(c, time),
-            () => time,
+            () if is_relative => self.clock.after(c.node, time),
+            () if operation as i32 & FUTEX_CLOCK_REALTIME != 0 => self.deadline_at(c, NodeClock::Wall, time),
+            () => self.deadline_at(c, NodeClock::Monotonic, time),
         });
         let deadline = self.threads[&c.tid].deadline.or(deadline);
         if deadline.is_some_and(|deadline| deadline <= now) {

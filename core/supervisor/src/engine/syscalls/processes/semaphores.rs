@@ -169,7 +169,7 @@ impl Engine {
         }
         set.waiters.retain(|waiter| waiter.caller.tid != c.tid);
         set.waiters.push(request);
-        let deadline = thread.deadline.or(limit.map(|limit| self.clock.now().saturating_add(limit)));
+        let deadline = thread.deadline.or(limit.map(|limit| self.clock.after(c.node, limit)));
         Ok(Wait(WaitFor::Objects(vec![]), deadline))
     }
     /// Completes every blocked `semop` call that can now proceed, oldest first. Calls that are no longer waiting are

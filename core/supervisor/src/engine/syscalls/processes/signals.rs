@@ -33,7 +33,7 @@ impl Engine {
         if limit == Some(0) || thread.is_timed_out {
             return Err(EAGAIN);
         }
-        let deadline = thread.deadline.or(limit.map(|limit| self.clock.now().saturating_add(limit)));
+        let deadline = thread.deadline.or(limit.map(|limit| self.clock.after(c.node, limit)));
         Ok(Wait(WaitFor::Objects(vec![]), deadline))
     }
 

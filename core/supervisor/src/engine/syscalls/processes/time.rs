@@ -1,6 +1,6 @@
 //! System calls for clocks and sleeps.
 use crate::engine::arch::abi::*;
-use crate::engine::clock::{MICROSECOND, MILLISECOND, SECOND};
+use crate::engine::clock::{NodeClock, MICROSECOND, MILLISECOND, SECOND};
 use crate::engine::kernel::memory::{self, pair};
 use crate::engine::schedule::TIME_SLICE;
 use crate::engine::syscalls::{sleep_until, Answer, Caller, Outcome::*};
@@ -56,7 +56,7 @@ impl Engine {
         }
         .ok_or(EINVAL)
     }
-    /// Returns the CPU time if `source` is a process or a thread. Returns the monotonic time for any other source.
+    /// Returns the CPU time if `source` is a process or a thread. Returns the true time for any other source.
     pub(super) fn elapsed(&self, source: TimeSource) -> u64 {
         match source {
             TimeSource::Monotonic | TimeSource::Wall => self.clock.now(),
@@ -94,20 +94,15 @@ impl Engine {
     pub(crate) fn timeout_at(&self, c: Caller, address: u64) -> Result<Option<u64>, i32> {
         (address != 0).then(|| self.duration_at(c, address)).transpose()
     }
-    /// Converts a time on the caller's wall clock to the monotonic clock.
-    pub(crate) fn on_monotonic_clock(&self, c: Caller, time: u64) -> u64 {
-        time.saturating_add_signed(-self.clock.wall_offset(c.node)).max(1)
-    }
-    /// Converts a wall-clock deadline to the monotonic clock. Also flags the calling thread, so that the deadline is
-    /// adjusted if the wall clock jumps.
-    pub(crate) fn wall_clock_deadline(&mut self, c: Caller, time: u64) -> u64 {
+    /// Converts a deadline on one of the caller's clocks to the true time. The deadline follows changes of that clock.
+    pub(crate) fn deadline_at(&mut self, c: Caller, clock: NodeClock, time: u64) -> u64 {
         if let Some(thread) = self.threads.get_mut(&c.tid) {
-            thread.waits_for_wall_clock = true;
+            thread.deadline_clock = clock;
         }
-        self.on_monotonic_clock(c, time)
+        self.clock.dial(c.node, clock).true_time(time)
     }
     pub(super) fn wall_clock(&self, node: usize) -> u64 {
-        (self.clock.now() as i64 + self.clock.wall_offset(node)) as u64
+        self.clock.shown(node, NodeClock::Wall)
     }
     pub(crate) fn is_wall_clock(clock: u64) -> bool {
         matches!(clock as i32, CLOCK_REALTIME | CLOCK_REALTIME_COARSE | CLOCK_TAI | CLOCK_REALTIME_ALARM)
@@ -123,6 +118,7 @@ impl Engine {
         let [clock, time_at, ..] = c.args;
         let time = match self.time_source(c, clock as i32)? {
             TimeSource::Wall => self.wall_clock(c.node),
+            TimeSource::Monotonic => self.clock.shown(c.node, NodeClock::Monotonic),
             source => self.elapsed(source),
         };
         self.store(c, time_at, &pair(time / SECOND, time % SECOND))
@@ -139,10 +135,10 @@ impl Engine {
         Ok(Return(seconds as i64))
     }
 
-    /// Returns the monotonic time at which a wait of `duration` ends. Timer slack is added, so that threads wake in
+    /// Returns the true time at which a wait of `duration` ends. Timer slack is added, so that threads wake in
     /// batches.
-    pub(crate) fn deadline_after(&self, duration: u64) -> u64 {
-        self.clock.now().saturating_add(duration).saturating_add(self.config.slack_ns)
+    pub(crate) fn deadline_after(&self, node: usize, duration: u64) -> u64 {
+        self.clock.after(node, duration).saturating_add(self.config.slack_ns)
     }
     pub(crate) fn nanosleep(&mut self, c: Caller) -> Answer {
         let [duration_at, ..] = c.args;
@@ -154,15 +150,15 @@ impl Engine {
         let in_go =
             self.world.maelstrom_stdio(c.node).and_then(|_| self.processes[c.process].sysmon.sleep(thread, duration));
         let watches = duration <= SHORT_SLEEP && thread.consecutive_waits >= MONITOR_WAITS;
-        sleep_until(self.deadline_after(in_go.unwrap_or(if watches { MONITOR_INTERVAL } else { duration })), 0)
+        sleep_until(self.deadline_after(c.node, in_go.unwrap_or(if watches { MONITOR_INTERVAL } else { duration })), 0)
     }
     pub(crate) fn clock_nanosleep(&mut self, c: Caller) -> Answer {
         let [clock, flags, time_at, ..] = c.args;
         let (time, now) = (self.duration_at(c, time_at)?, self.clock.now());
         let until = match flags as i32 & TIMER_ABSTIME {
-            0 => self.deadline_after(time),
-            _ if Self::is_wall_clock(clock) => self.wall_clock_deadline(c, time),
-            _ => time,
+            0 => self.deadline_after(c.node, time),
+            _ if Self::is_wall_clock(clock) => self.deadline_at(c, NodeClock::Wall, time),
+            _ => self.deadline_at(c, NodeClock::Monotonic, time),
         };
         let until = self.threads[&c.tid].deadline.unwrap_or(until);
         if until <= now {
@@ -182,7 +178,10 @@ impl Engine {
             _ => return,
         };
         let Some(deadline) = deadline.filter(|_| address != 0) else { return };
-        let (mut left, mut requested) = (deadline.saturating_sub(self.deadline_after(0)), address);
+        let node = self.processes[thread.process].node;
+        let true_left = deadline.saturating_sub(self.deadline_after(node, 0));
+        let mut left = self.clock.dial(node, NodeClock::Monotonic).shown_duration(true_left);
+        let mut requested = address;
         if thread.is_in(&[SYS_nanosleep, SYS_clock_nanosleep]) {
             let [duration_at, _, time_at, ..] = thread.call.args;
             requested = if thread.is_in(&[SYS_nanosleep]) { duration_at } else { time_at };
@@ -228,7 +227,7 @@ impl Engine {
     pub(crate) fn times(&mut self, c: Caller) -> Answer {
         let [times_at, ..] = c.args;
         self.store(c, times_at, &[pair(self.processes[c.process].cpu_ns / TICK, 0), [0; 16]].concat())?;
-        Ok(Return((self.clock.now() / TICK) as i64))
+        Ok(Return((self.clock.shown(c.node, NodeClock::Monotonic) / TICK) as i64))
     }
     /// Handles `getrusage`, and reports the virtual CPU time as user time. The other fields are zero, because their
     /// real values vary between runs.

@@ -1,6 +1,7 @@
 //! The timers that send signals: `alarm`, interval timers and POSIX timers.
 use super::time::TimeSource;
-use crate::engine::clock::{MICROSECOND, SECOND};
+use crate::engine::clock::{Dial, NodeClock, MICROSECOND, SECOND};
+use crate::engine::clock_changes::Change;
 use crate::engine::kernel::memory::{self, pair};
 use crate::engine::signals::{bit, Signals};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
@@ -31,13 +32,20 @@ struct Timer {
     receiver: Option<i32>,
     /// The `sigval` that the signal carries.
     value: u64,
-    /// The time of the next expiration, or 0 if the timer is disarmed. Even a wall-clock timer stores a monotonic time.
+    /// The time of the next expiration, or 0 if the timer is disarmed. Like `interval`, it is in true time.
     next: u64,
     interval: u64,
     is_absolute: bool,
     /// The overrun count of the last signal: the number of extra expirations that were merged into that signal. `None`
     /// if the timer has not sent a signal yet.
     overruns: Option<u64>,
+}
+
+impl Timer {
+    /// Returns the clock that the timer follows, or `None` if it counts CPU time.
+    fn clock(&self) -> Option<NodeClock> {
+        (!self.source.is_cpu_time()).then(|| NodeClock::of_timer(self.source == TimeSource::Wall, self.is_absolute))
+    }
 }
 
 #[derive(Default)]
@@ -54,8 +62,11 @@ impl Timers {
 }
 
 impl Engine {
+    fn dial_of(&self, c: Caller, timer: &Timer) -> Dial {
+        timer.clock().map(|clock| self.clock.dial(c.node, clock)).unwrap_or_default()
+    }
     /// Returns the time that remains until a timer next expires, and the timer's interval.
-    fn timer_setting(&self, timer: &Timer) -> (u64, u64) {
+    fn timer_setting(&self, c: Caller, timer: &Timer) -> (u64, u64) {
         let now = self.elapsed(timer.source);
         let left = match now.checked_sub(timer.next) {
             _ if timer.next == 0 => 0,
@@ -64,11 +75,12 @@ impl Engine {
             Some(late) if timer.signal == 0 => late.checked_rem(timer.interval).map_or(0, |r| timer.interval - r),
             Some(_) => MICROSECOND,
         };
-        (left, timer.interval)
+        let dial = self.dial_of(c, timer);
+        (dial.shown_duration(left), dial.shown_duration(timer.interval))
     }
     /// Writes the timer's setting as an `itimerspec`. If `unit` is a microsecond, writes an `itimerval` instead.
     fn store_setting(&self, c: Caller, address: u64, timer: &Timer, unit: u64) -> Answer {
-        let (left, interval) = self.timer_setting(timer);
+        let (left, interval) = self.timer_setting(c, timer);
         if left > 0 && address != 0 && timer.source.is_cpu_time() {
             self.clock.advance_to(self.clock.now() + CPU_TIMER_READ);
         }
@@ -81,11 +93,15 @@ impl Engine {
             self.world.events.add(timer.next, Event::Alarm { process, timer: id });
         }
     }
-    fn expiration_after(&self, timer: &Timer, duration: u64) -> u64 {
-        match duration {
-            0 => 0,
-            _ => self.elapsed(timer.source).saturating_add(duration),
-        }
+    /// Returns `timer` with the first expiration and the interval that the caller has given.
+    fn armed(&self, c: Caller, timer: Timer, first: u64, interval: u64) -> Timer {
+        let dial = self.dial_of(c, &timer);
+        let next = match first {
+            0 => return Timer { next: 0, interval: 0, ..timer },
+            _ if timer.is_absolute => dial.true_time(first),
+            _ => self.elapsed(timer.source).saturating_add(dial.true_duration(first)),
+        };
+        Timer { next, interval: dial.true_duration(interval), ..timer }
     }
 
     fn interval_timer(&self, c: Caller, which: i32) -> Result<Timer, i32> {
@@ -101,14 +117,13 @@ impl Engine {
     /// Sets an interval timer and returns its previous state.
     fn set_interval_timer(&mut self, c: Caller, which: i32, first: u64, interval: u64) -> Result<Timer, i32> {
         let before = self.interval_timer(c, which)?;
-        let (next, interval) = (self.expiration_after(&before, first), if first == 0 { 0 } else { interval });
-        self.put_process_timer(c.process, TimerId::Interval(which), Timer { next, interval, ..before });
+        self.put_process_timer(c.process, TimerId::Interval(which), self.armed(c, before, first, interval));
         Ok(before)
     }
     pub(crate) fn alarm(&mut self, c: Caller) -> Answer {
         let [seconds, ..] = c.args;
         let before = self.set_interval_timer(c, ITIMER_REAL, u64::from(seconds as u32) * SECOND, 0)?;
-        Ok(Return(self.timer_setting(&before).0.div_ceil(SECOND) as i64))
+        Ok(Return(self.timer_setting(c, &before).0.div_ceil(SECOND) as i64))
     }
     pub(crate) fn setitimer(&mut self, c: Caller) -> Answer {
         let [which, new_at, old_at, ..] = c.args;
@@ -160,13 +175,8 @@ impl Engine {
         let (id, before) = self.posix_timer(c)?;
         let (interval, first) = (self.duration_at(c, new_at)?, self.duration_at(c, new_at.wrapping_add(16))?);
         let is_absolute = flags as i32 & TIMER_ABSTIME != 0;
-        let next = match before.source {
-            _ if first == 0 || !is_absolute => self.expiration_after(&before, first),
-            TimeSource::Wall => self.on_monotonic_clock(c, first),
-            _ => first,
-        };
-        let interval = if first == 0 { 0 } else { interval };
-        self.put_process_timer(c.process, id, Timer { next, interval, is_absolute, overruns: None, ..before });
+        let timer = self.armed(c, Timer { is_absolute, overruns: None, ..before }, first, interval);
+        self.put_process_timer(c.process, id, timer);
         self.store_setting(c, old_at, &before, 1)
     }
     pub(crate) fn timer_gettime(&mut self, c: Caller) -> Answer {
@@ -229,11 +239,12 @@ impl Engine {
             self.fire_alarm(process, id);
         }
     }
-    /// Reschedules a process's absolute wall-clock timers after the clock has jumped.
-    pub(crate) fn move_wall_clock_timers(&mut self, process: usize, moved: impl Fn(u64) -> u64) {
-        for id in self.timer_ids(process, |timer| timer.source == TimeSource::Wall && timer.is_absolute) {
+    /// Reschedules the timers of a process that follow a clock which has changed.
+    pub(in crate::engine) fn move_signal_timers(&mut self, process: usize, change: Change) {
+        for id in self.timer_ids(process, |timer| timer.clock() == Some(change.clock)) {
             let timer = self.processes[process].timers.by_id[&id];
-            self.put_process_timer(process, id, Timer { next: moved(timer.next), ..timer });
+            let (next, interval) = (change.time(timer.next), change.duration(timer.interval));
+            self.put_process_timer(process, id, Timer { next, interval, ..timer });
         }
     }
 }
