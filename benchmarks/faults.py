@@ -131,7 +131,7 @@ async def faults(cluster: DockerCluster | ProcessCluster | SshCluster, *, smoke:
             show("agent call over SSH", await measure(calls, lambda _: agent.call("processes.alive")))
         if isinstance(cluster, DockerCluster):
             await packets(cluster, smoke=smoke)
-        show("clock: first change, which patches the process", await measure(5, lambda i: clocks.skew(NODES[i], 1.0)))
+        show("clock: first change, which starts the tracer", await measure(5, lambda i: clocks.skew(NODES[i], 1.0)))
         show("clock: later changes", await measure(skews, lambda step: clocks.skew("n1", float(step))))
         show("pause all nodes", await measure(1, lambda _: processes.pause(NODES)))
         show("resume all nodes", await measure(1, lambda _: processes.resume(NODES)))
