@@ -1,10 +1,14 @@
 """What the applications share: a minimal HTTP server for `GET /kv/KEY` and `PUT /kv/KEY/VALUE`, and a Redis client."""
 
 import asyncio
+import os
 from collections.abc import Awaitable, Callable
 from contextlib import closing, suppress
 
 PORT = 8080
+
+LOOPS = int(os.environ.get("LOOPS", "0"))
+"""The size of a computation that Redis adds to each command, so that a small load can saturate a real CPU."""
 
 LOST = (OSError, EOFError)
 """The errors of a call that got no answer, including its timeout."""
@@ -19,9 +23,12 @@ class Busy(Exception):
 
 async def redis(host: str, key: str, value: str | None = None) -> str | None:
     """Writes a value to a key, or without a value reads the key."""
+    command = f"GET {key}" if value is None else f"SET {key} {value}"
+    if LOOPS:
+        command = f'EVAL "for _ = 1, {LOOPS} do end return redis.call(unpack(ARGV))" 0 {command}'
     reader, writer = await asyncio.open_connection(host, 6379)
     with closing(writer):
-        writer.write((f"GET {key}\r\n" if value is None else f"SET {key} {value}\r\n").encode())
+        writer.write(f"{command}\r\n".encode())
         first = await reader.readuntil(b"\r\n")
         if first.startswith(b"-"):
             raise ConnectionError(first)

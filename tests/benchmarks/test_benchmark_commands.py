@@ -64,6 +64,7 @@ SMOKE = [
         marks=(pytest.mark.ray, pytest.mark.alone),
     ),
     smoke("overhead", "etcd 10 # # #%", "redis 10 # # #%", marks=(pytest.mark.process, needs("etcd", "redis-server"))),
+    smoke("overload cost", "with a capacity: # ms per request", "backlog #: # s, # MB", marks=(needs("redis-server"),)),
     smoke(
         "programs",
         r"busy: # ms native \(# puts\), # ms simulated \(#\); ratio #",
