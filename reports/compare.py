@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
-from splitbrain.harness.batch._comparing import availability, cells, prices
+from splitbrain.harness.batch._comparing import availability, cells, prices, tipping
 from splitbrain.harness.batch._comparing.advice import advise
 from splitbrain.harness.batch._comparing.figure import Figure
 from splitbrain.harness.batch._comparing.finding import Finding, Stance
@@ -270,6 +270,7 @@ def _choice(rows: Sequence[ComparisonRow]) -> dict[str, Any]:
         "cells": cells,
         "measured": measured,
         "choices": advise({row.target: row.measured for row in rows}),
+        "loads": tipping.table(measured),
         "extra_runs": cells.extra_runs(measured),
         "extra_folders": [run["run"] for figures in measured.values() for run in figures.get("extra_runs", ())],
         "pictures": list(filter(None, [latency_chart(measured), layout_picture(layout)])),

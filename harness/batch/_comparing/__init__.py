@@ -2,7 +2,7 @@
 
 1. `contenders` and `conditions` prepare the plans.
 2. `comparison` runs one and measures it. `rules` says what consistent means, and `evidence` whether the run tested it.
-3. `extra_runs` makes the experiments that the plan left out.
+3. `extra_runs` makes the experiments that the plan left out, and `tipping` those that find the highest loads.
 4. `pooling` combines a target's runs, and `assessment` labels the target.
 5. `advice` recommends targets at their `prices`, and `cells` formats the figures.
 

@@ -35,9 +35,6 @@ TELL_S = 0.25
 
 SIDES = ("majority", "minority")
 
-_NO_CLAIM = {"availability": {"min": 0}}
-"""The expectation of a target that claims nothing. No run can violate it."""
-
 
 def measured(plan: Plan, runs_root: Path, tell: Callable[[tuple[str, float]], None]) -> dict[str, Any]:
     """Runs a plan and returns the target's metrics. Calls `tell((phase, elapsed seconds))` to report progress."""
@@ -96,7 +93,7 @@ def judged_on_something(plan: Plan) -> Plan:
     plan = offer.fitted(plan)
     if plan.expect or any(claim.speaks_for(plan.workload.name, plan.families) for claim in offer.claims):
         return plan
-    return plan.model_copy(update={"expect": [_NO_CLAIM]})
+    return plan.model_copy(update={"expect": [conditions.NO_CLAIM]})
 
 
 def rank(column: Mapping[str, Any]) -> tuple[int, float]:
@@ -119,7 +116,7 @@ def columns(outcome: Outcome) -> dict[str, Any]:
         "seed": plan.seed,
         "verdict": outcome.verdict.value,
         "is_outage": outcome.result.is_outage,
-        "has_claims": plan.expect != [_NO_CLAIM],
+        "has_claims": plan.expect != [conditions.NO_CLAIM],
         "run": str(outcome.folder.path),
         "workload": workload.name,
         "strongest_model": None,

@@ -8,11 +8,15 @@ from collections.abc import Iterator, Sequence
 from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import FaultSpan, Status
+from splitbrain.harness.running.planning._loads import capacity
 from splitbrain.harness.running.planning._loads.fixed_load import FREE_CLIENTS_MAX, fixed_rate
 from splitbrain.harness.running.planning._resolving.clusters import cluster_class
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning._resolving.factories import first_workload, make, offer_of
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
+
+NO_CLAIM = {"availability": {"min": 0}}
+"""The expectation of a target that claims nothing. No run can violate it."""
 
 _WITHOUT_CAS = "read-write"
 
@@ -89,6 +93,8 @@ def limits(experiment: Experiment) -> Iterator[str]:
             "Latencies are in virtual time, which counts network delays, disk syncs and timers. It leaves out "
             "computation, contention for processors and disks, and limited bandwidth."
         )
+    if capacity.of_nodes(experiment.system):
+        yield "A node with a capacity also takes a fixed time for each answer, and its requests wait for their turn."
     if issubclass(experiment.cluster_class, SupervisedCluster) and plan.cluster.options.get("stall_reads") != 0:
         yield "The plan enables thread stalls, which exist to find bugs. They add to the latencies."
     if plan.regions and plan.cluster.name != "ssh":

@@ -29,6 +29,7 @@ from splitbrain.harness.contracts.optional_attributes import OfTarget, OfWorkloa
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.system import System
 from splitbrain.harness.contracts.workload import Workload
+from splitbrain.harness.running.planning._loads import capacity
 from splitbrain.harness.running.planning._loads.fixed_load import clients_needed
 from splitbrain.harness.running.planning._nemeses.aiming import SPARE
 from splitbrain.harness.running.planning._regions.regions import Region, Regions
@@ -169,6 +170,8 @@ def _stated(experiment: Experiment, workload: PluginSpec, cut_s: float) -> State
         "timeout": _recovery_s(experiment),
         "extend": 0.0,
     }
+    if capacity.of_nodes(experiment.system):
+        settings["capacity"] = {}  # the rate is chosen to test consistency, and may exceed it
     open_faults = {
         "nemeses": [fault("partition", **_spared(experiment.plan))],
         "script": [],

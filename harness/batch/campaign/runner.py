@@ -114,6 +114,8 @@ class StartedRun:
     skipped: tuple[int, ...] = ()
     place: int = 0
     cpu_limit_s: float = math.inf
+    expects: Sequence[Any] = ()
+    """The expectations to check in place of the target's claims."""
 
 
 def run_campaign(
@@ -165,6 +167,7 @@ class Runner:
         self._has_abandoned = False
         self.unfinished = 0
         """The number of measuring runs that yielded nothing, because of a limit or an error."""
+        self.runs_left = settings.runs_max
         self._errors = 0
         self._is_stopped = False
 
@@ -194,6 +197,24 @@ class Runner:
             seen[done.tag.seed] = _effects(done).seen
         return seen
 
+    def execute(self, plan: Plan, observe: Observe, accounted: Callable[[Run], Run] | None = None) -> Any:
+        """Executes one plan as it is. Returns what `observe` saw, or None if the run did not end.
+
+        With `accounted`, which adds its experiments, the run counts like one of `search`. Otherwise, only an error is
+        recorded.
+        """
+        settings = replace(self._settings, recovery_s=0, keeping=self._settings.keeping if accounted else Keep.NONE)
+        waiting = [StartedRun(plan.seed, plan, None, cpu_limit_s=self.cpu.left_s, expects=plan.expect)]
+        seen = None
+        for done in self._results(lambda: bool(waiting) and self._begin(waiting.pop(), observe, settings)):
+            run, seen = self._summary(done), _effects(done).seen
+            if accounted:
+                self.runs_left -= 1
+                self._record(accounted(run), done)
+            elif run.verdict is Verdict.ERROR:
+                self._record(replace(run, is_measuring=True, schedule=_MEASURING), done)
+        return seen
+
     def _each(self, plans: Sequence[Plan], observe: Observe, settings: Settings) -> Iterator[Done]:
         waiting = deque(StartedRun(place, plan, None) for place, plan in enumerate(plans))
         return self._results(lambda: bool(waiting) and self._begin(waiting.popleft(), observe, settings))
@@ -204,7 +225,7 @@ class Runner:
 
         def begin_next() -> bool:
             nonlocal seed, place
-            if place >= self._settings.runs_max or self._is_over:
+            if place >= self.runs_left or self._is_over:
                 return False
             needed = choice.needs(seed)
             if any(running.seed < needed for running in self._workers.tags):
@@ -240,8 +261,8 @@ class Runner:
         fields = {"value_size": settings.value_size or plan.value_size, "recovery": recovery_s}
         plan = plan.with_quotas(settings.quotas).model_copy(update=fields)
         observer = partial(EffectsObserver, observe)
-        arguments = plan, (), settings.runs_root, settings.keeping, observer, study, None, started.cpu_limit_s
-        self._workers.begin(replace(started, plan=plan), judged_run.run_and_judge, *arguments)
+        arguments = plan, started.expects, settings.runs_root, settings.keeping, observer, study, None
+        self._workers.begin(replace(started, plan=plan), judged_run.run_and_judge, *arguments, started.cpu_limit_s)
         return True
 
     def _recovery_s(self, plan: Plan) -> float:
@@ -264,7 +285,8 @@ class Runner:
     def _summary(self, done: Done) -> Run:
         run = summary(done.tag.seed, done.tag.plan, done, self._settings.runs_root)
         news = self._reached.news(run.target, run.properties)
-        return replace(run, properties=news, logged=self._examples.news(run.logged), calls=_effects(done).calls)
+        logged, effects = self._examples.news(run.logged), _effects(done)
+        return replace(run, properties=news, logged=logged, calls=effects.calls, ratios=effects.ratios)
 
     def _record(self, run: Run, done: Done, more: Mapping[str, Any] | None = None) -> None:
         self._recorder.append({"run" if run.is_evidence else "measuring": {**run.to_json(), **(more or {})}})

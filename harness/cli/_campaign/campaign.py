@@ -7,21 +7,24 @@ import re
 import signal
 import time
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 from zlib import crc32
 
 from splitbrain.harness.batch._gate.judged_run import Keep
+from splitbrain.harness.batch._overload.subject import Subject
 from splitbrain.harness.batch._workers import machines
 from splitbrain.harness.batch.campaign import runner
 from splitbrain.harness.batch.campaign._profiling import stored_profiles
 from splitbrain.harness.batch.campaign._recording.record import Recorder
 from splitbrain.harness.batch.campaign._results import findings
+from splitbrain.harness.batch.campaign._search import overloading
 from splitbrain.harness.batch.campaign._search.candidates import any_plan
 from splitbrain.harness.batch.campaign._search.chooser import Chooser
 from splitbrain.harness.batch.campaign._search.owed_claims import required_claims
-from splitbrain.harness.batch.campaign._search.search_space import Bounds, SearchSpace, menu
+from splitbrain.harness.batch.campaign._search.search_space import Bounds, NothingClaimed, SearchSpace, menu
 from splitbrain.harness.cli._campaign import table as campaign_table
 from splitbrain.harness.cli._campaign.page import with_page
 from splitbrain.harness.cli._campaign.progress import CampaignProgress
@@ -54,8 +57,13 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
     cpu_budget_s = float("inf") if given.get("cpu_budget") is None else duration_s(given["cpu_budget"])
     runs_max = given["runs_max"] or (CAMPAIGN_RUNS if min(budget_s, cpu_budget_s) == float("inf") else float("inf"))
     name = _name(targets, given)
-    menus = _menus(targets, given, runs_root)
-    workers, pool = machines.workers(given["ray"], given["jobs"], list(map(any_plan, menus)))
+    bounds = _bounds(targets, given)
+    menus, subjects = _searches(targets, bounds, given, runs_root)
+    plans = [*map(any_plan, menus), *(subject.experiment.plan for subject in subjects)]
+    for experiment in map(resolve, plans):
+        admit(experiment)
+        download(experiment)
+    workers, pool = machines.workers(given["ray"], given["jobs"], plans)
     settings = runner.Settings(
         runs_root=runs_root,
         workers=workers,
@@ -73,20 +81,25 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
     with Recorder(runs_root, name) as recorder:
         before = recorder.read()
         first = next(before.seeds(given["from_seed"]))
-        call = {"at_s": round(time.time(), 3), "targets": list(targets), "bounds": menus[0].bounds.to_json()}
+        bounds = menus[0].bounds if menus else bounds
+        call = {"at_s": round(time.time(), 3), "targets": list(targets), "bounds": bounds.to_json()}
         from_seed = given["from_seed"] if given["from_seed"] is not None else first
-        recorder.append({"call": {**call, "from_seed": from_seed, "claims": required_claims(menus)}})
+        claims = [*required_claims(menus), *overloading.claims_of(subjects)]
+        recorder.append({"call": {**call, "from_seed": from_seed, "claims": claims}})
         try:
             with (
                 CampaignProgress(name, runs_max, budget_s) as progress,
                 runner.running(menus, recorder, settings, progress.watch) as running,
             ):
+                seeds = before.seeds(from_seed)
+                overloading.Overloading(running, recorder, seeds).search(subjects, is_whole_campaign=not menus)
                 profiles = {} if given["blind"] else stored_profiles.completed(menus, recorder, running, first)
                 chooser = Chooser(menus, profiles, before.runs, call=len(before.calls))
                 for scope in chooser.scopes():
                     if scope != before.scopes.get(scope.target):
                         recorder.append_scope(scope)
-                running.search(before.seeds(from_seed), chooser)
+                if menus:
+                    running.search(seeds, chooser)
         except (KeyboardInterrupt, HarnessError) as stop:
             ending = stop
         record = recorder.read()
@@ -136,11 +149,8 @@ def _default_name(subject: str) -> str:
     return name if _NAME.fullmatch(name) else f"{name[:80] or 'campaign'}-{crc32(subject.encode(errors='replace')):08x}"
 
 
-def _menus(targets: Sequence[str], given: dict[str, Any], runs_root: Path) -> list[SearchSpace]:
-    """Returns, for each target, the workloads and faults that the campaign can choose from.
-
-    Raises `UsageError` for invalid options or unsupported targets.
-    """
+def _bounds(targets: Sequence[str], given: dict[str, Any]) -> Bounds:
+    """Returns the settings that all runs share. Raises `UsageError` for invalid options."""
     if given["bug"] is not None and len(targets) > 1:
         raise UsageError("--bug needs one TARGET, but several were given")
     if given["cluster"] == "ssh":
@@ -151,7 +161,7 @@ def _menus(targets: Sequence[str], given: dict[str, Any], runs_root: Path) -> li
     if time_s is not None and time_s < 1:
         raise UsageError(f"--time {given['time_text']}: too short to inject faults; expected at least 1s")
     families = None if given["nemeses"] is None else tuple(one for one in _words(given["nemeses"]) if one != "none")
-    bounds = Bounds(
+    return Bounds(
         given["cluster"],
         _words(given["workloads"] or ""),
         families,
@@ -160,17 +170,30 @@ def _menus(targets: Sequence[str], given: dict[str, Any], runs_root: Path) -> li
         interval_s=None if given["interval"] is None else duration_s(given["interval"]),
         regions={} if given.get("regions") is None else regions.read(given["regions"]),
     )
+
+
+def _searches(
+    targets: Sequence[str], bounds: Bounds, given: dict[str, Any], runs_root: Path
+) -> tuple[list[SearchSpace], list[Subject]]:
+    """Returns the workloads and faults that the campaign can choose from, and the systems to overload.
+
+    Raises `UsageError` for unsupported targets.
+    """
     options = {} if given["bug"] is None else {"bug": given["bug"]}
     named = [target_files.expanded({"name": target, **options}, Path.cwd()) for target in dict.fromkeys(targets)]
     specs = [PluginSpec.of(target) for target in named]
     _refuse_namesakes(specs)
     specs = [prepared_target(spec, bounds.workloads, bounds.cluster, bounds.nodes, runs_root) for spec in specs]
-    menus = [menu(spec, _storing(spec, bounds) if _value_size(given) else bounds) for spec in specs]
-    for one in menus:
-        experiment = resolve(any_plan(one))
-        admit(experiment)
-        download(experiment)
-    return menus
+    menus, subjects = [], []
+    for spec in specs:
+        own = _storing(spec, bounds) if _value_size(given) else bounds
+        if overloaded := overloading.subjects_of(spec, own):
+            subjects += overloaded
+            with suppress(NothingClaimed):
+                menus.append(menu(spec, overloading.without_triggers(own)))
+        else:
+            menus.append(menu(spec, own))
+    return menus, subjects
 
 
 def _refuse_namesakes(targets: Sequence[PluginSpec]) -> None:

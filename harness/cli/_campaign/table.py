@@ -22,6 +22,7 @@ _UNPROVEN_MAX = 3
 _MEASUREMENTS_MAX = 12
 _EVIDENCE_MAX = 8
 _SYMPTOMS_MAX = 5
+_DEPENDENCIES_MAX = 5
 
 
 def show_answer(found: dict[str, Any], runs_root: Path) -> None:
@@ -47,7 +48,7 @@ def show_answer(found: dict[str, Any], runs_root: Path) -> None:
     for run in found.get("unproven", ())[:_UNPROVEN_MAX]:
         out.print(f"not proven  {show.plain(run['target'])}, seed {run['seed']}: {show.plain(run['why'])}")
     show.never_hit(out, found["never_hit"])
-    _labelled(out, experiment_lines(found))
+    _labelled(out, [*experiment_lines(found), *_load_lines(found)])
     _log_notes(out, found["log_notes"])
     for target, profile in found.get("profiles", {}).items():
         _profile(out, target, profile, is_new=bool(found["measuring"]["runs"]))
@@ -61,6 +62,13 @@ def _labelled(out: Console, lines: Iterable[tuple[str, str]]) -> None:
     out.print()
     for label, text in lines:
         out.print(f"{label:<13}{show.plain(text)}")
+
+
+def _load_lines(found: dict[str, Any]) -> Iterable[tuple[str, str]]:
+    for item in found.get("overload", ()):
+        yield "load", f"{item['target']}: {item['text']}"
+    for item in found.get("amplification", ())[:_DEPENDENCIES_MAX]:
+        yield "requests", f"{item['target']}: {item['text']}"
 
 
 def _profile(out: Console, target: str, profile: dict[str, Any], *, is_new: bool) -> None:

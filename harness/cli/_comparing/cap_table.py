@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from splitbrain.harness.batch._comparing import cells
+from splitbrain.harness.batch._comparing import cells, tipping
 from splitbrain.harness.batch._comparing.advice import advise
 from splitbrain.harness.batch._comparing.figure import Figure
 from splitbrain.harness.batch._comparing.tradeoff import turned_away
@@ -161,7 +161,8 @@ def _of_all(columns: Mapping[str, Column], field: str, wanted: bool) -> list[str
 
 def markdown(columns: Mapping[str, Column], caption: str) -> str:
     """Returns a Markdown table with one row per target, followed by the other tables, the advice and the notes."""
-    tables = [[heads(columns, *PARTS), *down(columns, *PARTS)], _by_region(columns), cells.extra_runs(columns)]
+    tables = [[heads(columns, *PARTS), *down(columns, *PARTS)], _by_region(columns)]
+    tables += [tipping.table(columns), cells.extra_runs(columns)]
     blocks = [caption, *map(_markdown_table, filter(None, tables))]
     for choice in advise(columns):
         blocks += [f"**{_cell(choice.need)}:** {_cell(choice.answer)}", _markdown_list(choice.costs)]

@@ -8,7 +8,7 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
-from splitbrain.harness.batch._comparing import cells, comparison, conditions, contenders, pooling
+from splitbrain.harness.batch._comparing import cells, comparison, conditions, contenders, pooling, tipping
 from splitbrain.harness.batch._comparing.advice import advise
 from splitbrain.harness.batch._workers import parallel
 from splitbrain.harness.cli import show
@@ -74,6 +74,8 @@ def compare(
         label: pooling.pooled(label, of_target, extra.get(label)) | {"seeds_planned": count}
         for label, of_target in runs.items()
     }
+    for label, found in runner.tipping_points(is_wanted=not no_extra_runs).items():
+        measured[label][tipping.FIELD] = found.model_dump()
     if every:
         measured = dict(sorted(measured.items(), key=lambda item: comparison.rank(item[1])))
     page = None
@@ -171,7 +173,7 @@ def _show(measured: Mapping[str, Mapping[str, Any]], caption: str, page: Path | 
         tables = [(["", *measured], cap_table.across(measured))]
     else:  # two tables, since one is wider than most terminals
         tables = [(cap_table.heads(measured, part), cap_table.down(measured, part)) for part in cap_table.PARTS]
-    for further in filter(None, [cap_table._by_region(measured), cells.extra_runs(measured)]):
+    for further in filter(None, [cap_table._by_region(measured), tipping.table(measured), cells.extra_runs(measured)]):
         tables.append((further[0], further[1:]))
     for heads, rows in tables:
         table = show.table(*map(show.plain, heads))

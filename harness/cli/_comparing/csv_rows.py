@@ -7,7 +7,7 @@ import io
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from splitbrain.harness.batch._comparing import cells
+from splitbrain.harness.batch._comparing import cells, tipping
 from splitbrain.harness.batch._comparing.figure import Figure
 from splitbrain.harness.batch._comparing.finding import Finding
 from splitbrain.harness.batch._comparing.pooling import NUMERIC
@@ -47,6 +47,8 @@ def _rows(figures: Mapping[str, Any]) -> Iterator[tuple[Any, ...]]:
         for name in ("workload", "experiment", "violation.type", "gap", "outage", "problem"):
             yield "", f"extra_runs.{number}.{name}", cells.at(run, *name.split("."))
         yield _figure("", f"extra_runs.{number}.lost_writes", Figure.of(run, "lost_writes"), {})
+    for name, value in figures.get(tipping.FIELD, {}).items():
+        yield "", f"{tipping.FIELD}.{name}", value
     for field in NUMERIC:
         for path in _paths(figures[field], (field,)):
             region, steps = (path[1], path[2:]) if field == "regions" else ("", path)

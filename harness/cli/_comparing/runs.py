@@ -8,8 +8,9 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from splitbrain.harness.batch._comparing import comparison, extra_runs
+from splitbrain.harness.batch._comparing import comparison, extra_runs, tipping
 from splitbrain.harness.batch._comparing.extra_runs import ExtraRuns
+from splitbrain.harness.batch._overload.tipping_point import TippingPoint
 from splitbrain.harness.batch._workers import parallel
 from splitbrain.harness.batch._workers.spending import Spending, _with_cpu_time
 from splitbrain.harness.cli.live import Live, Overview
@@ -68,6 +69,19 @@ class Runner:
             )
             for label, planned in runs.items()
         }
+        return self._perform(tasks)
+
+    def tipping_points(self, *, is_wanted: bool) -> dict[str, TippingPoint]:
+        """Returns the highest loads of each target with a capacity. A budget omits them for all targets or for none."""
+        limited = {label: plan for label, plan in self._plans.items() if tipping.subject_of(plan)}
+        if not is_wanted:
+            return dict.fromkeys(limited, TippingPoint(gap="--no-extra-runs omitted the search"))
+        if not (limited and self._spending.within()):
+            return dict.fromkeys(limited, TippingPoint(gap="the budget ended before the search"))
+        tasks = {label: parallel.Task(f"{label}, loads", tipping.search, (plan,)) for label, plan in limited.items()}
+        return self._perform(tasks)
+
+    def _perform(self, tasks: Mapping[str, parallel.Task]) -> dict[str, Any]:
         with Overview([task.name for task in tasks.values()]) as overview:
             if self._is_simulated and self._jobs > 1 and len(tasks) > 1:
                 by_name = parallel.spread(tasks.values(), self._jobs, overview.hear, overview.done)

@@ -6,6 +6,7 @@
     {"measuring": {"seed", "target", ...}}               a measuring run without a violation or an error
     {"profile": {"target", "bounds", "measured"}}        what the measuring runs showed of a target
     {"profile": {"scope": {"target", "planned"}}}        the experiments that the search of a target can make
+    {"profile": {"overload": {"target", "served"}}}      the result of a search for a tipping point
 
 Each line is appended with a single system call and synced to disk. A killed controller therefore loses only the runs in
 progress. At worst, the file ends with a partial line, and the next writer starts a new line. Readers skip and count
@@ -31,6 +32,7 @@ from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.errors import RecordingError, UsageError
 from splitbrain.harness.contracts.observations import Property
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._overload.amplification import Ratio
 from splitbrain.harness.judging._pass_rule.tally import RunResult, result_of
 
 FORMAT = 1
@@ -117,6 +119,8 @@ class Run:
     """The system calls that the simulator forwarded for real programs. Unlike `cpu_s`, this cost repeats exactly."""
     attempt: Attempt | None = None
     """The experiments of the run (`_search.account`)."""
+    ratios: tuple[Ratio, ...] = ()
+    """The requests between roles, from which the amplification is computed."""
 
     @property
     def is_evidence(self) -> bool:
@@ -142,7 +146,7 @@ class Run:
 
         Omits `call`, because a reader derives `call` from the run's position in the file.
         """
-        optional = ("properties", "excused", "logged", "skipped", "is_measuring", "doubt", "is_outage")
+        optional = ("properties", "excused", "logged", "skipped", "is_measuring", "doubt", "is_outage", "ratios")
         omitted = {"call", "attempt", *(name for name in (*optional, "schedule", "calls") if not getattr(self, name))}
         fields = {name: value for name, value in asdict(replace(self, attempt=None)).items() if name not in omitted}
         return fields | ({"attempt": self.attempt.to_json()} if self.attempt else {})
@@ -180,6 +184,7 @@ class Run:
                 _string(raw.get("schedule", "")),
                 _integer(raw.get("calls", 0)),
                 Attempt.from_json(raw["attempt"]) if "attempt" in raw else None,
+                tuple(map(_ratio, _list(raw.get("ratios", [])))),
             )
         except (KeyError, TypeError, ValueError, AttributeError):
             return None
@@ -396,6 +401,11 @@ _FAILURE = ("claim", "anomaly", "message", "fingerprint")
 def _failure(raw: Any) -> Failure:
     optional = {name: _string(raw.get(name, "")) for name in ("subject", "cause")}
     return Failure(**{name: _string(raw[name]) for name in _FAILURE}, **optional)
+
+
+def _ratio(raw: Any) -> Ratio:
+    caller, callee, family, sent, received = _list(raw)
+    return Ratio(_string(caller), _string(callee), _string(family), _integer(sent), max(_integer(received), 1))
 
 
 def _property(raw: Any) -> Property:

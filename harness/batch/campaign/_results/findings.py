@@ -27,6 +27,8 @@ document contains:
     profiles      added by the command: what was measured of each target (`harness.batch.campaign._profiling.profile`)
     page          added by the command: the path of the campaign page
     log_notes[]   errors that were logged only under faults: target, line, runs, failed, first_seed, nemeses
+    overload[]    target, workload, claim, capacity, text, and the fields of `harness.batch._overload.tipping_point`
+    amplification[]   target, caller, callee, factor, is_clear (it is beyond chance), seed, text
 
 Verdicts and the exit code cover only the current call, so a bug that has since been fixed does not fail a CI job.
 The confidence in a claim is computed from the whole record.
@@ -46,6 +48,7 @@ from splitbrain.harness.batch._known_failures.identity import OUTAGES, Identity
 from splitbrain.harness.batch.campaign._overview.document import experiments, untried_faults
 from splitbrain.harness.batch.campaign._recording.record import FORMAT, ClaimKey, Failure, Record, Run
 from splitbrain.harness.batch.campaign._results.log_notes import log_notes
+from splitbrain.harness.batch.campaign._results.overload import amplification, tipping_points
 from splitbrain.harness.batch.campaign._results.reached import never_hit
 from splitbrain.harness.batch.campaign._results.unchecked import unchecked
 from splitbrain.harness.contracts import plugins
@@ -323,6 +326,8 @@ def document(
         "untried": [*untried_faults(tried), *impossible],
         "never_hit": never_hit(record.runs),
         "log_notes": log_notes(record.runs),
+        "overload": tipping_points(record),
+        "amplification": amplification(record.runs),
     }
 
 

@@ -2,16 +2,23 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
+from itertools import islice
 from typing import Any, NamedTuple
 
 from splitbrain.harness.batch._gate.judged_run import Observe
+from splitbrain.harness.batch.campaign._recording.record import ITEMS_MAX
 from splitbrain.harness.batch.campaign._search import sweeping
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Place, PlaceKind
+from splitbrain.harness.contracts import faults
 from splitbrain.harness.contracts.faults import Evidence, FaultDescription, Status
 from splitbrain.harness.contracts.faults.effect_check import why_no_effect
 from splitbrain.harness.contracts.system import System
+from splitbrain.harness.judging._overload.amplification import Ratio, ratios
+from splitbrain.harness.judging._overload.service import Interval
+from splitbrain.harness.judging._overload.traffic import Traffic
 from splitbrain.harness.running._launch.run import Outcome
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning.plan import FaultTime
@@ -36,12 +43,14 @@ class Effects:
         request_hits: How often a sweep hit each kind of request that it saw, with each of its behaviours.
         calls: The system calls that the simulator forwarded.
         seen: The result of the caller's own observer, if there is one.
+        ratios: How many requests each role sent to others, with and without faults.
     """
 
     applied: tuple[AppliedFault, ...] = ()
     request_hits: Mapping[Disturbance, int] = field(default_factory=dict)
     calls: int = 0
     seen: Any = None
+    ratios: tuple[Ratio, ...] = ()
 
 
 class EffectsObserver:
@@ -61,7 +70,20 @@ class EffectsObserver:
             request_hits=sweeping.hits(outcome.stats.get("request_kinds", ()), system.roles),
             calls=outcome.stats.get("simulation", {}).get("calls", 0),
             seen=self._other.seen(outcome) if self._other else None,
+            ratios=_ratios(outcome, system),
         )
+
+
+def _ratios(outcome: Outcome, system: System) -> tuple[Ratio, ...]:
+    """Reads the supervisor's report, because a history has the traffic only in a test of overload."""
+    history, epoch = outcome.history, outcome.folder.epoch()
+    if len(system.roles) < 2 or "simulation" not in outcome.stats or not (history and epoch and outcome.faults):
+        return ()
+    counts = json.loads(outcome.folder.simulation.read_bytes())["traffic"]
+    roles = {node.name: node.role for node in system.nodes}
+    traffic = Traffic.model_validate(counts | {"origin_ns": counts["origin_ns"] - epoch.utc_ns, "roles": roles})
+    load = Interval(faults.phases(history).get("load", history[0]).time, faults.load_end_ns(history))
+    return tuple(islice(ratios(traffic, faults.spans(history), load), ITEMS_MAX))
 
 
 def _was_cut_short(span: Mapping[str, Any], time: FaultTime | None) -> bool:

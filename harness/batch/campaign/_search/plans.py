@@ -99,9 +99,17 @@ def plan_of(space: SearchSpace, profile: Profile, draft: Draft, seed: int, depth
     """Returns the plan of a draft. `depth` is the number of earlier runs of its schedule."""
     plan = _unfitted_plan(space, profile, draft, seed, depth)
     if space.bounds.time_s or space.bounds.interval_s:
-        return plan
+        return _without_overload(space, plan)
     keeps_script = isinstance(draft.schedule, ScriptedSchedule) and draft.schedule.is_indivisible
-    return _without_further_claims(space, draft, fitted(plan, profile, depth, keeps_script=keeps_script))
+    plan = _without_further_claims(space, draft, fitted(plan, profile, depth, keeps_script=keeps_script))
+    return _without_overload(space, plan)
+
+
+def _without_overload(space: SearchSpace, plan: Plan) -> Plan:
+    """Removes the capacity, which the rates of the schedules would exceed, and the claims that need a steady load."""
+    if skipped := [claim.id for claim in space.of_overload if claim.workload == plan.workload.name]:
+        plan = plan.model_copy(update={"skip": [*plan.skip, *skipped]})
+    return plan.model_copy(update={"capacity": {}}) if space.has_capacity else plan
 
 
 def _without_further_claims(space: SearchSpace, draft: Draft, plan: Plan) -> Plan:

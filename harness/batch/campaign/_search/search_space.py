@@ -11,6 +11,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from splitbrain.harness.batch._overload.subject import share_claims
 from splitbrain.harness.batch.campaign._search.given_schedules import UsualSchedules
 from splitbrain.harness.batch.campaign._search.loads import detected, loads, revealing
 from splitbrain.harness.contracts.claims import TIMED as TIMED
@@ -23,7 +24,7 @@ from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.service import system_of
 from splitbrain.harness.contracts.system import System
 from splitbrain.harness.contracts.target import Target, Trial
-from splitbrain.harness.running.planning._loads import large_values
+from splitbrain.harness.running.planning._loads import capacity, large_values
 from splitbrain.harness.running.planning._loads.offer import Offer
 from splitbrain.harness.running.planning._nemeses.aiming import aimed
 from splitbrain.harness.running.planning._nemeses.nemesis_packages import ALL, PACKAGES
@@ -32,6 +33,10 @@ from splitbrain.harness.running.planning._regions.region_names import with_nodes
 from splitbrain.harness.running.planning._resolving.clusters import cluster_class
 from splitbrain.harness.running.planning._resolving.factories import make, offer_of
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
+
+
+class NothingClaimed(UsageError):
+    """No claim of a target is within the bounds."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,7 +81,8 @@ class SearchSpace:
     nodes is fixed. `detects` maps each workload to the symptoms that it detects well. `claims` are the claims that
     must hold, and `timed` has the fault families of those that depend on timing. `can_inject` tells whether a fault
     is possible with a number of nodes, and `refusal` gives the reason if it is not. `admits` tells whether the
-    caller has left open what a fault's options choose.
+    caller has left open what a fault's options choose. `has_capacity` and `of_overload` say what the plans must leave
+    to the search for a tipping point: the target's capacity, and its claims about a share.
     """
 
     target: PluginSpec
@@ -101,6 +107,8 @@ class SearchSpace:
     can_inject: Callable[[PluginSpec, int], bool] = field(default=lambda fault, nodes: True)
     refusal: Callable[[PluginSpec, int], str] = field(default=lambda fault, nodes: "")
     admits: Callable[[PluginSpec], bool] = field(default=lambda fault: True)
+    has_capacity: bool = False
+    of_overload: Sequence[Claim] = ()
 
     @property
     def runs_programs(self) -> bool:
@@ -139,7 +147,9 @@ def menu(
     """
     target: Target = make("targets", asked)
     own_offer = Offer.of(asked, target)
-    offer = replace(own_offer, claims=[only], trials=()) if only else own_offer
+    of_overload = [] if only else share_claims(own_offer.claims)
+    others = [claim for claim in own_offer.claims if claim not in of_overload]
+    offer = replace(own_offer, claims=[only], trials=()) if only else replace(own_offer, claims=others)
     cluster = cluster or PluginSpec(name=bounds.cluster)
     bounds = replace(bounds, workloads=tuple(map(offer.named, bounds.workloads)))
     if needed := offer.nodes_needed:
@@ -147,12 +157,15 @@ def menu(
     elif bounds.regions:
         usual = Plan.model_fields["nodes"].default
         bounds = replace(bounds, nodes=bounds.nodes or _regions.node_count(bounds.regions) or usual)
-    named = None if bounds.families is None else _expanded(bounds.families)
+    named = None if bounds.families is None else expanded_families(bounds.families)
     for workload in bounds.workloads:
         offer.require(workload, asked.name)
     missing = _missing(target, offer, cluster, named)
     if named and (impossible := [name for name in named if name in missing]):
         raise Unsupported(f"cluster {bounds.cluster} cannot inject {impossible[0]}: {missing[impossible[0]]}")
+    is_limited = not only and has_capacity(target, bounds.nodes)
+    if is_limited:
+        missing["limits"] = "it serves only as a trigger of overload"
     names = OfTarget(target).node_names or numbered(bounds.nodes or 0)
     system = system_of(target, names) if names else None
     if system:
@@ -163,7 +176,7 @@ def menu(
     promised = {name: [covered(one.nemeses, named or ()) for one in each] for name, each in claims.items()}
     regimes = {workload: found for workload, sets in promised.items() if (found := _regimes(sets, missing, named))}
     if not regimes:
-        raise UsageError(
+        raise NothingClaimed(
             f"{asked.name} has no claim for {', '.join(bounds.workloads) or 'any workload'} under "
             f"{', '.join(named or ()) or 'no faults'}: a campaign tests only what a target claims"
         )
@@ -193,7 +206,15 @@ def menu(
         large_values=[name for name in large_values.workloads_of(target) if name in regimes],
         can_inject=injectable,
         refusal=injectable.refusal,
+        has_capacity=is_limited,
+        of_overload=of_overload,
     )
+
+
+def has_capacity(target: Target, nodes: int | None) -> bool:
+    """Returns whether a target gives a capacity to one of its nodes."""
+    names = OfTarget(target).node_names or numbered(nodes or Plan.model_fields["nodes"].default)
+    return bool(capacity.of_nodes(system_of(target, names)))
 
 
 class _Injectable:
@@ -341,7 +362,7 @@ def _too_few_nodes(offer: Offer, system: System) -> dict[str, str]:
     return found
 
 
-def _expanded(named: Sequence[str]) -> tuple[str, ...] | None:
+def expanded_families(named: Sequence[str]) -> tuple[str, ...] | None:
     """Expands nemesis packages to their fault families. Returns None if all families are requested."""
     if ALL in named:
         return None

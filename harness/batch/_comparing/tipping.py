@@ -1,0 +1,49 @@
+"""The highest load that a contender with a capacity serves, and the highest from which it recovers."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from splitbrain.harness.batch._overload.readings import Gauge, Reading
+from splitbrain.harness.batch._overload.search import Search, Step
+from splitbrain.harness.batch._overload.subject import Subject, share_claims
+from splitbrain.harness.batch._overload.tipping_point import TippingPoint
+from splitbrain.harness.running._launch.run import launch
+from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.planning.plan import Plan
+
+FIELD = "overload"
+"""The field of a contender's figures that holds its `TippingPoint`."""
+
+
+def subject_of(plan: Plan) -> Subject | None:
+    """Returns what to search, if a contender has a capacity and its workload has a rate."""
+    experiment = resolve(plan)
+    subject = Subject(experiment, next(iter(share_claims(experiment.claims)), None))
+    return subject if subject.capacities and subject.has_rate else None
+
+
+def search(plan: Plan, tell: Callable[[tuple[str, float]], None]) -> TippingPoint:
+    """Executes the search for a plan that has a subject. Its runs are not saved."""
+
+    def execute(step: Step) -> Reading:
+        tell((f"{step.plan.workload.options['rate']:g} requests a second", 0.0))
+        with launch(resolve(step.plan)) as run:
+            return Gauge(run.experiment).seen(run.attempt())
+
+    subject = subject_of(plan)
+    assert subject is not None, "the caller has asked for the subject"
+    return Search(subject, execute).tipping_point()
+
+
+def table(targets: Mapping[str, Mapping[str, Any]]) -> list[list[str]]:
+    """Returns the headings and the rows of the table of loads, or no rows at all if no contender has a capacity."""
+    rows = []
+    for label, figures in targets.items():
+        if FIELD in figures:
+            found = TippingPoint.model_validate(figures[FIELD])
+            tipped = f"{found.trigger} at {found.tipped:g}/s" if found.tipped else ""
+            remark = "; ".join(filter(None, (tipped, found.gap))) or "no trigger"
+            rows.append([label, found.served_text, found.recovered_text, remark])
+    return [["target", "highest load served", "highest load recovered from", "tipped by"], *rows] if rows else []

@@ -1,0 +1,52 @@
+"""What the search learns from one run."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from splitbrain.harness.contracts.faults import load_end_ns, phases
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._overload import calm
+from splitbrain.harness.judging._overload.service import Interval, Service
+from splitbrain.harness.judging._overload.traffic import Traffic
+from splitbrain.harness.judging.answers import client_answers
+from splitbrain.harness.running._launch.run import Outcome
+from splitbrain.harness.running.planning._resolving.experiment import Experiment
+
+_TOLERATED = 0.01
+"""The share of the requests that a system may drop at a load that counts as served."""
+
+
+@dataclass(frozen=True, slots=True)
+class Reading:
+    """The result of a run.
+
+    Attributes:
+        verdict: Whether the system recovered from the trigger or, without one, served the load.
+        utilization: The share of the time for which the busiest node with a capacity was busy.
+        start_s: The time that the system took to start.
+    """
+
+    verdict: Verdict
+    utilization: float = 0.0
+    start_s: float = 0.0
+
+
+@dataclass(slots=True)
+class Gauge:
+    """The `Observer` of the search's runs."""
+
+    experiment: Experiment
+
+    def seen(self, outcome: Outcome) -> Reading:
+        history, epoch = outcome.history, outcome.folder.epoch()
+        if outcome.problem or history is None or epoch is None:
+            return Reading(Verdict.ERROR)
+        if self.experiment.nemeses:
+            return Reading(outcome.claims[0].verdict)
+        service, traffic = Service(client_answers(history)), Traffic.of(history)
+        load = Interval(phases(history)["load"].time, load_end_ns(history))
+        warm = calm.warmed_up(service, load)
+        is_served = service.served(warm) and not calm.overload(history, service, load, tolerated=_TOLERATED)
+        busy = [traffic.utilization(node, warm) for node in traffic.capacity] if traffic else []
+        return Reading(Verdict.PASS if is_served else Verdict.FAIL, max(busy, default=0), epoch.cluster_ns / 1e9)

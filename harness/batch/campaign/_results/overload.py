@@ -1,0 +1,67 @@
+"""The items `overload` and `amplification` of a campaign's JSON document."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from contextlib import suppress
+from math import sqrt
+from typing import Any
+
+from pydantic import ValidationError
+
+from splitbrain.harness.batch._overload.tipping_point import TippingPoint
+from splitbrain.harness.batch.campaign._recording.record import Record, Run
+from splitbrain.harness.judging._overload.amplification import Ratio
+from splitbrain.harness.judging._overload.causes import AMPLIFIED
+
+
+class _Stored(TippingPoint):
+    target: str
+    workload: str
+    claim: str
+    capacity: dict[str, float]
+
+
+def tipping_points(record: Record) -> list[dict[str, Any]]:
+    """Returns the latest result of the search for each claim."""
+    latest = {}
+    for line in record.profiles:
+        with suppress(ValidationError):
+            found = _Stored.model_validate(line.get("overload"))
+            latest[found.target, found.workload, found.claim] = found
+    return [found.model_dump() | {"text": found.sentence()} for found in latest.values()]
+
+
+def amplification(runs: Iterable[Run]) -> list[dict[str, Any]]:
+    """Returns the highest amplification on each dependency, the highest first.
+
+    A run is compared only with itself, because the mix of operations differs between runs.
+    """
+    highest: dict[tuple[str, str, str], dict[str, Any]] = {}
+    for run in runs:
+        calm = {(ratio.caller, ratio.callee): ratio for ratio in run.ratios if not ratio.family and ratio.sent}
+        for ratio in run.ratios:
+            if ratio.family and (usual := calm.get((ratio.caller, ratio.callee))):
+                item, key = _item(run, usual, ratio), (run.target, ratio.caller, ratio.callee)
+                highest[key] = max(highest.get(key, item), item, key=_rank)
+    return sorted(highest.values(), key=_rank, reverse=True)
+
+
+def _rank(item: dict[str, Any]) -> tuple[bool, float]:
+    return item["is_clear"], item["factor"]
+
+
+def _item(run: Run, usual: Ratio, worst: Ratio) -> dict[str, Any]:
+    before, during = usual.sent / usual.received, worst.sent / worst.received
+    factor = during / before
+    noise = 2 / sqrt(min(usual.received, usual.sent, worst.received))  # about two standard errors
+    is_clear = factor >= max(AMPLIFIED, 1 + noise)
+    text = f"{worst.caller} sent {worst.callee} {before:.1f} requests for each of its own, and "
+    if is_clear:
+        text += (
+            f"{during:.1f} under {worst.family}: {worst.callee} is at risk above {100 / factor:.0f} % of its capacity"
+        )
+    else:
+        text += f"at most {during:.1f} under faults"
+    about = {"target": run.target, "caller": worst.caller, "callee": worst.callee, "seed": run.seed}
+    return about | {"factor": round(factor, 2), "is_clear": is_clear, "text": text}
