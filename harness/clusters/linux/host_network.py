@@ -286,7 +286,8 @@ class HostNetwork:
 
         def probe(node: str) -> dict[str, float]:
             wait_ms = shape.delay_ms + shape.jitter_ms + self._distances.longest_round_trip_ms(node)
-            return echo.round_trips(self._nodes[node], self._peer_addresses(node), wait_ms / 1000 + PROBE_S)
+            peers, reorder = self._peer_addresses(node), self._combined(node).reorder
+            return echo.round_trips(self._nodes[node], peers, wait_ms / 1000 + PROBE_S, skipping=reorder)
 
         found = await self._each(senders, probe)
         return {node: result for node, result in found.items() if isinstance(result, dict)}
