@@ -17,6 +17,12 @@ from splitbrain.harness.contracts.system import System, SystemNode
 _NOWHERE = "splitbrain-nowhere"
 """A name that no container has. A link to it hides another name."""
 
+_IPV6 = {"net.ipv6.conf.default.disable_ipv6": "1", "net.ipv6.conf.lo.disable_ipv6": "0"}
+"""Leaves a node only `::1`. The rules match IPv4 addresses, so nodes must not reach each other over link-local IPv6.
+
+The engine applies these in any order, so `all` cannot be used. It disables IPv6 on a device that it has added earlier.
+"""
+
 
 def is_attached(node: SystemNode) -> bool:
     """Returns whether a node has its own device on the bridge."""
@@ -45,8 +51,7 @@ def settings(system: System, run: str, addresses: Mapping[str, str]) -> dict[str
         host_config = {
             "NetworkMode": names.network(run) if node.networks else "none",
             "ExtraHosts": [f"{host}:{address}" for host, address in hosts],
-            # The rules match IPv4 addresses, so nodes must not reach each other over link-local IPv6.
-            "Sysctls": {"net.ipv6.conf.all.disable_ipv6": "1"} if Path("/proc/sys/net/ipv6").exists() else {},
+            "Sysctls": dict(_IPV6) if Path("/proc/sys/net/ipv6").exists() else {},
         }
         found[node.name] = {"Hostname": node.names[0], "HostConfig": host_config}
         if node.networks:

@@ -118,11 +118,11 @@ def _configure(setting: Setting) -> None:
     if setting.links is None:
         return
     namespaces.set_host_name(setting.name)
-    for which in ("all", "default"):
+    for which, disabled in (("all", "1"), ("default", "1"), ("lo", "0")):
         # The rules match IPv4 addresses, so nodes must not reach each other over link-local IPv6.
         setting_file = Path(f"/proc/sys/net/ipv6/conf/{which}/disable_ipv6")
         if setting_file.exists():
-            setting_file.write_text("1", encoding="ascii")
+            setting_file.write_text(disabled, encoding="ascii")
     done = subprocess.run(
         ["ip", "-batch", "-"], input=setting.links, capture_output=True, text=True, timeout=10, check=False
     )

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 from docker_support import NODES, cluster, is_ahead, nothing, traces
 
-from splitbrain.harness.clusters.docker import DockerCluster, engine, image
+from splitbrain.harness.clusters.docker import DockerCluster, context, engine, image
 from splitbrain.harness.contracts.errors import ClusterError, NodeError, UsageError
 from splitbrain.harness.contracts.faults import Status
 from splitbrain.harness.contracts.target import CommandService, Daemon
@@ -178,3 +178,35 @@ def test_what_is_no_name_never_reaches_a_shell(name: str) -> None:
         image.of_packages([name], ["python3"])
     with pytest.raises(UsageError, match="is not a valid name of a program"):
         image.of_packages(["python3"], [f"/{name}"])
+
+
+@pytest.mark.docker
+@pytest.mark.skipif(not Path("/proc/sys/net/ipv6").exists(), reason="the kernel has no IPv6")
+def test_a_node_has_ipv6_only_on_loopback() -> None:
+    made = cluster(["n1"])
+
+    async def main() -> str:
+        await made.create(Programs())
+        return Path(f"/proc/{made.members['n1'].init}/net/if_inet6").read_text()
+
+    assert [line.split()[0] for line in made.run(main).splitlines()] == [f"{1:032}"]
+
+
+@pytest.mark.docker
+def test_a_base_like_the_official_python_image_gets_bytecode_and_debians_modules(tmp_path: Path) -> None:
+    official = "RUN rm -rf /usr/lib/python3*/json/__pycache__ && mkdir -p /usr/local/lib/python3.11/site-packages\n"
+    check = (
+        "RUN grep dist-packages /usr/local/lib/python3.11/site-packages/debian.pth"
+        " && python3 -c 'import json, os; os.stat(json.__cached__)'\n"
+    )
+    start = "ARG BASE\nFROM ${BASE}\nLABEL splitbrain=image\n"
+    recipes = [
+        image.Recipe(start + official, {}, {}, network=False),
+        image.of_packages(["python3-pysyncobj"], ["python3"]),
+        image.Recipe(context.dockerfile(), {"empty.py": b""}, {}, network=False),
+        image.Recipe(start + check, {}, {}, network=False),
+    ]
+    base = None
+    with engine.connected() as client:
+        for recipe in recipes:
+            base = image.ensure(client, recipe, base, tmp_path, threading.Event())
