@@ -2,22 +2,14 @@
 
 from __future__ import annotations
 
-import os
 import shutil
 from collections.abc import Sequence
 from contextlib import suppress
 
-from splitbrain.harness.images import tools
+from splitbrain.harness.images import _docker_command, tools
 from splitbrain.harness.images.tools import ToolError
 
 DOCKER, PODMAN = "docker", "podman"
-
-_BUILD_DEFAULTS = {
-    # An attestation has a timestamp. In the containerd image store, it gives an unchanged image a new ID.
-    "BUILDX_NO_DEFAULT_ATTESTATIONS": "1",
-    # Podman, which may be installed under the name `docker`, leaves HEALTHCHECK out of its default format.
-    "BUILDAH_FORMAT": "docker",
-}
 
 
 def installed() -> list[str]:
@@ -40,7 +32,7 @@ def build(arguments: Sequence[str]) -> None:
     """Builds an image with the first engine that is running. Raises `ToolError`."""
     *preferred, last = installed()
     engine = next(filter(_is_running, preferred), last)
-    tools.run([engine, "build", *arguments], env={**_BUILD_DEFAULTS, **os.environ})
+    _docker_command.run([engine, "build", *arguments])
 
 
 def _inspect(engine: str, name: str, template: str) -> str | None:

@@ -17,7 +17,7 @@ from pathlib import Path
 
 from splitbrain.harness.contracts._steps import step
 from splitbrain.harness.contracts.errors import HarnessError, UsageError
-from splitbrain.harness.images import _engines, archives, cache, tools
+from splitbrain.harness.images import _docker_command, _engines, archives, cache, tools
 from splitbrain.harness.images.tools import ToolError
 
 REPOSITORY = "splitbrain-service"
@@ -191,7 +191,7 @@ def _download(name: str) -> str:
     reasons: dict[str, object] = {}
     for engine in _engines.installed():
         try:
-            tools.run([engine, "pull", "--quiet", name])
+            _docker_command.run([engine, "pull", "--quiet", name])
             if image := _from_engine(engine, name):
                 return image
         except ToolError as problem:

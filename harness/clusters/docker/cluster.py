@@ -42,6 +42,7 @@ from splitbrain.harness.clusters.linux.disks.capability import OF_A_VOLUME
 from splitbrain.harness.clusters.linux.identity import Identity
 from splitbrain.harness.clusters.linux.programs import programs
 from splitbrain.harness.clusters.linux.work import to_its_end
+from splitbrain.harness.contracts import _placement
 from splitbrain.harness.contracts._abilities.volumes import Volumes
 from splitbrain.harness.contracts.cluster import CAPABILITIES, IMPAIRMENTS, Network, Processes
 from splitbrain.harness.contracts.errors import ClusterError, HarnessError, Unsupported, UsageError
@@ -314,7 +315,8 @@ class DockerCluster(AgentCluster):
             )
         if not Path("/sys/class/net", bridge).exists():
             raise ClusterError(
-                f"the Docker engine at {engine.endpoint()} created a network that is not visible on this machine"
+                f"the Docker engine at {engine.endpoint()} created a network that is not visible on this machine; "
+                + _placement.remedy(self.name)
             )
         return {name: by_node[self._system.network_owner(name).name] for name in by_node}
 

@@ -4,8 +4,8 @@ A controller that runs as root manipulates the containers' processes and bridges
 therefore run in the same pid and network namespaces as the controller. Any other controller injects faults through
 sidecar containers, but still reaches the nodes over the host's network.
 
-The containers of a remote engine, of Docker Desktop's virtual machine or of a rootless engine are unreachable. Such an
-engine is reported before the run starts.
+The containers of a remote engine, of Docker Desktop's virtual machine or of a rootless engine are unreachable. For
+the last two, `harness._launcher` moves the controller to the engine.
 """
 
 from __future__ import annotations
@@ -13,13 +13,13 @@ from __future__ import annotations
 import json
 import os
 import socket
-import struct
-import sys
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
-from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from splitbrain.harness.clusters.docker._access import contexts, location
+from splitbrain.harness.clusters.docker._access.location import UNIX
+from splitbrain.harness.contracts import _placement
 from splitbrain.harness.contracts.errors import ClusterError
 
 if TYPE_CHECKING:
@@ -32,28 +32,28 @@ that exceeds this timeout is hung."""
 ANSWER_TIMEOUT_S = 10
 """The timeout of the first request, which checks whether an engine is running."""
 
-_UNIX = "unix://"
-
 _REFUSED = "permission denied: run as root, join the group that owns its socket, or use --cluster sim"
 
 DEFAULT_ENDPOINT = "unix:///var/run/docker.sock"
 
 
 def endpoint() -> str:
-    """Returns the engine's address: DOCKER_HOST, or the default socket."""
-    return os.environ.get("DOCKER_HOST") or DEFAULT_ENDPOINT
+    """Returns the engine's address: DOCKER_HOST, the selected context, or the default. Raises `ClusterError`."""
+    return os.environ.get("DOCKER_HOST") or contexts.endpoint() or DEFAULT_ENDPOINT
 
 
 @contextmanager
 def connected() -> Iterator[APIClient]:
     """Yields an engine client that threads can share. Raises `ClusterError` if the engine does not respond."""
-    from docker import APIClient, errors
+    from docker import errors
+
+    from splitbrain.harness.clusters.docker._access.client import Client
 
     where = endpoint()
     try:
-        if where.startswith(_UNIX):
-            _peer(where.removeprefix(_UNIX))  # the client library leaks a socket if nothing is listening
-        client = APIClient(base_url=where, version="auto", timeout=ANSWER_TIMEOUT_S, num_pools=32)
+        if where.startswith(UNIX):
+            _knock(where.removeprefix(UNIX))  # the client library leaks a socket if nothing is listening
+        client = Client(base_url=where, version="auto", timeout=ANSWER_TIMEOUT_S, num_pools=32)
     except PermissionError as refused:
         raise ClusterError(f"Docker engine at {where}: {_REFUSED}") from refused
     except (errors.DockerException, OSError) as problem:
@@ -93,7 +93,7 @@ def upgraded(client: APIClient, path: str, body: Mapping[str, Any] | None = None
     connection = socket.socket(socket.AF_UNIX)
     try:
         connection.settimeout(TIMEOUT_S)
-        connection.connect(endpoint().removeprefix(_UNIX))
+        connection.connect(endpoint().removeprefix(UNIX))
         connection.sendall(header.encode() + content)
         answer = b""
         while not answer.endswith(b"\r\n\r\n"):
@@ -132,41 +132,27 @@ def image_id(client: APIClient, name: str) -> str | None:
 
 def problem() -> str | None:
     """Returns the reason why faults cannot be injected into containers on this machine, or None."""
-    if not sys.platform.startswith("linux"):
-        return "the docker cluster needs Linux: its faults work on the containers' processes from the host"
+    if reason := _placement.obstacle("docker"):
+        return reason
     try:
-        with connected() as client:
-            version = client.version().get("ApiVersion")
+        if not endpoint().startswith(UNIX):
+            return f"the Docker engine at {endpoint()} is on another machine: fault injection needs a local engine"
+        with connected() as client, explained("examining the engine"):
+            info = client.info()
     except ImportError as absent:
         return f"the Docker SDK for Python cannot be imported: {absent}"
     except ClusterError as unreachable:
         return str(unreachable)
-    if version is None:
-        return f"the server at {endpoint()} is not a Docker engine"
-    return _elsewhere()
-
-
-def _elsewhere() -> str | None:
-    if not endpoint().startswith(_UNIX):
-        return f"the Docker engine at {endpoint()} is on another machine: fault injection needs a local engine"
-    if os.geteuid() != 0:
-        return None  # only root can inspect the engine's namespaces, so the check happens when a network is created
-    pid = _peer(endpoint().removeprefix(_UNIX))
-    try:
-        same_network = Path(f"/proc/{pid}/ns/net").readlink() == Path("/proc/self/ns/net").readlink()
-        same_pids = pid > 0
-    except OSError:
-        same_network = same_pids = False
-    if not same_pids or not same_network:
-        return f"the Docker engine at {endpoint()} is in other namespaces (rootless, in a container or virtual machine)"
+    if location.is_elsewhere(endpoint(), info):
+        return (
+            f"the Docker engine at {endpoint()} is in other namespaces (rootless, in a container or virtual machine); "
+            + _placement.remedy("docker")
+        )
     return None
 
 
-def _peer(path: str) -> int:
-    """Returns the pid of the process that listens on a Unix socket, or 0 if that process is outside the current pid
-    namespace."""
+def _knock(path: str) -> None:
+    """Raises OSError unless a process listens on a Unix socket."""
     with socket.socket(socket.AF_UNIX) as connection:
-        connection.settimeout(5)
+        connection.settimeout(ANSWER_TIMEOUT_S)
         connection.connect(path)
-        raw = connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, struct.calcsize("3i"))
-    return int(struct.unpack("3i", raw)[0])

@@ -4,17 +4,17 @@ For a store on splitbrain's node runtime, the digest covers the base image, the 
 An image is therefore built once per version of the sources. For third-party programs, the digest covers the base image
 and the names of the Debian packages. Later runs therefore use the same package versions until the image is removed.
 
-The Dockerfiles avoid BuildKit syntax, so they work with the classic builder of any Docker version.
+splitbrain's own Dockerfiles avoid BuildKit syntax, so they work with the classic builder of any Docker version. A
+user's Dockerfile is built by the `docker` command.
 """
 
 from __future__ import annotations
 
-import io
 import json
 import re
 import threading
 import time
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import datetime
@@ -22,12 +22,15 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from splitbrain.harness.clusters.docker import base_image, context, engine
+from splitbrain.harness.clusters.docker._access import building
 from splitbrain.harness.clusters.docker.names import LABEL
 from splitbrain.harness.clusters.linux import ledger
 from splitbrain.harness.clusters.linux.programs import on_network
 from splitbrain.harness.contracts._steps import step
 from splitbrain.harness.contracts.errors import ClusterError, UsageError
 from splitbrain.harness.contracts.target import NodeService, Service
+from splitbrain.harness.images import _docker_command
+from splitbrain.harness.images.tools import ToolError
 
 if TYPE_CHECKING:
     from docker import APIClient
@@ -35,7 +38,6 @@ if TYPE_CHECKING:
 REPOSITORY = "splitbrain-node"
 
 _PREPARING = "preparing the nodes' image"
-_NOT_COPIED = b"Dockerfile\n.dockerignore\n"
 _PACKAGE = re.compile(r"[a-z0-9][a-z0-9+.-]+")
 _PROGRAM = re.compile(r"[\w.+-]+")
 
@@ -124,16 +126,12 @@ def base_of(client: APIClient, service: Service) -> str | None:
         return getattr(service, "image", None)
     name = f"{REPOSITORY}:own-{context.digest(str(file).encode())}"
     with step(f"building {file}"), ledger.locked("images"), engine.explained(f"building {file}"):
-        stream = client.build(
-            path=str(Path(file).parent),
-            dockerfile=Path(file).name,
-            tag=name,
-            labels={LABEL: "image"},
-            rm=True,
-            forcerm=True,
-        )
-        _finish(client, stream, f"building {file}")
-        _drop_nameless(client)  # earlier builds of this Dockerfile
+        options = ["--quiet", "--force-rm", f"--file={file}", f"--tag={name}", f"--label={LABEL}=image"]
+        try:
+            _docker_command.run(["docker", "build", *options, "--", str(Path(file).parent)])
+        except ToolError as problem:
+            raise ClusterError(f"building {file} failed: {problem}") from None
+        building.drop_nameless(client, "image")  # earlier builds of this Dockerfile
     return name
 
 
@@ -186,37 +184,18 @@ def _with_shell(client: APIClient, own: str, base: str) -> str:
 
 
 def _build(client: APIClient, name: str, base: str, recipe: Recipe) -> None:
-    files = {**recipe.files, "Dockerfile": recipe.dockerfile.encode(), ".dockerignore": _NOT_COPIED}
     with step("building the nodes' image"):
-        stream = client.build(
-            fileobj=io.BytesIO(context.archive(files)),
-            custom_context=True,
+        problem = building.build(
+            client,
+            recipe.dockerfile,
+            recipe.files,
             tag=name,
-            rm=True,
-            forcerm=True,
             buildargs={"BASE": base, **recipe.arguments},
             network_mode="default" if recipe.network else "none",
         )
-        _finish(client, stream, f"building the nodes' image on {base}")
-
-
-def _finish(client: APIClient, stream: Iterable[bytes], what: str) -> None:
-    """Consumes the build output. Raises `ClusterError` if the build failed."""
-    output: list[str] = []
-    problem = None
-    for line in stream:  # read to the end, or the connection stays open
-        for message in line.decode("utf-8", "replace").splitlines():
-            answer = json.loads(message) if message.strip() else {}
-            output.append(str(answer.get("stream", "")).rstrip())
-            problem = problem or engine.refusal(answer)
     if problem:
-        _drop_nameless(client)  # the layers of the steps that succeeded
-        last = "\n".join([line for line in output if line][-10:])
-        raise ClusterError(f"{what} failed: {problem}; the last lines were:\n{last}")
-
-
-def _drop_nameless(client: APIClient) -> None:
-    client.prune_images(filters={"dangling": True, "label": [f"{LABEL}=image"]})  # type: ignore[no-untyped-call]  # untyped in the stubs
+        building.drop_nameless(client, "image")
+        raise ClusterError(f"building the nodes' image on {base} failed: {problem}")
 
 
 def _drop_old(client: APIClient, current: str, base: str) -> None:

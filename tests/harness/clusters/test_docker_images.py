@@ -7,6 +7,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, cast
+from unittest.mock import Mock
 
 import pytest
 
@@ -47,28 +48,17 @@ def test_images_that_a_run_may_be_about_to_use_stay() -> None:
     assert len(busy) == 3 * image.KEPT
 
 
-class Builder:
-    """Notes what it is asked to build, and says what it is given."""
-
-    def __init__(self, *said: bytes) -> None:
-        self.said = said
-        self.asked: dict[str, Any] = {}
-
-    def build(self, **asked: Any) -> list[bytes]:
-        self.asked = asked
-        return list(self.said)
-
-    def prune_images(self, filters: Any) -> None:
-        """Nothing is left to remove."""
-
-
-def test_an_image_can_be_built_on_what_a_dockerfile_makes(tmp_path: Path) -> None:
+def test_a_users_dockerfile_is_built_by_the_docker_command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    docker = tmp_path / "docker"
+    docker.write_text(f'#!/bin/sh\necho "$@" >{tmp_path}/asked\n')
+    docker.chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path))
     service = CommandService(lambda node, addresses, data: [], (), (), dockerfile=str(tmp_path / "Dockerfile"))
-    builder = Builder(b'{"stream": "Successfully built"}\n')
-    base = image.base_of(cast("Any", builder), service)
-    assert base == builder.asked["tag"]
-    assert (builder.asked["path"], builder.asked["dockerfile"]) == (str(tmp_path), "Dockerfile")
-    refusing = Builder(b'{"stream": "Step 1"}\n{"errorDetail": {"message": "no make"}, "error": "no make"}\n')
-    with pytest.raises(ClusterError, match=r"(?s)building .*Dockerfile failed: no make.*Step 1"):
-        image.base_of(cast("Any", refusing), service)
-    assert image.base_of(cast("Any", builder), replace(service, dockerfile=None, image="mine:1")) == "mine:1"
+    base = image.base_of(Mock(), service)
+    assert {f"--tag={base}", f"--file={service.dockerfile}", str(tmp_path)} <= {
+        *(tmp_path / "asked").read_text().split()
+    }
+    docker.write_text("#!/bin/sh\necho no make >&2; exit 1\n")
+    with pytest.raises(ClusterError, match=r"building .*Dockerfile failed: no make"):
+        image.base_of(Mock(), service)
+    assert image.base_of(Mock(), replace(service, dockerfile=None, image="mine:1")) == "mine:1"

@@ -1,0 +1,28 @@
+"""An engine client that a stale credential program does not stop."""
+
+from __future__ import annotations
+
+import logging
+from typing import Any
+
+from docker import APIClient, errors
+from docker.credentials import StoreError
+
+_log = logging.getLogger(__name__)
+
+
+class Client(APIClient):
+    def pull(self, repository: str, *arguments: Any, **options: Any) -> Any:
+        """Pulls an image, anonymously if the credentials cannot be read. Most images are public."""
+        try:
+            return super().pull(repository, *arguments, **options)
+        except (errors.DockerException, StoreError) as problem:
+            cause = problem if isinstance(problem, StoreError) else problem.__context__
+            if not isinstance(cause, StoreError):
+                raise
+            _log.warning("note: pulling %s without a login, because a credential program failed: %s", repository, cause)
+        options["auth_config"] = {}
+        return super().pull(repository, *arguments, **options)
+
+    def _set_auth_headers(self, headers: dict[str, str]) -> None:
+        """Sends no credentials with a build, because its base is always local. The SDK would ask for all of them."""
