@@ -30,8 +30,8 @@ jobs:
       run:
         working-directory: {directory}
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v6
+      - uses: actions/setup-python@v6
         with: {{python-version: "3.12"}}
       - name: install splitbrain
         env:
@@ -42,7 +42,7 @@ jobs:
         run: sudo sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0
 {builds}\
       - run: splitbrain gate claims.yaml --budget 5m
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with: {{name: {name}, path: {runs}, if-no-files-found: ignore}}
 """

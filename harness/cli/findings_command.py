@@ -101,6 +101,7 @@ def _report(
     from splitbrain.harness.batch._shrink.scripting import scripted
     from splitbrain.harness.batch._shrink.tries import first_failing
     from splitbrain.harness.batch.campaign import write_up
+    from splitbrain.harness.cli._linux.stored_runs import announce_needs
     from splitbrain.harness.cli.explain_command import explained
     from splitbrain.harness.cli.shrink_command import REPEATS
     from splitbrain.harness.cli.shrink_progress import ShrinkProgress
@@ -114,6 +115,7 @@ def _report(
         folder = write_up.saved_run(finding, runs_root)
         if tries:
             plan, known = plan_file.read(folder), KnownFailure.of(folder, failure.claim, "shrink", failure.subject)
+            announce_needs(plan)
             known = replace(known, cause=failure.cause, anomaly=failure.anomaly)
             limits = shrink.Limits(
                 tries, budget_s, 1 if plan.cluster.name == "sim" else REPEATS, cpu_seconds=cpu_budget_s

@@ -8,6 +8,7 @@ import os
 import signal
 import sys
 import traceback
+from functools import partial
 from importlib import import_module
 from typing import Any, NoReturn
 
@@ -15,6 +16,7 @@ import click
 
 from splitbrain.harness import __version__
 from splitbrain.harness.cli import output
+from splitbrain.harness.cli._linux.starting import here_or_in_linux
 from splitbrain.harness.cli._options.repeated_options import refuse_conflicts
 from splitbrain.harness.cli._options.spellings import refuse_typographic_dashes, with_plain_integers
 from splitbrain.harness.clusters.linux.interruption import repeat_lost_interrupts
@@ -52,6 +54,7 @@ _GROUPS = {
     },
     "Maintain this machine": {
         "doctor": "Show which clusters and faults this machine supports.",
+        "linux": "Run a command, such as pytest, in a Linux container.",
         "clean": "Remove resources that crashed runs left on this machine.",
         "completion": "Print a script for shell completion.",
     },
@@ -59,7 +62,7 @@ _GROUPS = {
 
 _COMMANDS = [name for group in _GROUPS.values() for name in group]
 
-_PRIVATE_MODULES = {"docs": "_manual.docs_command"}
+_PRIVATE_MODULES = {"docs": "_manual.docs_command", "linux": "_linux.linux_command"}
 """The modules of commands that are in a private package. Any other command is in `NAME_command`."""
 
 _INTERRUPTED = 130
@@ -101,6 +104,13 @@ class _LazyGroup(click.Group):
         for title, commands in _GROUPS.items():
             with formatter.section(title):
                 formatter.write_dl([(name.ljust(width), summary) for name, summary in commands.items()])
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        ctx.meta["splitbrain.words"] = list(args)
+        return super().parse_args(ctx, args)
+
+    def invoke(self, ctx: click.Context) -> Any:
+        return here_or_in_linux(ctx.meta["splitbrain.words"], partial(super().invoke, ctx))
 
     def resolve_command(self, ctx: click.Context, args: list[str]) -> Any:
         """Looks up the subcommand, and rejects arguments that click would silently misinterpret."""

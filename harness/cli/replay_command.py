@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import shlex
+import shutil
 from collections.abc import Sequence
 from dataclasses import asdict, replace
 from pathlib import Path
@@ -102,9 +103,18 @@ def command(
 
 
 def _import(file: Path, runs_root: Path) -> RunFolder:
+    from splitbrain.harness.cli._linux.stored_runs import announce_needs
+    from splitbrain.harness.contracts._placement import Move
     from splitbrain.harness.running._replay import importing
+    from splitbrain.harness.running.planning import plan_file
 
     imported = importing.unpack(file, runs_root)
+    try:
+        with importing.as_recorded(imported.run):
+            announce_needs(plan_file.to_repeat(imported.run))
+    except Move:  # the container unpacks it again
+        shutil.rmtree(imported.run.path)
+        raise
     echo(f"unpacked {file} into {imported.run.path}", err=True)
     for path in imported.missing:
         echo(f"warning: the run used {path}, which is missing from both the exported file and this machine", err=True)

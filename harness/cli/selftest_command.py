@@ -93,8 +93,10 @@ def command(
     from splitbrain.harness.batch._workers.parallel import processors
     from splitbrain.harness.batch._workers.spending import perform_within
     from splitbrain.harness.cli.progress import Progress
-    from splitbrain.harness.contracts import plugins
+    from splitbrain.harness.contracts import _placement, plugins
 
+    if programs:
+        _placement.announce(_placement.Needs())
     began = time.monotonic()
     nodes = selftest.PROGRAMS if programs else selftest.OBJECTS
     if clean_seeds is None:

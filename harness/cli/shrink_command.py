@@ -70,6 +70,7 @@ def command(
     from splitbrain.harness.batch._shrink.scripting import scripted
     from splitbrain.harness.batch._shrink.tries import SHRUNK, first_failing, keep_shrunk
     from splitbrain.harness.cli import show
+    from splitbrain.harness.cli._linux.stored_runs import announce_needs
     from splitbrain.harness.cli.live import replay_for_messages
     from splitbrain.harness.cli.shrink_progress import ShrinkProgress
     from splitbrain.harness.contracts.errors import HarnessError, UsageError
@@ -77,6 +78,7 @@ def command(
 
     folder = RunFolder.find(run)
     plan, failure = shrinking.aim(folder, claim), KnownFailure.of(folder, claim, "shrink")
+    announce_needs(plan)
     is_real = plan.cluster.name != "sim"
     if repeat is not None and not is_real:
         raise UsageError(f"--repeat applies only to real clusters, but {run} is a simulated run")

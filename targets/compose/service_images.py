@@ -7,7 +7,8 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 
-from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts import _placement
+from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.images import cache, sources
 from splitbrain.harness.images.image import Image
 from splitbrain.targets.compose import references
@@ -22,6 +23,9 @@ def of(project: Project, replacements: Mapping[str, str], base: Path) -> dict[st
     `replacements` are relative to `base`. As in Compose, a service with both `build` and `image` is built only if that
     image is missing, and other services may use the result.
     """
+    _placement.announce(_placement.Needs(paths=frozenset(map(str, project.files))))
+    if reason := _placement.obstacle("sim"):  # other file systems lose owners, and the case of names
+        raise Unsupported(f"{project.files[0]} cannot be used here: {reason}")
     services, folder = project.content.services, project.files[0].parent
     instead = {name: sources.anchored(reference, base) for name, reference in replacements.items()}
     built: dict[str, str] = {}

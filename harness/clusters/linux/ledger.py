@@ -30,6 +30,8 @@ from splitbrain.harness.contracts.errors import ClusterError
 
 def _places() -> tuple[Path, Path]:
     user = os.geteuid()
+    if user == 0 and (shared := os.environ.get("_SPLITBRAIN_LEDGER")):  # a volume of the launcher's containers
+        return Path(shared, "ledger"), Path(shared, "scratch")
     if user == 0:
         return Path("/run/splitbrain"), Path("/var/lib/splitbrain")
     runtime = os.environ.get("XDG_RUNTIME_DIR", "")

@@ -35,6 +35,7 @@ from splitbrain.harness.clusters.linux.programs import check_on_host, not_instal
 from splitbrain.harness.clusters.linux.work import to_its_end
 from splitbrain.harness.clusters.process import topology
 from splitbrain.harness.clusters.process.launch import AgentProcess, end_orphan, environment
+from splitbrain.harness.contracts import _placement
 from splitbrain.harness.contracts.cluster import CAPABILITIES, Cluster
 from splitbrain.harness.contracts.errors import HarnessError, Unsupported
 from splitbrain.harness.contracts.service import CommandService, NodeService, Service, has_system, system_of
@@ -79,8 +80,8 @@ class NamespaceCluster(AgentCluster, Cluster):
     def probe(cls) -> Mapping[str, str | None]:
         """Detects capabilities by creating a temporary one-node cluster. Creating a cluster is the only reliable way to
         test whether namespaces are supported."""
-        if not sys.platform.startswith("linux"):
-            return dict.fromkeys(("available", *CAPABILITIES), "needs Linux")
+        if reason := _placement.obstacle(NAME):
+            return dict.fromkeys(("available", *CAPABILITIES), reason)
         trial = cls(["n1"], None, "probe")  # type: ignore[arg-type]  # the random streams are unused
         try:
             powers: Mapping[str, str | None] = trial._build({"n1": []}, speaks=False, probe=True)["powers"]

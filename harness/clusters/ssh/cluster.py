@@ -34,7 +34,6 @@ from splitbrain.harness.clusters.linux.agent.proxies import (
 from splitbrain.harness.clusters.linux.agent.remote import Agent
 from splitbrain.harness.clusters.linux.dialing import dial
 from splitbrain.harness.clusters.linux.fanout import SpreadNetwork
-from splitbrain.harness.clusters.linux.identity import Identity
 from splitbrain.harness.clusters.linux.per_node_agents import (
     SpreadClocks,
     SpreadDisks,
@@ -217,7 +216,6 @@ class SshCluster(AgentCluster):
                     "addresses": self._addresses,
                     "names": system.host_names(),
                     "start_timeout_s": system.node(node).start_timeout_s,
-                    "controller": str(Identity.own()),
                     "daemons": [asdict(daemon) for daemon in daemons],
                     "speaks": command is None,
                     "programs": list(command.programs) if command else [],

@@ -35,7 +35,7 @@ from splitbrain.harness.clusters.supervised.network import Network
 from splitbrain.harness.clusters.supervised.nodes import HARNESS, Node
 from splitbrain.harness.clusters.supervised.processes import Processes
 from splitbrain.harness.clusters.supervised.view import View, is_native
-from splitbrain.harness.contracts import dependencies
+from splitbrain.harness.contracts import _placement, dependencies
 from splitbrain.harness.contracts._abilities.clocks import CLOCK_RATE
 from splitbrain.harness.contracts._abilities.volumes import Volumes
 from splitbrain.harness.contracts.cluster import CAPABILITIES, IMPAIRMENTS, Cluster, Connection
@@ -325,6 +325,10 @@ def _path(target: Deployable) -> str:
     found = {program: shutil.which(program) or shutil.which(program, path=PATH) for program in service.programs}
     if missing := [program for program, place in found.items() if place is None]:
         problem = not_installed(target.name, missing, service.packages)
+        if _placement.is_launched():
+            raise Unsupported(
+                f"{problem}; add it to the Linux container with the setting `packages` (docs/platforms.md)"
+            )
         raise Unsupported(f"{problem}; alternatively, use --cluster docker")
     usual = PATH.split(":")
     own = dict.fromkeys(str(Path(place).parent) for place in found.values() if place)
@@ -334,6 +338,8 @@ def _path(target: Deployable) -> str:
 def _unavailable_reason() -> str | None:
     """Returns why this machine cannot simulate real programs, with a suggested alternative. Returns None if simulation
     works."""
+    if reason := _placement.obstacle("sim"):
+        return reason
     why = machine.support().refusal
     return f"{why}; {INSTEAD}" if why else None
 

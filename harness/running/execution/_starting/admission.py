@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from splitbrain.harness.contracts import _placement
 from splitbrain.harness.contracts._abilities.clocks import CLOCK_RATE
 from splitbrain.harness.contracts._layout import DelaysLinks
 from splitbrain.harness.contracts._load.command_suite import HasCommandSuite
@@ -11,6 +12,7 @@ from splitbrain.harness.contracts.faults.description import STOPPING, Effect, de
 from splitbrain.harness.contracts.nemesis import AlwaysSkipped, ChecksNodes, Nemesis
 from splitbrain.harness.running.execution._loads.clients import load_class
 from splitbrain.harness.running.planning._resolving.blame import about
+from splitbrain.harness.running.planning._resolving.clusters import linux_needs
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning.plan import Plan
 
@@ -53,11 +55,19 @@ def _check_nemesis(nemesis: Nemesis, plan: Plan) -> None:
         )
 
 
+def _check_place(experiment: Experiment) -> None:
+    if needs := linux_needs(experiment.plan.cluster.name, experiment.cluster_class, experiment.target):
+        _placement.announce(needs)
+        if reason := _placement.obstacle(needs.cluster):
+            raise Unsupported(f"cluster {needs.cluster} cannot be used here: {reason}")
+
+
 def admit(experiment: Experiment) -> None:
     """Checks that this machine can execute the experiment.
 
     Raises `Unsupported` if a cluster capability is missing, and `UsageError` if a referenced secret is missing.
     """
+    _check_place(experiment)
     experiment.confidential.require()
     check_nodes(experiment)
     if isinstance(experiment.target, HasCommandSuite):

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from typing import Any
 
-from splitbrain.harness.contracts import plugins
-from splitbrain.harness.contracts.cluster import Cluster, HasKinds
+from splitbrain.harness.contracts import _placement, plugins
+from splitbrain.harness.contracts.cluster import Cluster, HasKinds, SupervisedCluster
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
+from splitbrain.harness.contracts.optional_attributes import OfTarget
+from splitbrain.harness.contracts.service import CommandService, system_of
 from splitbrain.harness.contracts.suggestions import listed
 from splitbrain.harness.contracts.target import LineService, Target
 from splitbrain.harness.running.planning.plan import PluginSpec
@@ -30,10 +32,24 @@ def cluster_class(part: PluginSpec, target: Target) -> type[Cluster]:
     service = getattr(target, "service", None)
     if isinstance(service, LineService) and not service.argv[0]:
         raise UsageError(f"{target.name} needs a program: splitbrain maelstrom test -w echo --bin PROGRAM")
-    if isinstance(loaded, HasKinds):
-        return loaded.kind_for(target, part.options)
-    found: type[Cluster] = loaded
+    found: type[Cluster] = loaded.kind_for(target, part.options) if isinstance(loaded, HasKinds) else loaded
+    if needs := linux_needs(part.name, found, target):
+        _placement.announce(needs, only_to_run=True)
     return found
+
+
+def linux_needs(name: str, cluster: type[Cluster], target: Target) -> _placement.Needs | None:
+    """Returns what a Linux container would need to run a target on a cluster, or None if any system can run it."""
+    if name not in _placement.CLUSTERS or (name == "sim" and not issubclass(cluster, SupervisedCluster)):
+        return None
+    service = getattr(target, "service", None)
+    if not isinstance(service, CommandService):
+        return _placement.Needs(name)
+    packages = () if name == "docker" else service.packages
+    names = OfTarget(target).node_names
+    containers = [node.container for node in system_of(target, names).nodes if node.container] if names else []
+    paths = [mount.source for container in containers for mount in container.mounts if mount.source]
+    return _placement.Needs(name, frozenset(packages), frozenset(paths))
 
 
 def clusters_of(target: Target) -> list[str]:
