@@ -68,7 +68,7 @@ runs:
         splitbrain gate "${words[@]}"
     - name: keep
       if: always() && steps.gate.outcome != 'skipped'
-      uses: actions/upload-artifact@v4
+      uses: actions/upload-artifact@v7
       with:
         name: ${{ inputs.artifact || steps.gate.outputs.artifact }}
         # Runs hold no secrets, but snapshots and the files of imported runs do.

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import fcntl
 import gc
+import os
 import signal
+import sys
 from collections.abc import Iterator
 from contextlib import suppress
 
@@ -20,6 +22,13 @@ hypothesis.settings.register_profile(
     "seeded", derandomize=True, deadline=None, suppress_health_check=[hypothesis.HealthCheck.too_slow]
 )
 hypothesis.settings.load_profile("seeded")
+
+# No test builds the launcher's image by accident.
+os.environ["SPLITBRAIN_LINUX"] = "never"
+
+if sys.platform != "linux":
+    # The subjects of these tests run only on Linux. Single tests elsewhere have the marker `linux`.
+    collect_ignore = ["containers", "harness/clusters/linux", "harness/images"]
 
 
 @pytest.fixture(autouse=True, scope="session")

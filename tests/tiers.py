@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
+import sys
 from collections.abc import Iterator
 from functools import cache
 from importlib import import_module
@@ -101,10 +102,22 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
             unavailable(reason)
 
 
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(item: pytest.Item) -> Iterator[None]:
+    """On macOS, skips a test that fails because splitbrain refuses to do something without Linux."""
+    report = yield
+    if sys.platform != "linux" and report.failed and "cannot be used here: it needs Linux" in report.longreprtext:
+        report.outcome = "skipped"
+        report.longrepr = (str(item.path), item.location[1], "Skipped: needs Linux")
+    return report
+
+
 @cache
 def _obstacle(marker: str) -> str | None:
     """Returns why this machine cannot run tests with this marker, or None if it can."""
     match marker:
+        case "linux" if sys.platform != "linux":
+            return "needs Linux"
         case "browser" if not shutil.which("chromium"):
             return "not installed: chromium"
         case "ray" if not find_spec("ray"):

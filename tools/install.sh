@@ -9,6 +9,7 @@ if ! [ -x "$venv/bin/maturin" ]; then
     "$venv/bin/python" -m pip install --quiet --disable-pip-version-check 'maturin>=1.9,<2'
 fi
 echo "building the Rust core: 2 to 6 minutes on two cores ..." >&2
+unset CONDA_PREFIX # maturin refuses to choose between two environments
 VIRTUAL_ENV=$(cd "$venv" && pwd) "$venv/bin/maturin" develop --release
 # Simulated programs cannot write bytecode, so each would compile these modules again.
 "$venv/bin/python" -m compileall -q harness checkers workloads nemeses targets reports src/splitbrain

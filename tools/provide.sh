@@ -56,6 +56,7 @@ CONDA_PACKAGES='
 mongod mongodb=4.2.10
 docker-compose docker-compose
 dotnet dotnet
+actionlint actionlint
 '
 case " $* " in *" --long "*)
     PACKAGES="$PACKAGES

@@ -8,7 +8,7 @@ python=$1
 what=$2
 checkout=$(cd "$(dirname "$0")/.." && pwd)
 if [ -e "$what" ]; then what=$(cd "$(dirname "$what")" && pwd)/$(basename "$what"); fi
-place=$(mktemp -d)
+place=$(mktemp -d "${TMPDIR:-/tmp}/splitbrain.XXXXXX")
 trap 'rm -rf "$place"' EXIT
 trap 'exit 1' INT TERM
 "$python" -m venv "$place/venv"
@@ -31,16 +31,22 @@ pytest -q store.claims.yaml
 python -c 'from splitbrain import Node; import harness.node; assert harness.node.Node is Node'
 splitbrain docs gate >gate.md
 grep -q "The gate" gate.md
+python -c 'from splitbrain.harness._launcher.image.installation import core_source; core_source()["python/src/lib.rs"]'
+
+launcher=
+if [ "$(uname)" != Linux ]; then
+    docker version >/dev/null 2>&1 || { echo "skipping the rest, which needs Linux or a Docker engine"; exit 0; }
+    launcher="splitbrain linux"
+fi
 [ "${3:-}" = --without-readme ] || python -B "$checkout/tests/docs/readme_examples.py"
 
 # A scenario, in a project outside the checkout. root runs it as another user, if that user may run this Python.
-if [ "$(uname -sm)" = "Linux x86_64" ]; then
-    mkdir "$place/project"
-    cat >project/web.yaml <<'TARGET'
+mkdir "$place/project"
+cat >project/web.yaml <<'TARGET'
 roles:
   web: {command: python -m http.server 8080, port: 8080}
 TARGET
-    cat >project/test_web.py <<'TEST'
+cat >project/test_web.py <<'TEST'
 import time
 
 import pytest
@@ -56,6 +62,9 @@ def test_the_server_is_back_after_an_hour(system):
     system["web"].start()
     assert requests.get("http://web:8080/", timeout=2).ok
 TEST
+if [ -n "$launcher" ]; then
+    (cd project && $launcher pytest -q)
+else
     as_user=
     if [ "$(id -u)" -eq 0 ]; then
         chmod a+rx "$place" && chown -R nobody project
@@ -67,7 +76,7 @@ TEST
 fi
 
 # The example of docs/guide.md. Its images are assembled from this machine's Redis and Python.
-if [ "$(uname -sm)" = "Linux x86_64" ] && { command -v redis-server >/dev/null || [ -n "${SPLITBRAIN_TEST_STRICT:-}" ]; }; then
+if [ -z "$launcher" ] && { command -v redis-server >/dev/null || [ -n "${SPLITBRAIN_TEST_STRICT:-}" ]; }; then
     (cd "$checkout" && python -B -m tests.docs.guide_example "$place/orders")
     cd orders
     export XDG_CACHE_HOME="$place/cache"
@@ -75,5 +84,5 @@ if [ "$(uname -sm)" = "Linux x86_64" ] && { command -v redis-server >/dev/null |
     splitbrain run fault-test.yaml --nemesis kill@db --interval 1s --time 5s --seed 1 >failed.txt && exit 1 || [ $? -eq 1 ]
     grep "accepted but never shipped" failed.txt
 else
-    echo "skipping the guide's example, which needs redis-server on x86-64 Linux"
+    echo "skipping the guide's example, which needs redis-server on Linux"
 fi

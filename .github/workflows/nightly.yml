@@ -12,7 +12,7 @@ jobs:
     outputs:
       numbers: ${{ steps.list.outputs.numbers }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - id: list
         run: |
           numbers=$(python3 -m tools.suite.shards)
@@ -29,10 +29,10 @@ jobs:
     env:
       SHARD: ${{ matrix.shard }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - uses: ./.github/actions/job
         with: {name: long}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with: {name: "long-${{ matrix.shard }}", path: .test-results/, include-hidden-files: true}
 
@@ -48,8 +48,21 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v6
+      - uses: actions/setup-python@v6
         with: {python-version: "${{ matrix.python }}"}
       - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=${{ matrix.namespaces && '0' || '1' }}
       - run: make test
+
+  # The README on a Mac, with an image that is compiled from source. Only the Intel runners can start virtual machines.
+  mac:
+    runs-on: macos-15-intel
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/setup-python@v6
+        with: {python-version: "3.13"}
+      - run: brew install colima docker && colima start --cpu 3 --memory 8
+      - run: make wheel
+      # Colima shares only the home directory.
+      - run: TMPDIR=$RUNNER_TEMP tools/try-install.sh python3 dist/*.whl

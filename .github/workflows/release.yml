@@ -19,32 +19,35 @@ jobs:
           - {runner: macos-latest, target: aarch64}
     runs-on: ${{ matrix.runner }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - uses: PyO3/maturin-action@v1
         with:
           target: ${{ matrix.target }}
           manylinux: "2_28"
           args: --release --out dist
-      - uses: actions/setup-python@v5
+      - uses: actions/setup-python@v6
         with:
           python-version: |
             3.11
             3.12
             3.13
-      - run: for python in python3.11 python3.12 python3.13; do tools/try-install.sh "$python" dist/*.whl; done
-      - uses: actions/upload-artifact@v4
+      - if: runner.os == 'Linux'
+        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      - run: tools/try-wheel.sh
+      - uses: actions/upload-artifact@v7
         with: {name: "wheel-${{ matrix.runner }}", path: dist/}
 
   source:
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - uses: PyO3/maturin-action@v1
         with: {command: sdist, args: --out dist}
-      - uses: actions/setup-python@v5
+      - uses: actions/setup-python@v6
         with: {python-version: "3.12"}
+      - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: tools/try-install.sh python3 dist/*.tar.gz
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with: {name: source, path: dist/}
 
   publish:
@@ -54,7 +57,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with: {path: dist, merge-multiple: true}
       - run: gh release create "$TAG" dist/* --repo "$GITHUB_REPOSITORY" --title "$TAG" --generate-notes
         env: {GH_TOKEN: "${{ github.token }}", TAG: "${{ github.ref_name }}"}

@@ -11,6 +11,9 @@ from typing import Any
 import pytest
 import yaml
 
+from splitbrain.harness.cli import ci_job
+from tests.tiers import needs
+
 ROOT = Path(__file__).parents[2]
 
 
@@ -118,3 +121,12 @@ def test_the_linter_checks_target_files_and_plans_as_what_they_are(splitbrain: A
 def test_lint_recognizes_a_plan_in_a_markdown_fence(splitbrain, tmp_path):
     (tmp_path / "plan.yaml").write_text("```yaml\ntarget: raft\ntime: 5s\n```\n")
     assert splitbrain("lint", str(tmp_path / "plan.yaml")).stdout == "no mistakes\n"
+
+
+@needs("actionlint")
+def test_actionlint_accepts_our_workflows_and_those_that_users_get(tmp_path: Path) -> None:
+    ci_job.write(tmp_path, ["make"])
+    files = [file for top in (ROOT, ROOT / "examples/ci", tmp_path) for file in top.glob(".github/workflows/*.yml")]
+    assert len(files) >= 5
+    done = subprocess.run(["actionlint", "-shellcheck=", *files], cwd=ROOT, capture_output=True, text=True, timeout=120)
+    assert done.returncode == 0, done.stdout + done.stderr

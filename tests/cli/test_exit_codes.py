@@ -37,6 +37,8 @@ SURROUNDINGS = {
 
 def shell(splitbrain: Splitbrain, script: str, *words: str, **environment: str) -> subprocess.CompletedProcess[str]:
     """Runs `splitbrain` with these words as "$@" of a script; a pipeline's code is that of splitbrain."""
+    if sys.platform != "linux" and ("/dev/full" in script or "setsid" in script):
+        pytest.skip("needs Linux")
     for name, events in HISTORIES.items():
         (splitbrain.folder / f"{name}.jsonl").write_text(events)
     return subprocess.run(
@@ -102,6 +104,7 @@ def test_what_ascii_lacks_is_written_in_other_words(splitbrain: Splitbrain) -> N
 
 
 @pytest.mark.parametrize("history, code", [("broken", 1), ("holds", 4)])
+@pytest.mark.linux
 def test_a_report_that_cannot_be_written_is_named_and_costs_no_verdict(
     splitbrain: Splitbrain, history: str, code: int
 ) -> None:

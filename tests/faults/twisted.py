@@ -64,7 +64,7 @@ class Twisted(Node):
         if self.noise > 1 and self.name == "n1":
             for _ in range(self.noise):
                 sys.stderr.write("." * MB + "\n")
-        score = Path("/proc/self/oom_score_adj").read_text(encoding="ascii").strip()
+        score = Path("/proc/self/oom_score_adj").read_text(encoding="ascii").strip() if sys.platform == "linux" else 0
         self.last_words = f"{LAST_WORDS}, of one that goes at {score}"
 
     def on_read(self, source: str, body: Body) -> Any:

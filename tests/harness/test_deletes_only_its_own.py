@@ -100,6 +100,7 @@ def test_only_marked_folders_of_dead_local_runs_are_swept(temporary: Path, monke
 
 
 @pytest.mark.usefixtures("own_ledger")
+@pytest.mark.linux
 def test_a_runtime_directory_that_holds_a_users_folder_named_splitbrain() -> None:
     files = [users_file(ledger.ROOT / name) for name in ("docs", "0123456789", "sim-0000")]
     (ledger.ROOT / "empty").mkdir()
@@ -114,6 +115,7 @@ def test_a_runtime_directory_that_holds_a_users_folder_named_splitbrain() -> Non
 
 
 @pytest.mark.usefixtures("own_ledger")
+@pytest.mark.linux
 def test_a_link_in_place_of_the_scratch_directory_is_not_followed(tmp_path: Path) -> None:
     file = users_file(tmp_path / "elsewhere" / "sim-0000")
     ledger.SCRATCH.symlink_to(tmp_path / "elsewhere")

@@ -5,7 +5,7 @@ inputs:
 runs:
   using: composite
   steps:
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@v3
       with: {init-shell: none}
     # Ubuntu restricts unprivileged user namespaces, which the tests of runs without root need.
     - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
@@ -15,7 +15,7 @@ runs:
       shell: bash
     - uses: Swatinem/rust-cache@v2
       with: {workspaces: core, shared-key: "${{ inputs.name }}"}
-    - uses: actions/cache@v4
+    - uses: actions/cache@v5
       with:
         path: |
           ${{ runner.temp }}/pip

@@ -261,6 +261,7 @@ def test_wrong_options_are_refused(options: dict[str, Any], why: str) -> None:
         ProgramsCluster(nodes=NODES, streams=Streams(1), run_id="run", **options)
 
 
+@pytest.mark.linux
 def test_runs_that_follow_one_another_have_one_path() -> None:
     with folder.taken() as first, folder.taken() as second:
         (first / "n1").mkdir()

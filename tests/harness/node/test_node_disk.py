@@ -52,6 +52,7 @@ def _outcome(disk: Any, operation: str, arguments: list[Any]) -> type[BaseExcept
     return None
 
 
+@pytest.mark.linux
 def test_sync_reaches_the_file_and_the_folder_that_names_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     synced: list[str] = []
     fsync = os.fsync

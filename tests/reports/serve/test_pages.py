@@ -249,6 +249,7 @@ def test_an_end_does_not_wait_for_who_does_not_read(tmp_path: Path) -> None:
 
 
 @pytest.mark.spawned_workers
+@pytest.mark.linux
 def test_a_worker_ends_with_the_server(root: Path) -> None:
     with Server(root) as server:
         server.post(f"{RUN}/check")

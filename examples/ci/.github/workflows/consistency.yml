@@ -2,13 +2,14 @@ name: consistency
 on: [push, pull_request]
 permissions:
   contents: read
+  actions: read            # for uploading SARIF from a private repository
   security-events: write   # for the alerts in the Security tab
 jobs:
   gate:
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v6
+      - uses: actions/setup-python@v6
         with: {python-version: "3.12"}
       - run: pip install .
       - name: fetch splitbrain and its action
@@ -18,6 +19,8 @@ jobs:
         run: git clone --depth 1 -- "${REPOSITORY:?set the repository variable or secret SPLITBRAIN_REPOSITORY}" .splitbrain
       - uses: ./.splitbrain
         with: {claims: claims.yaml, budget: 5m}
+      # A private repository accepts SARIF only with GitHub Code Security. If it has that, set the variable UPLOAD_SARIF.
       - uses: github/codeql-action/upload-sarif@v4
-        if: always()
+        if: always() && hashFiles('splitbrain.sarif') != '' && (!github.event.repository.private || vars.UPLOAD_SARIF)
+        continue-on-error: true   # only the gate decides the job
         with: {sarif_file: splitbrain.sarif}
