@@ -62,8 +62,6 @@ class _OnRequests(OnDependencies):
 
     Args:
         interval: the usual time between two hits, such as `500ms`.
-        callers: the roles or nodes that open the connections, or `clients` for the workload's clients; by default, any
-            node.
         request: the name of the only kind of request to hit, as a run reports it; by default, all kinds.
         containing: a text that a request, or its prepared statement, must contain.
         tried: the `request_kinds` of earlier runs. The pairs that they tried least are hit first.

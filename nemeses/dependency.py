@@ -12,42 +12,45 @@ from dataclasses import replace
 from typing import Any, ClassVar
 
 from splitbrain.harness.contracts import dependencies, options
+from splitbrain.harness.contracts._draws.clients import CLIENTS_OF
 from splitbrain.harness.contracts.cluster import Cluster
-from splitbrain.harness.contracts.dependencies import DISRUPTIONS, Disruption, DisruptsDependencies
+from splitbrain.harness.contracts.dependencies import CLIENTS, DISRUPTIONS, Disruption, DisruptsDependencies
+from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection
 from splitbrain.harness.contracts.nemesis import FaultImpact
+from splitbrain.harness.contracts.system import System
+from splitbrain.nemeses._connections.behaviours import BEHAVIOURS, fields_of
 from splitbrain.nemeses.endpoints import LINKS, OnDependencies, links_of, pick
 from splitbrain.nemeses.victims import SEED_BITS
 
 _USUAL = ("delay", "stall", "reset", "vanish", "vanish-caller")
-_CUTTING = ("stall", "reset")
 _DELAY_MS_MIN, _DELAY_MS_MAX = 50, 5000
-
-_ACTIONS = {
-    "delay": "Delay the connections from {callers} to {callees} by {delay_ms} ms in each direction",
-    "stall": "Stall the connections from {callers} to {callees}",
-    "reset": "Reset the connections from {callers} to {callees}",
-    "vanish": "Make {callees} vanish from the open connections from {callers}, without closing them",
-    "vanish-caller": "Make {callers} vanish from the open connections to {callees}, without closing them",
-    "dns": "Fail the DNS lookups of {callees} by {callers}",
-    "dns-timeout": "Leave the DNS lookups of {callees} by {callers} unanswered",
-}
 
 
 class Dependency(OnDependencies):
     """Faults on one dependency: the connections from some nodes to others are slow, stall, break or cannot be opened.
 
     A fault affects all the nodes that `callers` and `callees` name. For an option that is not set, it picks one node
-    that has such connections.
+    that has such connections. The connections of `clients` are affected at all callees.
 
     Args:
-        behaviours: one or more of `delay`, `stall`, `reset`, `vanish` (the callee forgets the open connections without
-            closing them), `vanish-caller`, `dns` (lookups of the callee fail) and `dns-timeout`, from which each fault
-            picks one; by default, all but the last two.
+        behaviours: the kinds of fault, from which each fault picks one. The default is `delay`, `stall`, `reset`,
+            `vanish` (the callee forgets the open connections without closing them) and `vanish-caller`. The others are
+            `cut` (no packet arrives), `refuse`, `loss`, `rate`, `slice` (data arrives in pieces), `truncate`
+            (connections end early), `slow-close`, `dns` (lookups of the callee fail) and `dns-timeout`.
         delay: latency added in each direction, such as `500ms`; by default, each fault picks one from 50 ms to 5 s.
+            Also the pause before each piece of `slice` (1 ms by default), and before the end of a connection under
+            `slow-close` (1 s) or `truncate` (none).
+        jitter: maximum variation of the latency, such as `10ms`; none by default.
+        loss: probability that `loss` loses a packet; `20%` by default.
+        rate: bandwidth of each connection under `rate`; `1mbit` by default.
+        size: the bytes in each piece of `slice`, or those that `truncate` lets through, such as `4KB`; 1 by default.
+        direction: `requests`, `replies` or `both`. The default is `both` for `delay`, `loss` and `rate`, and `replies`
+            for `slice`, `truncate` and `slow-close`. The other behaviours have no direction.
     """
 
     family: ClassVar[str] = "dependency"
+    allows_clients: ClassVar[bool] = True
     description = FaultDescription(
         {Effect.DEGRADES},
         "Disrupt the connections from {callers} to {callees}",
@@ -65,6 +68,11 @@ class Dependency(OnDependencies):
         callees: Any = None,
         behaviours: Any = None,
         delay: float | str | None = None,
+        jitter: float | str | None = None,
+        loss: float | str | None = None,
+        rate: str | None = None,
+        size: int | str | None = None,
+        direction: str | None = None,
     ) -> None:
         super().__init__(interval=interval, callers=callers, callees=callees)
         own = self.family
@@ -73,6 +81,19 @@ class Dependency(OnDependencies):
         )
         self.needs = frozenset(DISRUPTIONS[kind].capability for kind in self.kinds)
         self.delay_s = None if delay is None else options.duration(own, "delay", delay, min_s=0.001, max_s=60)
+        self._fields = fields_of(own, self.kinds, jitter=jitter, loss=loss, rate=rate, size=size, direction=direction)
+        if self.delay_s:
+            self._fields["delay_ms"] = round(self.delay_s * 1000)
+
+    def meet_system(self, system: System) -> None:
+        """Resolves the names in the options. A role or node that is called `clients` keeps its name."""
+        super().meet_system(system)
+        if system.select([CLIENTS]):
+            self._clients = ()
+        if self._clients and "dns" in self.needs:
+            raise UsageError(f"{self.family}: the DNS faults affect only the lookups of nodes, not those of `clients`")
+        if self._clients:
+            self.needs |= {CLIENTS}
 
     def draw(self, random: _random.Random) -> Mapping[str, Any]:
         """Returns the random parameters of one fault: `kind`, `seed` and, for a delay, `delay_ms`."""
@@ -83,12 +104,17 @@ class Dependency(OnDependencies):
 
     def describe(self, draw: Mapping[str, Any]) -> FaultDescription:
         kind = draw["kind"]
-        effects = {Effect.CUTS if kind in _CUTTING else Effect.DEGRADES}
-        return replace(self.description, effects=effects, action=_ACTIONS[kind], counter=DISRUPTIONS[kind].counter)
+        effects = {Effect.CUTS if BEHAVIOURS[kind].cuts else Effect.DEGRADES}
+        action = BEHAVIOURS[kind].action
+        if kind == "delay" and self._parameters(draw)["direction"] == "both":
+            action += " in each direction"
+        return replace(self.description, effects=effects, action=action, counter=DISRUPTIONS[kind].counter)
 
     async def choose(self, cluster: Cluster, draw: Mapping[str, Any]) -> Mapping[str, Any]:
         """Selects the fault's dependencies, preferring those that are in use."""
         candidates = self.candidates(cluster.nodes)
+        if self._clients:
+            return {LINKS: candidates}
         in_use = () if self.callers and self.callees else await _network(cluster).dependencies()
         caller, callee = pick(candidates, in_use, draw["seed"])
         return {
@@ -96,30 +122,38 @@ class Dependency(OnDependencies):
         }
 
     def toll(self, nodes: Sequence[str], draw: Mapping[str, Any]) -> FaultImpact:
-        """Counts a stalled or reset dependency as a cut link."""
+        """Counts a dependency between nodes that carries no data as a cut link."""
         drops: dict[str, list[str]] = {}
-        for caller, callee in links_of(draw) if draw["kind"] in _CUTTING else ():
-            drops.setdefault(callee, []).append(caller)
+        for caller, callee in links_of(draw) if BEHAVIOURS[draw["kind"]].cuts else ():
+            if caller not in self._clients:
+                drops.setdefault(callee, []).append(caller)
         return FaultImpact(drops=drops)
 
     async def inject(self, cluster: Cluster, fault: Fault) -> Injection:
         links, draw = links_of(fault.draw), fault.draw
         names = self._host_names(links) if DISRUPTIONS[draw["kind"]].capability == "dns" else {}
-        disruption = Disruption(draw["kind"], draw.get("delay_ms", 0), names)
+        disruption = Disruption(draw["kind"], names=names, **self._parameters(draw))
         evidence = await _network(cluster).disrupt(fault.id, links, disruption)
         callers, callees = (list(dict.fromkeys(ends)) for ends in zip(*links, strict=True))
         resolved = {
-            "nodes": list(dict.fromkeys(callers + callees)),
-            "callers": ", ".join(callers),
+            "nodes": [node for node in dict.fromkeys(callers + callees) if node not in self._clients],
+            "callers": ", ".join(dict.fromkeys(map(self._name_of, callers))),
             "callees": ", ".join(callees),
-            "delay_ms": disruption.delay_ms,
+            **{name: value for name, value in self._parameters(draw).items() if value != "both"},
             "drops": self.toll(cluster.nodes, draw).drops,
+            CLIENTS_OF: ", ".join(callees) if self._clients else "",
         }
-        return Injection({name: value for name, value in resolved.items() if value}, evidence)
+        return Injection({name: value for name, value in resolved.items() if value or name == "size"}, evidence)
 
     async def heal(self, cluster: Cluster, fault: Fault) -> Mapping[str, Evidence]:
         assert cluster.network is not None, "a run is refused before it starts on a cluster without a network"
         return await cluster.network.mend(fault.id)
+
+    def _parameters(self, draw: Mapping[str, Any]) -> dict[str, Any]:
+        """Returns the fields of a fault's `Disruption` that its behaviour uses."""
+        defaults = BEHAVIOURS[draw["kind"]].defaults
+        drawn = {"delay_ms": draw["delay_ms"]} if "delay_ms" in draw else {}
+        return drawn | {name: self._fields.get(name, default) for name, default in defaults.items()}
 
     def _host_names(self, links: Sequence[dependencies.Dependency]) -> dict[str, list[str]]:
         """Returns the names by which each caller knows its callees."""

@@ -14,6 +14,7 @@ from splitbrain.harness.contracts.faults import Evidence, Injection, Status
 from splitbrain.harness.contracts.nemesis import AlwaysSkipped
 from splitbrain.harness.contracts.suggestions import did_you_mean, listed
 from splitbrain.harness.contracts.system import System
+from splitbrain.nemeses._connections.clients import callers_in
 
 LINKS = "links"
 """The parameter of a fault that lists its dependencies. A nemesis chooses them just before the injection."""
@@ -24,7 +25,8 @@ class OnDependencies:
 
     Args:
         interval: mean duration of a fault, and of the pause before the next one, such as `10s`.
-        callers: the roles or nodes that open the connections; by default, any node.
+        callers: the roles or nodes that open the connections, or `clients` for a scenario, the test commands and the
+            workload's clients; by default, any node.
         callees: the roles or nodes that accept the connections; by default, any node.
     """
 
@@ -36,10 +38,14 @@ class OnDependencies:
         self.interval_s = options.interval(self.family, interval)
         self.callers, self.callees = self._names("callers", callers), self._names("callees", callees)
         self._others: Sequence[str] = ()
+        self._clients: Sequence[str] = ()
+        """The callers for which the name `clients` in `callers` stands."""
 
     def meet_system(self, system: System) -> None:
         """Resolves the roles in the options. Raises `UsageError` for an unknown name."""
         self.system = system
+        if self.allows_clients and CLIENTS in self.callers:
+            self._clients = callers_in(system)
         for option, names in (("callers", self.callers), ("callees", self.callees)):
             clients = [CLIENTS] if option == "callers" and self.allows_clients else []
             known = list(dict.fromkeys([*filter(None, system.roles), *system.names, *clients]))
@@ -56,20 +62,26 @@ class OnDependencies:
     def check_nodes(self, nodes: Sequence[str]) -> None:
         """Raises `AlwaysSkipped` if no fault could ever affect a dependency."""
         if not self.candidates(nodes):
+            remedy = "change `callers` or `callees`" if self.callers else "set `callers` to `clients`"
             raise AlwaysSkipped(
                 f"{self.family} needs a caller and a different callee, neither of which is spared: "
-                "add nodes, change `callers` or `callees`, or choose another fault"
+                f"add nodes, {remedy}, or choose another fault"
             )
 
     def candidates(self, nodes: Sequence[str]) -> list[Dependency]:
         """Returns the dependencies that a fault may affect. One end of each is among `nodes`."""
-        allowed = {*nodes, *self._others, CLIENTS}
-        return [link for link in self.named_links() if allowed.issuperset(link) and not set(link).isdisjoint(nodes)]
+        allowed = {*nodes, *self._others}
+        return [
+            (caller, callee)
+            for caller, callee in self.named_links()
+            if (caller in allowed or caller in self._clients) and callee in allowed
+            if caller in nodes or callee in nodes
+        ]
 
     def named_links(self) -> list[Dependency]:
         """Returns the dependencies that the options `callers` and `callees` allow."""
         callers, callees = (self.system.select(names or self.system.names) for names in (self.callers, self.callees))
-        callers += [CLIENTS] if self.allows_clients and CLIENTS in self.callers else []
+        callers += [client for client in self._clients if client not in callers]
         return [(caller, callee) for caller in callers for callee in callees if caller != callee]
 
     async def setup(self, cluster: Cluster) -> None:
@@ -77,6 +89,10 @@ class OnDependencies:
 
     async def teardown(self, cluster: Cluster) -> None:
         """Does nothing, because the cluster removes any remaining network faults when it shuts down."""
+
+    def _name_of(self, caller: str) -> str:
+        """Returns the name by which the option `callers` selects a caller."""
+        return CLIENTS if caller in self._clients else caller
 
     def _names(self, option: str, raw: Any) -> tuple[str, ...]:
         names = [raw] if isinstance(raw, str) else raw

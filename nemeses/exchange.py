@@ -12,6 +12,7 @@ from dataclasses import replace
 from typing import Any, ClassVar
 
 from splitbrain.harness.contracts import options
+from splitbrain.harness.contracts._draws.clients import Block
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.dependencies import (
     CLIENTS,
@@ -46,21 +47,30 @@ _MESSAGES = {
 
 
 class _OnExchanges(OnDependencies):
-    """A nemesis that waits for a message, for at most one interval or 5 s.
-
-    Args:
-        callers: the roles or nodes that open the connections, or `clients` for the workload's clients; by default, any
-            node.
-    """
+    """A nemesis that waits for a message, for at most one interval or 5 s."""
 
     allows_clients: ClassVar[bool] = True
+
+    def __init__(self, *, interval: float | str = 10, callers: Any = None, callees: Any = None) -> None:
+        super().__init__(interval=interval, callers=callers, callees=callees)
+        self._blocks: dict[str, Block] = {}
+
+    def block_of(self, fault: str) -> Block:
+        """Makes a fault wait for its message until the end of a test's `with` block."""
+        return self._blocks.setdefault(fault, Block())
 
     async def intercept(
         self, cluster: Cluster, fault: Fault, links: Sequence[Dependency], message: str, action: str
     ) -> Intercepted | None:
         patience_s = min(self.interval_s, _PATIENCE_S_MAX)
         how = Interception(message, action, fault.draw.get("after_ms"), patience_s, fault.draw["seed"])
-        return await _network(cluster).intercept(fault.id, links, how)
+        block, hit = self._blocks.pop(fault.id, None), None
+        if not (block and self._clients):  # a test sends nothing while it waits to enter its block
+            hit = await _network(cluster).intercept(fault.id, links, how)
+        if block and not hit:
+            block.may_begin.set()
+            hit = await _network(cluster).intercept(fault.id, links, replace(how, until=block.has_ended))
+        return replace(hit, caller=self._name_of(hit.caller)) if hit else None
 
 
 class Exchange(_OnExchanges):

@@ -8,19 +8,24 @@ from __future__ import annotations
 
 import random as _random
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from typing import Any, ClassVar
 
 from splitbrain.harness.contracts import options
 from splitbrain.harness.contracts.cluster import PACKETS, Cluster, Network, Shape
-from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.dependencies import CLIENTS, DISRUPTIONS, Disruption
 from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection
 from splitbrain.harness.contracts.nemesis import FaultImpact
-from splitbrain.harness.contracts.units import rate_kbit
+from splitbrain.harness.contracts.system import System
+from splitbrain.nemeses._connections import clients as of_clients
+from splitbrain.nemeses._connections.behaviours import rate_kbit
 from splitbrain.nemeses.targeted import Targeted
 from splitbrain.nemeses.victims import resolve
 
 TARGETS = ("one", "minority", "majority", "primaries", "all")
+
+_FOR_CLIENTS = {"delay": "delay_ms", "loss": "loss", "rate": "rate_kbit"}
+"""The behaviours that TCP does not hide from a client, each with the field of a `Shape` that it sets."""
 
 
 class Packet(Targeted):
@@ -37,6 +42,8 @@ class Packet(Targeted):
         duplicate: probability that a message arrives twice, such as 0.2 or `20%`.
         reorder: probability that a message arrives out of order, such as 0.2 or `20%`.
         rate: bandwidth of each link, such as `1mbit`.
+        clients: whether the replies to the clients are affected too. The behaviours are then `delay`, `loss` and
+            `rate`.
     """
 
     family: ClassVar[str] = "packet"
@@ -57,11 +64,20 @@ class Packet(Targeted):
         duplicate: float | str = 0.2,
         reorder: float | str = 0.2,
         rate: str = "1mbit",
+        clients: bool = False,
     ) -> None:
         own = self.family
         super().__init__(interval=interval, targets=targets)
-        drawn = options.choices(own, "behaviours", list(PACKETS) if behaviours is None else behaviours, PACKETS)
+        self._reaches_clients = options.flag(own, "clients", clients)
+        self._has_peers = True
+        known = list(_FOR_CLIENTS if clients else PACKETS)
+        option = "behaviours with `clients`" if clients else "behaviours"
+        drawn = options.choices(own, option, known if behaviours is None else behaviours, known)
         self.needs = frozenset(drawn)
+        if clients:
+            self.needs |= {CLIENTS, *(DISRUPTIONS[kind].capability for kind in drawn)}
+            action = f"{self.description.action}, also to the clients"
+            self.description = replace(self.description, action=action, nodes_min=1)
         delay_ms = options.duration(own, "delay", delay, min_s=0.001, max_s=60) * 1000
         jitter_ms = options.duration(own, "jitter", jitter, min_s=0, max_s=60) * 1000
         shapes = {
@@ -69,9 +85,16 @@ class Packet(Targeted):
             "loss": Shape(loss=options.chance(own, "loss", loss)),
             "duplicate": Shape(duplicate=options.chance(own, "duplicate", duplicate)),
             "reorder": Shape(reorder=options.chance(own, "reorder", reorder)),
-            "rate": Shape(rate_kbit=_rate_kbit(rate)),
+            "rate": Shape(rate_kbit=rate_kbit(own, rate)),
         }
         self.shapes = tuple(shapes[behaviour] for behaviour in drawn)
+
+    def meet_system(self, system: System) -> None:
+        self._has_peers = len(system.nodes) > 1
+
+    def check_nodes(self, nodes: Sequence[str]) -> None:
+        with of_clients.suggested():
+            super().check_nodes(nodes)
 
     def draw(self, random: _random.Random) -> Mapping[str, Any]:
         """Returns the random parameters of one fault: `shape`, `targets` and `seed`.
@@ -87,22 +110,24 @@ class Packet(Targeted):
 
     async def inject(self, cluster: Cluster, fault: Fault) -> Injection:
         nodes = resolve(fault.draw, cluster.nodes)
-        evidence = await _network(cluster).shape(fault.id, nodes, Shape(**fault.draw["shape"])) if nodes else {}
-        return Injection({"nodes": nodes, "shape": dict(fault.draw["shape"])}, evidence)
+        network, shape = _network(cluster), dict(fault.draw["shape"])
+        is_between_nodes = nodes and (self._has_peers or not self._reaches_clients)
+        evidence = await network.shape(fault.id, nodes, Shape(**shape)) if is_between_nodes else {}
+        injection = Injection({"nodes": nodes, "shape": shape}, evidence)
+        if not self._reaches_clients:
+            return injection
+        kind = next(kind for kind, field in _FOR_CLIENTS.items() if field in shape)
+        disruption = Disruption(kind, direction="replies", **shape)
+        links = [(CLIENTS, node) for node in nodes]  # `shape` has covered the nodes that run test commands
+        return await of_clients.extend(injection, network, fault.id, links, disruption)
 
     async def heal(self, cluster: Cluster, fault: Fault) -> Mapping[str, Evidence]:
+        if self._reaches_clients:
+            return await of_clients.mend(_network(cluster), fault.id)
         return await _network(cluster).mend(fault.id)
 
     async def teardown(self, cluster: Cluster) -> None:
         """Does nothing, because the cluster removes any remaining packet faults when it shuts down."""
-
-
-def _rate_kbit(raw: Any) -> float:
-    try:
-        kbit = rate_kbit(raw)
-    except UsageError as problem:
-        raise UsageError(f"packet: rate: {problem}") from None
-    return options.number("packet", "rate in kbit", kbit, min=1, max=1e8)
 
 
 def _network(cluster: Cluster) -> Network:

@@ -4,15 +4,19 @@ from __future__ import annotations
 
 import random as _random
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any, ClassVar
 
 from splitbrain.harness.contracts import options
 from splitbrain.harness.contracts.cluster import Cluster, Network
+from splitbrain.harness.contracts.dependencies import CLIENTS, DISRUPTIONS, Disruption
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection
 from splitbrain.harness.contracts.nemesis import FaultImpact
+from splitbrain.harness.contracts.system import System
 from splitbrain.harness.running.execution._faults.schedule import COMMAND, FAILOVER, HANDOVER, OPERATED, PRIMARIES
 from splitbrain.nemeses import fault_timing, grudges
+from splitbrain.nemeses._connections import clients as of_clients
 from splitbrain.nemeses.targeted import Targeted
 from splitbrain.nemeses.victims import SEED_BITS, Victims, require_nodes, resolve
 
@@ -26,6 +30,9 @@ election ("Omni-Paxos: Breaking the Barriers of Partial Connectivity", EuroSys 2
 
 MANNERS = {"drop": "partition", "reject": "reject"}
 """Maps each value of the option `manner` to the cluster capability that it requires."""
+
+_FOR_CLIENTS = {"drop": "cut", "reject": "refuse"}
+"""The kind of `Disruption` with which each manner cuts off the clients."""
 
 
 class Partition:
@@ -46,6 +53,8 @@ class Partition:
             interrupt the next operator command, by default by isolating its node; `failover` to
             isolate one leader after another, while reconnecting the previous one; or `handover` to do so in series of
             three, in which the second leader is isolated as soon as it is elected.
+        clients: whether the `targets` (by default, `one`) are also cut off from the clients. Otherwise, an isolated
+            node still gets their requests.
     """
 
     family: ClassVar[str] = "partition"
@@ -65,6 +74,7 @@ class Partition:
         targets: Any = None,
         manner: Any = "drop",
         when: Any = "scheduled",
+        clients: bool = False,
     ) -> None:
         self.interval_s = options.interval(self.family, interval)
         if when in (FAILOVER, HANDOVER) and targets is None and grudges is None:
@@ -78,6 +88,23 @@ class Partition:
         self.when = fault_timing.part_of_draw(self.family, when, (*fault_timing.MOMENTS, FAILOVER, HANDOVER))
         self.needs = frozenset(MANNERS[one] for one in self.manners)
         self._others: Sequence[str] = ()
+        self._client_callers: Sequence[str] = (CLIENTS,)
+        self._cuts_clients = options.flag(self.family, "clients", clients)
+        if clients:
+            self._include_clients()
+
+    def _include_clients(self) -> None:
+        if not self._by_default:
+            raise UsageError(
+                "partition: `clients` cuts off the nodes in `targets`, so it cannot be used with `grudges`"
+            )
+        self.victims, self.grudges = self.victims or Victims(self.family, ("one",)), ()
+        self.needs |= {CLIENTS, *(DISRUPTIONS[_FOR_CLIENTS[manner]].capability for manner in self.manners)}
+        action = "Isolate {clients_of} from the clients and the other nodes"
+        self.description = replace(self.description, action=action, nodes_min=1)
+
+    def meet_system(self, system: System) -> None:
+        self._client_callers = of_clients.callers_in(system)
 
     def isolate_from(self, others: Sequence[str]) -> None:
         """Records the nodes that have other roles. A partition also separates them from the targeted nodes.
@@ -112,13 +139,14 @@ class Partition:
         The check fails if there are fewer than two nodes, if a requested grudge does not fit the cluster, or if
         `targets` would cut no link.
         """
-        require_nodes(self.family, self.description.nodes_min, [*nodes, *self._others])
+        with of_clients.suggested():
+            require_nodes(self.family, self.description.nodes_min, [*nodes, *self._others])
         for grudge in () if self._by_default else self.grudges:
             _drops(nodes, {"grudge": grudge, "seed": 0})
         if self.victims:
             self.victims.check(nodes)
             cuts = (_drops(nodes, {"targets": spec, "seed": 0}, self._others) for spec in self.victims.specs)
-            if not self.grudges and not any(cuts):
+            if not self.grudges and not any(cuts) and not self._cuts_clients:
                 raise UsageError(
                     f"partition: the option `targets` selects all {len(nodes)} nodes, so no link would be cut"
                 )
@@ -134,9 +162,14 @@ class Partition:
         network = _network(cluster)
         cut = network.reject if fault.draw.get("manner") == "reject" else network.cut
         nodes = await cut(fault.id, drops) if drops else {}
-        return Injection({"drops": drops}, nodes)
+        isolated = resolve(fault.draw, cluster.nodes) if self._cuts_clients else []
+        links = [(caller, node) for node in isolated for caller in self._client_callers if caller != node]
+        disruption = Disruption(_FOR_CLIENTS[fault.draw.get("manner", "drop")])
+        return await of_clients.extend(Injection({"drops": drops}, nodes), network, fault.id, links, disruption)
 
     async def heal(self, cluster: Cluster, fault: Fault) -> Mapping[str, Evidence]:
+        if self._cuts_clients:
+            return await of_clients.mend(_network(cluster), fault.id)
         return await _network(cluster).mend(fault.id)
 
     async def teardown(self, cluster: Cluster) -> None:

@@ -40,6 +40,7 @@ _FIELD = re.compile(r"\{(\w+)\}")
 _DESCRIBED = (
     "nodes",
     "drops",
+    "clients_of",
     "elected",
     "aimed",
     "timed",

@@ -7,15 +7,24 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from splitbrain.harness.contracts.faults import Evidence
+
+if TYPE_CHECKING:
+    import asyncio
 
 Dependency = tuple[str, str]
 """A caller and a callee."""
 
 CLIENTS = "clients"
-"""The name of the caller that stands for the workload's clients. Only `InterceptsExchanges` knows it."""
+"""The name of the caller that stands for everything outside the nodes: the workload's clients, or a scenario.
+
+It is also the capability of a cluster whose `DisruptsDependencies` accepts this caller.
+"""
+
+EXCHANGES = "exchanges"
+"""The capability of a cluster whose network sees the bytes of each connection, and implements `InterceptsExchanges`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,30 +43,50 @@ DISRUPTIONS = {
     "vanish-caller": DisruptionKind("connection-vanish", "vanished_connections"),
     "dns": DisruptionKind("dns", "failed_lookups"),
     "dns-timeout": DisruptionKind("dns", "failed_lookups"),
+    "cut": DisruptionKind("connection-stall", "dropped_packets"),
+    "refuse": DisruptionKind("connection-reset", "rejected_connections"),
+    "loss": DisruptionKind("connection-delay", "lost_packets"),
+    "rate": DisruptionKind("connection-delay", "delayed_packets"),
+    "slice": DisruptionKind(EXCHANGES, "splits"),
+    "truncate": DisruptionKind(EXCHANGES, "truncated_connections"),
+    "slow-close": DisruptionKind(EXCHANGES, "delayed_closes"),
 }
 
-DISRUPTION_CAPABILITIES = tuple(dict.fromkeys(kind.capability for kind in DISRUPTIONS.values()))
-
-EXCHANGES = "exchanges"
-"""The capability of a cluster whose network implements `InterceptsExchanges`."""
+DISRUPTION_CAPABILITIES = tuple(
+    dict.fromkeys(kind.capability for kind in DISRUPTIONS.values() if kind.capability != EXCHANGES)
+)
 
 
 @dataclass(frozen=True, slots=True)
 class Disruption:
     """A fault on all connections of a dependency. `kind` is one of the following.
 
-    - `delay`: every packet takes `delay_ms` longer, in both directions.
+    - `delay`: every packet takes `delay_ms` longer, give or take `jitter_ms`.
+    - `loss`: each packet is lost with the probability `loss`, and TCP sends it again.
+    - `rate`: each connection carries at most `rate_kbit`.
+    - `slice`: data arrives in pieces of `size` bytes, each after a pause of `delay_ms`.
+    - `truncate`: each connection delivers only `size` more bytes, and ends `delay_ms` after the first that it loses.
+    - `slow-close`: the end of a connection arrives `delay_ms` late.
+    - `cut`: no packet arrives, so that no connection opens.
+    - `refuse`: the open connections are reset at once, and new ones are refused.
     - `stall`: connections open, but carry nothing until the fault is healed.
     - `reset`: the open connections are reset at once, and a new connection as soon as it is used.
     - `vanish`, `vanish-caller`: the callee, or the caller, forgets the open connections and does not tell its peer.
       Their packets are dropped until the fault is healed, and then answered with a reset. New connections work.
     - `dns`, `dns-timeout`: the name server fails, or ignores, the lookups of the callee. `names` lists the host names
       by which each caller knows its callees.
+
+    `direction` limits the first six kinds to the `requests`, which the caller sends, or to the `replies`.
     """
 
     kind: str
     delay_ms: float = 0.0
     names: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    direction: str = "both"
+    jitter_ms: float = 0.0
+    loss: float = 0.0
+    rate_kbit: float = 0.0
+    size: int = 0
 
     @property
     def counter(self) -> str:
@@ -89,6 +118,7 @@ class Interception:
             `mend`, and no node is paused.
         patience_s: The maximum time to wait for a message.
         seed: Selects the message.
+        until: If given, the next message is hit, and the wait lasts until this event instead of `patience_s`.
     """
 
     message: str
@@ -96,6 +126,7 @@ class Interception:
     after_ms: float | None
     patience_s: float
     seed: int
+    until: asyncio.Event | None = None
 
 
 @dataclass(frozen=True, slots=True)

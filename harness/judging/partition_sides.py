@@ -18,6 +18,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
+from splitbrain.harness.contracts._draws.clients import clients_of
 from splitbrain.harness.contracts.faults import Effect, FaultSpan, Status
 from splitbrain.harness.contracts.faults.description import STOPPING
 from splitbrain.harness.contracts.nemesis import ROLES
@@ -26,7 +27,8 @@ from splitbrain.harness.contracts.nemesis import ROLES
 class Side(StrEnum):
     """The side of a partition that a node is on.
 
-    The side is `unknown` if a fault was only partly injected, so that the affected nodes are not known.
+    The side is `unknown` if a fault was only partly injected, so that the affected nodes are not known. It is
+    also `unknown` while a fault disrupts the connections of the node's clients, who then cannot tell how it serves.
     """
 
     MAJORITY = "majority"
@@ -87,7 +89,9 @@ def _sides(active: Sequence[FaultSpan], nodes: Sequence[str]) -> dict[str, Side]
         for receiver, senders in span.resolved.get("drops", {}).items():
             if receiver not in spared:
                 cut |= {(receiver, sender) for sender in senders}
-    return sides(nodes, down, cut, next((span.resolved[ROLES] for span in active if ROLES in span.resolved), ()))
+    found = sides(nodes, down, cut, next((span.resolved[ROLES] for span in active if ROLES in span.resolved), ()))
+    hidden = {node for span in active for node in clients_of(span.resolved)} - down
+    return {node: Side.UNKNOWN if node in hidden else side for node, side in found.items()}
 
 
 def sides(

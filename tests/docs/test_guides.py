@@ -19,6 +19,7 @@ FAILED_RUN = pages.read(DOCS / "runs.md").commands[0].script
 PREPARATIONS = {
     "campaign.md": "",
     "checkers.md": "",
+    "client-faults.md": "",
     "dependencies.md": "",
     "explain.md": "",
     "faults.md": "",

@@ -109,7 +109,9 @@ def test_a_lost_reply_is_found_through_tls_and_described(program: Path, tmp_path
     assert " bytes from ledger1:7000 to worker1" in write_finding(failed.folder.path).read_text()
 
 
-@pytest.mark.parametrize(("kind", "counter"), [("delay", "delayed_packets"), ("stall", "dropped_packets")])
+@pytest.mark.parametrize(
+    ("kind", "counter"), [("delay", "delayed_packets"), ("stall", "dropped_packets"), ("loss", "lost_packets")]
+)
 def test_python_stores_get_delays_and_stalls(tmp_path: Path, kind: str, counter: str) -> None:
     nemeses = [{"name": "dependency", "behaviours": kind, "interval": 1}]
     workload = {"name": "register", "rate": 20}
@@ -176,7 +178,13 @@ def test_only_the_killed_side_must_not_be_spared() -> None:
     ("nemesis", "options", "message"),
     [
         (Dependency, {"callers": "apo"}, "dependency: callers: there is no role or node 'apo': did you mean"),
-        (Dependency, {"callers": "clients"}, "there is no role or node 'clients'"),
+        (Dependency, {"callees": "clients"}, "there is no role or node 'clients'"),
+        (Dependency, {"callers": "clients", "behaviours": "dns"}, "only the lookups of nodes"),
+        (Dependency, {"rate": "1mbit"}, "`rate` has no effect unless `behaviours` includes rate"),
+        (Dependency, {"behaviours": "rate", "rate": 5}, "dependency: rate: 5 is not a rate"),
+        (Dependency, {"behaviours": "slice", "size": 0}, "at least 1 byte"),
+        (Dependency, {"behaviours": "truncate", "size": -1}, "dependency: size: -1 is not a size"),
+        (Dependency, {"direction": "up"}, "direction must be requests, replies or both"),
         (Dependency, {"callees": [1]}, "callees must be a role, a node or a list of them"),
         (Dependency, {"behaviours": [["stall"]]}, "behaviours must be one or more of delay, stall"),
         (Dependency, {"callers": "db", "callees": "db"}, "needs a caller and a different callee"),

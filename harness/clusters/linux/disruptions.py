@@ -2,6 +2,8 @@
 
 Each fault has its own nftables table, or its own delay daemon. Rules recognise a connection by the node's own port
 (`sockets.Sockets`). Connection tracking would misjudge the connections that are older than the rules.
+
+The clients run in a namespace that is not the run's to change, so their callee injects both directions of a fault.
 """
 
 from __future__ import annotations
@@ -9,14 +11,16 @@ from __future__ import annotations
 import json
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from ipaddress import IPv4Address
 from typing import Any
 
 from splitbrain.harness.clusters.linux import nft, packets, sockets
 from splitbrain.harness.clusters.linux.delays.started import Delays
+from splitbrain.harness.clusters.linux.egress import describe
 from splitbrain.harness.clusters.linux.node import ServiceNode
 from splitbrain.harness.clusters.linux.undo import UndoLog, no_table
 from splitbrain.harness.contracts.cluster import Shape
-from splitbrain.harness.contracts.dependencies import Dependency, Disruption
+from splitbrain.harness.contracts.dependencies import CLIENTS, Dependency, Disruption
 
 _FAMILY = "inet"
 _PRIORITY = -290
@@ -30,6 +34,10 @@ _MATCH_BYTES_MAX = 16
 
 _NOT_HANDSHAKE = "tcp flags & syn == 0"
 _COUNT = 'counter name "hits"'
+_RESET = "reject with tcp reset"
+
+_QUEUED = ("delay", "loss", "rate")
+"""The kinds of disruption that a delay daemon applies."""
 
 
 def problems(*, has_name_server: bool) -> dict[str, str | None]:
@@ -42,21 +50,32 @@ def problems(*, has_name_server: bool) -> dict[str, str | None]:
         "connection-reset": aborting,
         "connection-vanish": aborting,
         "dns": filtering if has_name_server else _NO_NAME_SERVER,
+        CLIENTS: filtering,
     }
 
 
-def acting_nodes(links: Sequence[Dependency], disruption: Disruption) -> list[str]:
-    """Returns the nodes in whose namespaces a fault is injected."""
-    ends = {"delay": (0, 1), "vanish-caller": (0,), "dns": (0,), "dns-timeout": (0,)}.get(disruption.kind, (1,))
-    return list(dict.fromkeys(link[end] for end in ends for link in links))
+def acting_nodes(links: Sequence[Dependency], disruption: Disruption, nodes: Collection[str] = ()) -> list[str]:
+    """Returns the nodes in whose namespaces a fault is injected. One of the `nodes` may be called `clients`."""
+    callers = [callee if caller == CLIENTS and caller not in nodes else caller for caller, callee in links]
+    callees = [callee for _, callee in links]
+    if disruption.kind in _QUEUED:
+        acting = {"requests": callers, "replies": callees, "both": callers + callees}[disruption.direction]
+    else:
+        acting = callers if disruption.kind in ("vanish-caller", "dns", "dns-timeout") else callees
+    return list(dict.fromkeys(acting))
 
 
 @dataclass(frozen=True, slots=True)
 class Peers:
-    """The addresses of the other ends of a node's disrupted dependencies."""
+    """The addresses of the other ends of a node's disrupted dependencies. Those of `clients` are `FIRST-LAST`."""
 
     callers: Collection[str]
     callees: Collection[str]
+    clients: Collection[str] = ()
+
+    def is_client(self, address: str) -> bool:
+        ranges = (map(IPv4Address, addresses.split("-")) for addresses in self.clients)
+        return ":" not in address and any(first <= IPv4Address(address) <= last for first, last in ranges)
 
 
 class NodeDisruption:
@@ -78,26 +97,20 @@ class NodeDisruption:
         if kind in ("dns", "dns-timeout"):
             return self._filter(_lookup_rules(self._disruption.names[self._node.name], is_silent=kind != "dns"), [])
         found = sockets.read(enter)
-        if kind == "delay":
-            return self._delay([(peers.callers, found.serving), (peers.callees, found.calling)])
-        is_accepted = kind != "vanish-caller"
-        others = peers.callers if is_accepted else peers.callees
-        opened = [one for one in found.connections if one.is_open and one.is_accepted == is_accepted]
-        opened = [one for one in opened if one.peer in others]
-        addresses, ports = _set(others), _set(f"{first}-{last}" for first, last in found.serving)
-        arriving = f"ip saddr {addresses} tcp dport {ports}"
-        if kind == "stall":
-            stall = f"{_NOT_HANDSHAKE} {_COUNT} drop"
-            return self._filter([f"{arriving} {stall}"], [f"ip daddr {addresses} tcp sport {ports} {stall}"])
-        if kind == "reset":
-            measured = self._filter([f"{arriving} tcp flags & (syn | rst) == 0 {_COUNT} reject with tcp reset"], [])
-        elif opened:
-            ends = _set(f"{one.peer} . {one.peer_port} . {one.port}" for one in opened)
-            rules = (f"ip saddr . tcp sport . tcp dport {ends} drop", f"ip daddr . tcp dport . tcp sport {ends} drop")
-            measured = self._filter(rules[:1], rules[1:])
+        if kind in _QUEUED:
+            return self._queue(peers, found)
+        if kind in ("stall", "cut"):
+            return self._filter(*_blocking_rules(kind, peers, found.serving))
+        opened = [one for one in found.connections if one.is_open]
+        of_clients = [one for one in opened if one.is_accepted and peers.is_client(one.peer)]
+        if kind == "vanish-caller":
+            aborted = [one for one in opened if not one.is_accepted and one.peer in peers.callees]
+            rules = _vanishing_rules(aborted, of_clients)
         else:
-            measured = {}
-        self._count = sockets.destroy(enter, opened)
+            aborted = [one for one in opened if one.is_accepted and one.peer in peers.callers] + of_clients
+            rules = _vanishing_rules(aborted, []) if kind == "vanish" else _blocking_rules(kind, peers, found.serving)
+        measured = self._filter(*rules) if any(rules) else {}
+        self._count = sockets.destroy(enter, aborted)
         return measured | {"aborted_connections": self._count}
 
     def end(self) -> dict[str, Any]:
@@ -105,7 +118,7 @@ class NodeDisruption:
         hits = 0
         if self._delays is not None:
             try:
-                self._count = self._delays.reshape(Shape())["delayed_packets"]
+                self._count = self._delays.reshape(Shape()).get(self._disruption.counter, 0)
             finally:
                 self.close()
         if self._has_table:
@@ -123,11 +136,18 @@ class NodeDisruption:
             self._delays.stop()
             self._delays = None
 
-    def _delay(self, routes: Sequence[tuple[Collection[str], sockets.Ports]]) -> dict[str, Any]:
-        peers = [f"{peer}:{first}-{last}" for some, ports in routes for peer in some for first, last in ports]
-        self._delays = Delays(self._node.entering, self._table.name, self._table.owner, peers)
-        self._delays.reshape(Shape(delay_ms=self._disruption.delay_ms))
-        return {"delay_ms": self._disruption.delay_ms, "delays_pid": self._delays.pid}
+    def _queue(self, peers: Peers, found: sockets.Sockets) -> dict[str, Any]:
+        how, routes = self._disruption, []
+        if how.direction != "requests":
+            routes += [(peer, found.serving) for peer in (*peers.callers, *peers.clients)]
+        if how.direction != "replies":
+            routes += [(peer, found.calling) for peer in peers.callees]
+            routes += [(f"<{peer}", found.serving) for peer in peers.clients]
+        selected = [f"{peer}:{first}-{last}" for peer, ports in routes for first, last in ports]
+        shape = Shape(how.delay_ms, how.jitter_ms, how.loss, rate_kbit=how.rate_kbit)
+        self._delays = Delays(self._node.entering, self._table.name, self._table.owner, selected)
+        self._delays.reshape(shape)
+        return {**describe(shape), "delays_pid": self._delays.pid}
 
     def _filter(self, arriving: Sequence[str], leaving: Sequence[str]) -> dict[str, Any]:
         path = self._table.path
@@ -145,6 +165,39 @@ class NodeDisruption:
         listing = nft.listing("table", _FAMILY, self._table.name, enter=self._node.enter)
         objects: list[Mapping[str, Any]] = json.loads(listing)["nftables"]
         return objects
+
+
+def _blocking_rules(kind: str, peers: Peers, serving: sockets.Ports) -> tuple[list[str], list[str]]:
+    """Returns the rules for the arriving and for the leaving packets of all connections from a node's callers."""
+    addresses, ports = _set([*peers.callers, *peers.clients]), _set(f"{first}-{last}" for first, last in serving)
+    arriving, leaving = f"ip saddr {addresses} tcp dport {ports}", f"ip daddr {addresses} tcp sport {ports}"
+    if kind in ("reset", "refuse"):
+        spared_flags = "(syn | rst)" if kind == "reset" else "rst"
+        return [f"{arriving} tcp flags & {spared_flags} == 0 {_COUNT} {_RESET}"], []
+    drop = f"{_NOT_HANDSHAKE if kind == 'stall' else ''} {_COUNT} drop"
+    return [f"{arriving} {drop}"], [f"{leaving} {drop}"]
+
+
+def _vanishing_rules(
+    aborted: Sequence[sockets.Connection], of_clients: Sequence[sockets.Connection]
+) -> tuple[list[str], list[str]]:
+    """Returns the rules that keep one end of each connection from learning that the other is gone.
+
+    The node's own ends of `aborted` are about to be destroyed. A client's end is reset when it next sends something.
+    """
+    source, destination = "ip saddr . tcp sport . tcp dport", "ip daddr . tcp dport . tcp sport"
+    arriving, leaving = [], []
+    if aborted:
+        arriving.append(f"{source} {_ends(aborted)} drop")
+        leaving.append(f"{destination} {_ends(aborted)} drop")
+    if of_clients:
+        arriving.append(f"{source} {_ends(of_clients)} {_COUNT} {_RESET}")
+        leaving.append(f"{destination} {_ends(of_clients)} tcp flags & rst == 0 {_COUNT} drop")
+    return arriving, leaving
+
+
+def _ends(connections: Iterable[sockets.Connection]) -> str:
+    return _set(f"{one.peer} . {one.peer_port} . {one.port}" for one in connections)
 
 
 def _lookup_rules(names: Iterable[str], *, is_silent: bool) -> list[str]:

@@ -65,7 +65,7 @@ class SpreadNetwork:
         return sorted({link for links in await asyncio.gather(*map(of, self._at)) for link in links})
 
     async def disrupt(self, fault: str, links: Sequence[Dependency], disruption: Disruption) -> Mapping[str, Evidence]:
-        nodes = acting_nodes(links, disruption)
+        nodes = acting_nodes(links, disruption, self._at)
         self._begin(fault, nodes)
         networks = {node: cast(DisruptsDependencies, self._at[node]) for node in nodes}
         return await ask({node: network.disrupt(fault, links, disruption) for node, network in networks.items()})

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
+from ipaddress import IPv4Address
+from itertools import pairwise
 from typing import Any
 
 from splitbrain.harness.clusters.linux import sockets
@@ -40,7 +42,7 @@ class HostDependencies:
         self._made += 1
         parts = self._faults[fault] = {
             node: NodeDisruption(self._nodes[node], disruption, self._table(node), self._owner, self._log)
-            for node in acting_nodes(links, disruption)
+            for node in acting_nodes(links, disruption, self._nodes)
             if self._here in (None, node)
         }
         return await _measure({node: partial(part.begin, self._peers(node, links)) for node, part in parts.items()})
@@ -61,8 +63,13 @@ class HostDependencies:
         return f"{self._name}_dependency{self._made}_{list(self._nodes).index(node)}"
 
     def _peers(self, node: str, links: Sequence[Dependency]) -> Peers:
-        callers = [self._nodes[caller].address for caller, callee in links if callee == node]
-        return Peers(callers, [self._nodes[callee].address for caller, callee in links if caller == node])
+        addresses = {name: known.address for name, known in self._nodes.items()}
+        callers = [caller for caller, callee in links if callee == node]
+        return Peers(
+            [addresses[caller] for caller in callers if caller in addresses],
+            [addresses[callee] for caller, callee in links if caller == node],
+            _all_except(addresses.values()) if set(callers) - addresses.keys() else (),
+        )
 
     def _used_by(self, name: str) -> set[Dependency]:
         own = self._nodes[name]
@@ -73,6 +80,17 @@ class HostDependencies:
             return set()
         peers = {(names[one.peer], one.is_accepted) for one in connections if one.peer in names.keys() - {own.address}}
         return {(peer, name) if is_accepted else (name, peer) for peer, is_accepted in peers}
+
+
+def _all_except(addresses: Iterable[str]) -> list[str]:
+    """Returns the ranges of the unicast addresses that belong neither to a node nor to a loopback device.
+
+    The nodes' network is closed, so whatever else reaches them is a client, wherever the controller runs.
+    """
+    reserved = [("0.0.0.0", "0.255.255.255"), ("127.0.0.0", "127.255.255.255"), ("224.0.0.0", "255.255.255.255")]
+    excluded = [*reserved, *((address, address) for address in addresses)]
+    ordered = sorted((IPv4Address(first), IPv4Address(last)) for first, last in excluded)
+    return [f"{end + 1}-{start - 1}" for (_, end), (start, _) in pairwise(ordered) if end + 1 < start]
 
 
 async def _measure(steps: Mapping[str, Callable[[], Mapping[str, Any]]]) -> dict[str, Evidence]:

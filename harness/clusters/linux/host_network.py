@@ -23,7 +23,7 @@ from splitbrain.harness.clusters.linux.node import ServiceNode
 from splitbrain.harness.clusters.linux.undo import UndoLog
 from splitbrain.harness.clusters.linux.work import to_its_end
 from splitbrain.harness.contracts.cluster import Drops, Shape, combine
-from splitbrain.harness.contracts.dependencies import Dependency, Disruption
+from splitbrain.harness.contracts.dependencies import CLIENTS, Dependency, Disruption
 from splitbrain.harness.contracts.errors import ClusterError, UsageError, check_nodes
 from splitbrain.harness.contracts.faults import Evidence, Status
 
@@ -156,7 +156,10 @@ class HostNetwork:
 
     async def disrupt(self, fault: str, links: Sequence[Dependency], disruption: Disruption) -> Mapping[str, Evidence]:
         """See `harness.contracts.dependencies.DisruptsDependencies`."""
-        for node in {node for link in links for node in link}:
+        if any(caller == CLIENTS for caller, _ in links):
+            # By default they call every node, including those that have no network of their own.
+            links = [link for link in links if {CLIENTS, *self._nodes}.issuperset(link)]
+        for node in {node for link in links for node in link} - {CLIENTS}:
             self._address(node)
         async with self._lock:
             self._check_new(fault)

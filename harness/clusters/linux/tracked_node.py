@@ -9,13 +9,16 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeVar
 
 from splitbrain.harness.clusters.linux import processes, status
+from splitbrain.harness.clusters.linux._inside import in_network_of
 from splitbrain.harness.clusters.linux.logs import TAIL_BYTES, tail
 from splitbrain.harness.contracts.errors import ClusterError
 from splitbrain.harness.contracts.service import Daemon
 from splitbrain.harness.contracts.system import Exit
+
+_T = TypeVar("_T")
 
 
 class CannotExecute(ClusterError):
@@ -44,6 +47,7 @@ class TrackedNode(ABC):
     start_timeout_s: float | None = None
     kills: int = 0
     _starts: int = 0
+    _was_reached: bool = False
     _asking: threading.RLock = field(default_factory=threading.RLock)
     _started: dict[int, Daemon] = field(default_factory=dict)
     """The programs whose exit has not been recorded yet, keyed by process handle."""
@@ -70,12 +74,22 @@ class TrackedNode(ABC):
         return pid
 
     def answers(self) -> bool:
+        has_answered = self._ask(self._answers)
+        self._was_reached |= has_answered
+        return has_answered
+
+    def _ask(self, question: Callable[[], _T]) -> _T:
+        """Asks from inside the node once it has been reached, because a fault on the clients may block the way in."""
+        pids = self.pids() if self._was_reached else []
+        return in_network_of(pids[0], question) if pids else question()
+
+    def _answers(self) -> bool:
         if self.speaks:
             return status.ask(self.name, self.address, self.port) is not None
         return all(status.accepts(self.address, daemon.port) for daemon in self.daemons if daemon.port)
 
     def wall_ns(self) -> int | None:
-        return status.wall_ns(self.name, self.address, self.port) if self.speaks else None
+        return self._ask(lambda: status.wall_ns(self.name, self.address, self.port)) if self.speaks else None
 
     def written_paths(self) -> tuple[list[Path], list[Path]]:
         """Returns the directories with the node's logs, and those with its other files, as paths on this machine."""

@@ -28,6 +28,7 @@ from splitbrain.harness.clusters.process import topology
 from splitbrain.harness.clusters.process.cluster import NamespaceCluster
 from splitbrain.harness.clusters.supervised.configuration import environment
 from splitbrain.harness.contracts.cluster import Shape
+from splitbrain.harness.contracts.dependencies import CLIENTS
 from splitbrain.harness.contracts.errors import Unsupported
 from splitbrain.harness.contracts.faults import Evidence, Status
 from splitbrain.harness.contracts.service import CommandService, Daemon, LineService
@@ -69,7 +70,11 @@ class RelayedLines(NamespaceCluster):
     @classmethod
     def probe(cls) -> Mapping[str, str | None]:
         """See `harness.contracts.cluster.Cluster`."""
-        return {**NamespaceCluster.probe(), "signal": "a signal would reach the relay too; use --cluster sim"}
+        return {
+            **NamespaceCluster.probe(),
+            "signal": "a signal would reach the relay too; use --cluster sim",
+            CLIENTS: "the clients of Maelstrom programs have no connections",
+        }
 
     async def create(self, target: Deployable, needs: frozenset[str] = frozenset()) -> None:
         service = line_service(target)

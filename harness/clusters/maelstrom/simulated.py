@@ -20,7 +20,7 @@ from splitbrain.harness.clusters.supervised.control import ADDRESS, Control
 from splitbrain.harness.clusters.supervised.network import Network
 from splitbrain.harness.clusters.supervised.nodes import Node
 from splitbrain.harness.clusters.supervised.processes import Processes
-from splitbrain.harness.contracts.dependencies import DISRUPTION_CAPABILITIES, EXCHANGES
+from splitbrain.harness.contracts.dependencies import CLIENTS, DISRUPTION_CAPABILITIES, EXCHANGES
 from splitbrain.harness.contracts.errors import Unsupported
 from splitbrain.harness.contracts.faults import Evidence
 from splitbrain.harness.contracts.service import Daemon, LineService
@@ -50,7 +50,7 @@ class SimulatedLines(ProgramsCluster):
     @classmethod
     def probe(cls) -> Mapping[str, str | None]:
         why = "Maelstrom programs have no connections; use the nemeses `partition` and `packet`"
-        return {**super().probe(), **dict.fromkeys((*DISRUPTION_CAPABILITIES, EXCHANGES), why)}
+        return {**super().probe(), **dict.fromkeys((*DISRUPTION_CAPABILITIES, EXCHANGES, CLIENTS), why)}
 
     def _make_processes(self, control: Control, streams: Streams) -> LineProcesses:
         self._exchange = Exchange(self.nodes, self._write, all_services(streams.stream("services")))

@@ -31,7 +31,7 @@ from splitbrain.harness.clusters.sim.tapped import TappedConnection, TappedLink
 from splitbrain.harness.contracts._abilities.clocks import CLOCK_RATE
 from splitbrain.harness.contracts._layout import Delays
 from splitbrain.harness.contracts.cluster import CAPABILITIES, IMPAIRMENTS, PACKETS, Cluster, Shape
-from splitbrain.harness.contracts.dependencies import DISRUPTION_CAPABILITIES, EXCHANGES
+from splitbrain.harness.contracts.dependencies import CLIENTS, DISRUPTION_CAPABILITIES, EXCHANGES
 from splitbrain.harness.contracts.errors import ClusterError, QuotaExceeded, Unsupported, UsageError
 from splitbrain.harness.contracts.options import choices, flag, number
 from splitbrain.harness.contracts.quotas import Quotas
@@ -137,9 +137,10 @@ class SimCluster(Cluster):
         missing |= {"memory": "simulated nodes share one process's memory", "cpu": NO_CPU}
         missing["reject"] = "messages in the simulator have no connections that could be reset"
         missing |= dict.fromkeys(
-            (*DISRUPTION_CAPABILITIES, EXCHANGES),
-            "messages between Python stores have no connections, so only the behaviours `delay` and `stall` of "
-            "`dependency` work; to run the store as real programs, set the cluster's option `programs`",
+            (*DISRUPTION_CAPABILITIES, EXCHANGES, CLIENTS),
+            "messages between Python stores have no connections, so only the behaviours `delay`, `loss`, `rate`, "
+            "`stall` and `cut` of `dependency` work, and only between nodes; to run the store as real programs, set "
+            "the cluster's option `programs`",
         )
         return {**missing, **dict.fromkeys(("available", *_SUPPORTED))}
 

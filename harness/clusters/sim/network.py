@@ -92,13 +92,17 @@ class SimNetwork:
         return sorted((link.source, link.dest) for link in self._pairs() if link.sent)
 
     async def disrupt(self, fault: str, links: Sequence[Dependency], disruption: Disruption) -> Mapping[str, Evidence]:
-        """Delays the messages from each caller to its callee, or drops them for a stall."""
-        if disruption.kind == "stall":
+        """Degrades or drops the messages from each caller to its callee. The `replies` are those that go back."""
+        if disruption.kind in ("stall", "cut"):
             return await self.cut(fault, {dest: [a for a, b in links if b == dest] for _, dest in links})
-        if disruption.kind != "delay":
+        if disruption.kind not in ("delay", "loss", "rate"):
             raise Unsupported(f"the simulator cannot inject {disruption.kind}, because it has no connections or DNS")
-        evidence = self._shape(fault, [self._link(*link) for link in links], Shape(delay_ms=disruption.delay_ms))
-        self._delayed.add(fault)
+        if disruption.direction == "replies":
+            links = [(callee, caller) for caller, callee in links]
+        shape = Shape(disruption.delay_ms, disruption.jitter_ms, disruption.loss, rate_kbit=disruption.rate_kbit)
+        evidence = self._shape(fault, [self._link(*link) for link in links], shape)
+        if disruption.kind != "loss":
+            self._delayed.add(fault)
         return evidence
 
     def _shape(self, fault: str, links: Sequence[Link], shape: Shape) -> Mapping[str, Evidence]:

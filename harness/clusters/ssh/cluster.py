@@ -48,7 +48,7 @@ from splitbrain.harness.clusters.ssh import cleanup, connection, upload
 from splitbrain.harness.clusters.ssh.hosts import Settings
 from splitbrain.harness.clusters.ssh.machine import Machine
 from splitbrain.harness.contracts.cluster import CAPABILITIES
-from splitbrain.harness.contracts.dependencies import DISRUPTION_CAPABILITIES
+from splitbrain.harness.contracts.dependencies import CLIENTS, DISRUPTION_CAPABILITIES
 from splitbrain.harness.contracts.errors import ClusterError, HarnessError, SplitbrainError, Unsupported, UsageError
 from splitbrain.harness.contracts.service import CommandService, NodeService, has_system, system_of
 from splitbrain.harness.contracts.system import Place, System
@@ -116,7 +116,11 @@ class SshCluster(AgentCluster):
     def probe(cls) -> Mapping[str, str | None]:
         """Checks only that SSH is usable. The capabilities of each machine are checked when a run begins, or by
         `probe_hosts`."""
-        return {"available": connection.problem(), **dict.fromkeys((*CAPABILITIES, *DISRUPTION_CAPABILITIES))}
+        return {
+            "available": connection.problem(),
+            **dict.fromkeys((*CAPABILITIES, *DISRUPTION_CAPABILITIES)),
+            CLIENTS: "a fault on the clients would also hit the SSH connections; use --cluster sim or docker",
+        }
 
     @classmethod
     def sweep(cls) -> list[str]:

@@ -39,7 +39,6 @@ from splitbrain.harness.contracts import _placement, dependencies
 from splitbrain.harness.contracts._abilities.clocks import CLOCK_RATE
 from splitbrain.harness.contracts._abilities.volumes import Volumes
 from splitbrain.harness.contracts.cluster import CAPABILITIES, IMPAIRMENTS, Cluster, Connection
-from splitbrain.harness.contracts.dependencies import DISRUPTION_CAPABILITIES, EXCHANGES
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.options import choices, flag, integer, number
@@ -148,7 +147,8 @@ class ProgramsCluster(Cluster):
     def capabilities(cls) -> Mapping[str, str | None]:
         """Returns the part of `probe` that is the same on every machine."""
         missing = {"memory": "simulated programs share this machine's memory", "cpu": NO_CPU}
-        return dict.fromkeys((*CAPABILITIES, *DISRUPTION_CAPABILITIES, EXCHANGES, CLOCK_RATE, "aimed-faults")) | missing
+        of_connections = (*dependencies.DISRUPTION_CAPABILITIES, dependencies.EXCHANGES, dependencies.CLIENTS)
+        return dict.fromkeys((*CAPABILITIES, *of_connections, CLOCK_RATE, "aimed-faults")) | missing
 
     @classmethod
     def sweep(cls) -> list[str]:

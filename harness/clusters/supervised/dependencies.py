@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Awaitable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import asdict
 from typing import Any
 
 from splitbrain.harness.clusters.supervised.control import Control
@@ -17,6 +19,8 @@ _RECENT_MS = 10_000
 """The time for which a dependency, or a kind of message, counts as in use."""
 
 _POLL_S = 0.005
+_POLL_SHARE = 0.01
+"""In a wait without a limit, the pause between polls grows by this fraction of the time so far."""
 
 
 class Dependencies:
@@ -46,14 +50,14 @@ class Dependencies:
         return found
 
     async def disrupt(self, fault: str, links: Sequence[Dependency], disruption: Disruption) -> Mapping[str, Evidence]:
-        check_nodes(self._nodes, [node for link in links for node in link])
-        found = self._control.ask(
-            "disrupt", fault=fault, links=links, kind=disruption.kind, delay_ms=disruption.delay_ms
-        )
+        check_nodes(self._nodes, [node for link in links for node in link if node != CLIENTS])
+        if CLIENTS not in self._nodes:
+            links = _simulated(links)
+        found = self._control.ask("disrupt", fault=fault, links=links, **asdict(disruption))
         self._disruptions[fault] = disruption
         callers: dict[str, list[str]] = {}
         for caller, callee, _ in found:
-            callers.setdefault(callee, []).append(caller)
+            callers.setdefault(callee, []).append(_named(caller))
         return {callee: Evidence(Status.APPLIED, {"callers": names}) for callee, names in callers.items()}
 
     async def intercept(self, fault: str, links: Sequence[Dependency], how: Interception) -> Intercepted | None:
@@ -62,18 +66,18 @@ class Dependencies:
         self._control.ask(
             "intercept",
             fault=fault,
-            links=[(HARNESS if caller == CLIENTS else caller, callee) for caller, callee in links],
+            links=_simulated(links),
             message=how.message,
             action=how.action,
             after_ms=how.after_ms,
             seed=how.seed,
             recent_ms=_RECENT_MS,
-            selective_ms=how.patience_s * 1000 / 2,
+            selective_ms=0 if how.until else how.patience_s * 1000 / 2,
         )
         pauses = how.action.startswith("pause")
         try:
-            for _ in range(max(1, round(how.patience_s / _POLL_S))):
-                await asyncio.sleep(_POLL_S)
+            for wait in _waits(how):
+                await wait
                 hit = self._control.ask("intercepted", fault=fault)
                 if hit and not (pauses and hit["after_ms"] is None):
                     break
@@ -101,6 +105,28 @@ class Dependencies:
     def _release(self, fault: str) -> Any:
         self._interceptions.discard(fault)
         return self._control.ask("release", fault=fault)
+
+
+def _waits(how: Interception) -> Iterator[Awaitable[None]]:
+    """Yields the wait before each poll for an intercepted message."""
+    if how.until is None:
+        yield from (asyncio.sleep(_POLL_S) for _ in range(max(1, round(how.patience_s / _POLL_S))))
+        return
+    pause_s = _POLL_S
+    while not how.until.is_set():
+        yield _sleep_unless(how.until, pause_s)
+        pause_s *= 1 + _POLL_SHARE
+    yield asyncio.sleep(_POLL_S)  # the pause of a node may still be due
+
+
+async def _sleep_unless(event: asyncio.Event, seconds: float) -> None:
+    with suppress(TimeoutError):
+        async with asyncio.timeout(seconds):
+            await event.wait()
+
+
+def _simulated(links: Sequence[Dependency]) -> list[Dependency]:
+    return [(HARNESS if caller == CLIENTS else caller, callee) for caller, callee in links]
 
 
 def _named(caller: str) -> str:

@@ -40,6 +40,9 @@ POLL_SHARE = 0.05
 
 ACCEPT_S_MAX = 1.0
 
+_PROBE_PRIORITY = 0x0B1D_FFFF
+"""The socket priority that the supervisor exempts from the faults on the clients' connections."""
+
 
 class Processes:
     """The capability to start, kill, pause and resume simulated programs.
@@ -262,7 +265,7 @@ class Processes:
 async def _accepts(address: str, port: int) -> bool:
     try:
         async with asyncio.timeout(ACCEPT_S_MAX):
-            (await dial(address, port)).close()
+            (await dial(address, port, priority=_PROBE_PRIORITY)).close()
     except (ConnectionError, TimeoutError):
         return False
     return True

@@ -36,7 +36,7 @@ def fault_words(resolved: Mapping[str, Any], nodes: Mapping[str, Any], family: s
     text = _FIELD.sub(lambda field: fields.get(field[1], field[0]), action) or f"Inject {family} into {whom}"
     if SUMMARY in resolved:  # the other fields of a hit repeat what its action says
         return text
-    named = ("nodes", "drops", "roles", "seed", "remaining", *_FIELD.findall(action))
+    named = ("nodes", "drops", "clients_of", "roles", "seed", "remaining", *_FIELD.findall(action))
     details = ", ".join(f"{name} {value}" for name, value in fields.items() if name not in named).replace('"', "")
     return f"{text} ({details[:300]})" if details else text
 

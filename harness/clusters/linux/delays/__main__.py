@@ -36,7 +36,7 @@ class Daemon:
         self.schedule = Schedule(distances_ns=_distances_ns(peers))
         self.queue = Queue()
         self._copies = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW)
-        self._copies.setsockopt(socket.SOL_SOCKET, socket.SO_PRIORITY, table.copy_priority(peers))
+        self._copies.setsockopt(socket.SOL_SOCKET, socket.SO_PRIORITY, table.copy_priority(peers, self.queue.number))
         with suppress(OSError):  # not permitted in a user namespace
             self._copies.setsockopt(socket.SOL_SOCKET, _SEND_BUFFER_FORCE, _SEND_BYTES)
         self._copies.setblocking(False)
@@ -99,6 +99,7 @@ class Daemon:
             "duplicated_packets": self.schedule.duplicated,
             "reordered_packets": self.schedule.reordered,
             "overflowed_packets": self.schedule.overflowed + self.queue.overflowed() + self._unsent,
+            **({"lost_packets": self.schedule.lost} if self.schedule.lost else {}),
         }
 
 

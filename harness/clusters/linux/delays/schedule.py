@@ -23,7 +23,8 @@ class Schedule:
     """A queue of packets, ordered by departure time in monotonic nanoseconds. Packets on the same link keep their order
     even under jitter, unless they are chosen for reordering. The packet counters never decrease.
 
-    `distances_ns` holds a further delay for some links, which `reshape` does not change.
+    `distances_ns` holds a further delay for some links, which `reshape` does not change. `rate_kbit` limits each
+    direction of each TCP connection.
     """
 
     delay_ns: int = 0
@@ -36,21 +37,29 @@ class Schedule:
     reordered: int = 0
     overflowed: int = 0
     distances_ns: Mapping[bytes, int] = field(default_factory=dict)
+    loss: float = field(default=0.0, kw_only=True)
+    rate_kbit: float = field(default=0.0, kw_only=True)
+    lost: int = field(default=0, kw_only=True)
     _heap: list[tuple[int, int, bytes]] = field(default_factory=list)
     _entered: int = 0
     _latest: dict[bytes, int] = field(default_factory=dict)
 
     def reshape(self, shape: Mapping[str, float]) -> None:
-        """Sets how future packets are delayed, duplicated and reordered. `shape` holds the fields of a
+        """Sets how future packets are delayed, lost, duplicated and reordered. `shape` holds the fields of a
         `harness.contracts.cluster.Shape`. Other keys are ignored."""
         self.delay_ns = round(shape.get("delay_ms", 0) * MS_NS)
         self.jitter_ns = round(shape.get("jitter_ms", 0) * MS_NS)
         self.duplicate = shape.get("duplicate", 0)
         self.reorder = shape.get("reorder", 0)
+        self.loss = shape.get("loss", 0)
+        self.rate_kbit = shape.get("rate_kbit", 0)
 
     def take(self, packet: bytes, link: bytes, now_ns: int) -> None:
         """Schedules a packet on a link. If the packet is duplicated, the copy gets its own departure time."""
         self.taken += 1
+        if self.loss and self.draw.random() < self.loss:
+            self.lost += 1
+            return
         self._enter(packet, link, now_ns)
         if self.duplicate and self.draw.random() < self.duplicate:
             self.duplicated += 1
@@ -76,6 +85,9 @@ class Schedule:
         due_ns = now_ns + self.delay_ns + self.distances_ns.get(link, 0)
         if self.jitter_ns:
             due_ns += round((2 * draw() - 1) * self.jitter_ns)
+        if self.rate_kbit:
+            link = _stream_of(packet)
+            due_ns = max(due_ns, self._latest.get(link, 0)) + round(len(packet) * 8 * MS_NS / self.rate_kbit)
         if self.reorder and draw() < self.reorder:
             self.reordered += 1
             due_ns += round(draw() * REORDER_NS_MAX)
@@ -83,3 +95,9 @@ class Schedule:
             self._latest[link] = due_ns = max(due_ns, self._latest.get(link, 0))
         self._entered += 1
         heappush(self._heap, (due_ns, self._entered, packet))
+
+
+def _stream_of(packet: bytes) -> bytes:
+    """Returns the addresses and ports of an IPv4 packet."""
+    header_bytes = 4 * (packet[0] & 0xF)
+    return packet[12:20] + packet[header_bytes : header_bytes + 4]

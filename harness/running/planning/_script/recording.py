@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts._draws.clients import clients_of
 from splitbrain.harness.contracts._draws.parameters import FOLLOWERS, OPERATED, PRIMARIES
 from splitbrain.harness.contracts.faults.description import installed_description
 from splitbrain.harness.contracts.nemesis import ROLES
@@ -59,7 +60,7 @@ def _naming(span: Span, options: Mapping[str, Any], system: System) -> dict[str,
     if draw.get("targets") == "all" or isinstance(draw.get("targets"), list):
         return {"targets": draw["targets"]} | only_targets
     exposed = _exposed(span["family"], options, system)
-    if "grudges" in accepted:
+    if "grudges" in accepted and not clients_of(resolved):  # with the clients, the two sides are not alike
         return _partition(draw, resolved.get("drops") or {}, options, exposed, system)
     hit = list(resolved.get("nodes") or ())
     if not hit or not set(hit) <= set(exposed):  # such as an operator command, which names its own node

@@ -21,7 +21,7 @@ def test_each_packet_goes_once_in_time_and_in_its_links_order(
     arrivals: list[tuple[bytes, int]], delay_ms: float, jitter_ms: float, seed: int
 ) -> None:
     schedule = Schedule(draw=random.Random(seed))
-    schedule.reshape({"delay_ms": delay_ms, "jitter_ms": jitter_ms, "loss": 0.5})
+    schedule.reshape({"delay_ms": delay_ms, "jitter_ms": jitter_ms, "unknown": 0.5})
     came: dict[int, int] = {}
     now_ns = 0
     for number, (link, pause_ns) in enumerate(arrivals):

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from itertools import count
 from typing import Any, Protocol, runtime_checkable
 
+from splitbrain.harness.contracts._draws.clients import clients_of
 from splitbrain.harness.contracts._draws.parameters import FAILOVER, HANDOVER, IN_ORDER, ROLLING, ROTATION
 from splitbrain.harness.contracts._load.own_faults import IN_TEST
 from splitbrain.harness.contracts.cluster import Cluster
@@ -70,8 +71,14 @@ class OwnFaults:
         self._injectors: dict[str, FaultInjector] = {}
         self._counts = Counter[str]()
         self._active: dict[str, FaultInjector] = {}
+        self._hidden: dict[str, list[str]] = {}
         self._busy_processes: set[int] = set()
         self._capabilities: Mapping[str, str | None] | None = None
+
+    @property
+    def hidden(self) -> set[str]:
+        """The nodes whose connections with the test an active fault disrupts."""
+        return {node for id in self._active for node in self._hidden.get(id, ())}
 
     async def draw(self, family: str, options: Mapping[str, Any]) -> Drawn:
         """Returns the next fault of a nemesis. Raises `UsageError`."""
@@ -90,7 +97,9 @@ class OwnFaults:
         """Injects a fault. If the nemesis skips it on every node, returns the reason."""
         self._active[fault.id] = fault.injector
         fields = {"draw": {**fault.draw, IN_TEST: True}, "description": fault.description.to_json()}
-        evidence = (await self._record("start", fault.id, fault.injector, **fields))["nodes"].values()
+        started = await self._record("start", fault.id, fault.injector, **fields)
+        self._hidden[fault.id] = clients_of(started["resolved"])
+        evidence = started["nodes"].values()
         if any(found["status"] != Status.SKIPPED for found in evidence):
             return ""
         await self.heal(fault.id)

@@ -27,6 +27,7 @@ from splitbrain.harness.running.execution._loads.commands.generators import Unti
 from splitbrain.harness.running.execution._loads.load import HARNESS, Load, Stage
 from splitbrain.harness.running.execution._loads.scenario import requests
 from splitbrain.harness.running.execution._loads.scenario.channel import Channel
+from splitbrain.harness.running.execution._loads.scenario.exchanges import Exchanges
 from splitbrain.harness.running.execution._loads.scenario.faults import OwnFaults
 from splitbrain.harness.running.execution._loads.scenario.interceptions import Interceptions
 from splitbrain.harness.running.execution._loads.scenario.planned_faults import FAULTS_STOPPED, PlannedFaults
@@ -95,7 +96,8 @@ class ScenarioLoad(Load):
         self._planned = PlannedFaults(cluster, stage.injectors, experiment.plan.time)
         self._faults = OwnFaults(experiment, cluster, stage.in_force, stage.journal, stage.to_heal)
         self._interceptions = Interceptions(experiment, cluster, self._faults, stage.spawn)
-        self._services = Services(experiment, cluster)
+        self._exchanges = Exchanges(self._faults, stage.spawn)
+        self._services = Services(experiment, cluster, lambda: self._faults.hidden)
         self._is_set_up = asyncio.Event()
         self._is_loading = asyncio.Event()
         self._has_awaited_recovery = not stage.injectors
@@ -133,6 +135,7 @@ class ScenarioLoad(Load):
         stored = self._experiment.confidential.masks.encode_record(result)
         self.stage.folder.write(self.stage.folder.path / RESULT_FILE, json.dumps(stored, indent=1) + "\n")
         await self._interceptions.disarm_all()
+        await self._exchanges.disarm_all()
         await self._faults.heal_all()
         self._journal.complete(invocation, *_completion(result, self._advice))
         if result["ending"] == Ending.BROKEN:
@@ -210,7 +213,7 @@ class ScenarioLoad(Load):
             "finish": self._finish,
             "inject": self._inject,
             "heal": self._heal,
-            "has_matched": self._interceptions.has_matched,
+            "has_matched": self._has_matched,
             "stop_faults": self._stop_faults,
             "load_left_s": self._load_left_s,
             "run": self._services.run,
@@ -254,13 +257,17 @@ class ScenarioLoad(Load):
         fault = await self._faults.draw(family, options)
         if fault.draw.get("when") == AT_REQUEST:
             await self._interceptions.aim(fault)
-        elif refusal := await self._faults.start(fault):
+        elif refusal := await self._exchanges.start(fault):
             raise FaultNotApplied(refusal)
         return fault.id
 
+    async def _has_matched(self, id: str) -> bool:
+        return not self._exchanges.is_waiting(id) and await self._interceptions.has_matched(id)
+
     async def _heal(self, id: str, *, is_interrupted: bool) -> None:
         """Heals a fault of the test. Unless the test is interrupted, waits for the nodes that it stopped."""
-        if (refusal := await self._interceptions.disarm(id)) and not is_interrupted:
+        refusal = await self._interceptions.disarm(id) or await self._exchanges.disarm(id)
+        if refusal and not is_interrupted:
             raise FaultNotApplied(refusal)
         held = [node for node in self._cluster.nodes if self._in_force.held(node)]
         healed = await self._faults.heal(id)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import tempfile
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import asdict
 from pathlib import Path
@@ -35,9 +35,13 @@ _FIRST_LISTEN_S = 15.0
 
 
 class Services:
-    """The nodes of a scenario. `commands` has the time of each command that the test ran, and whether it succeeded."""
+    """The nodes of a scenario. `commands` has the time of each command that the test ran, and whether it succeeded.
 
-    def __init__(self, experiment: Experiment, cluster: Cluster) -> None:
+    `hidden` returns the nodes that a fault on the test's connections may keep from being seen as ready.
+    """
+
+    def __init__(self, experiment: Experiment, cluster: Cluster, hidden: Callable[[], Collection[str]]) -> None:
+        self._hidden = hidden
         self._target = experiment.target
         self._system = experiment.system
         self._cluster = cluster
@@ -103,6 +107,13 @@ class Services:
             return
         while node.health and not await self._is_healthy(node.name, node.health):  # noqa: ASYNC110
             await asyncio.sleep(_HEALTH_PAUSE_S)
+        if node.name not in self._hidden():
+            await self._await_answer(node)
+            return
+        with suppress(TimeoutError, NodeError):
+            await asyncio.wait_for(self._await_answer(node), _FIRST_LISTEN_S)
+
+    async def _await_answer(self, node: SystemNode) -> None:
         if node.name in self._listening:
             while not await accepts(self._cluster, node.name, self._listening[node.name], _CONNECT_S):  # noqa: ASYNC110
                 await asyncio.sleep(_PAUSE_S)

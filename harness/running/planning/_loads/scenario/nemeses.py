@@ -5,8 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts.dependencies import CLIENTS
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.contracts.nemesis import ChecksNodes, MeetsTarget, Nemesis
+from splitbrain.harness.contracts.nemesis import ChecksNodes, MeetsTarget, Nemesis, TooFewNodes
+from splitbrain.harness.contracts.option_signatures import options_of
 from splitbrain.harness.contracts.versions import Upgrades
 from splitbrain.harness.running.planning._nemeses.aiming import TURNS, aimed
 from splitbrain.harness.running.planning._regions import region_names
@@ -14,9 +17,25 @@ from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning._resolving.factories import make
 from splitbrain.harness.running.planning.plan import PluginSpec
 
+_AT_THE_TEST = {"clients": True, "callers": CLIENTS}
+"""The options that aim a network fault at the test's own connections."""
+
 
 def nemesis_for_test(experiment: Experiment, family: str, options: Mapping[str, Any]) -> Nemesis:
-    """Returns a nemesis with the options of a plan's entry. Raises `UsageError`."""
+    """Returns a nemesis with the options of a plan's entry. Raises `UsageError`.
+
+    A network fault that finds no second node is aimed at the only connections there are: those of the test.
+    """
+    try:
+        return _nemesis(experiment, family, options)
+    except TooFewNodes:
+        unset = {option.name for option in options_of(plugins.load("nemeses", family))} - options.keys()
+        if not (aim := {name: value for name, value in _AT_THE_TEST.items() if name in unset}):
+            raise
+    return _nemesis(experiment, family, {**options, **aim})
+
+
+def _nemesis(experiment: Experiment, family: str, options: Mapping[str, Any]) -> Nemesis:
     if TURNS in options:
         raise UsageError(f"{family}: `turns` varies a series of faults: call system.fault once for each")
     part = region_names.with_nodes(PluginSpec(name=family, options=dict(options)), experiment.layout, experiment.system)

@@ -1,5 +1,6 @@
 //! The control commands for faults on dependencies. The crate documentation describes them.
 use super::exchanges::{Action, Hit, Order};
+use super::relays::Relaying;
 use super::{Disruption, Lookup, Side};
 use crate::engine::clock::MILLISECOND;
 use crate::engine::random::Random;
@@ -17,8 +18,23 @@ pub(super) fn duration(command: &Value, name: &str) -> Result<Option<u64>, Strin
 }
 
 fn disruption(command: &Value) -> Result<Disruption, String> {
+    let pause = duration(command, "delay_ms")?.unwrap_or(0);
+    let at_least = |least: f64, name: &str| {
+        let number = command[name].as_f64().filter(|number| *number >= least);
+        number.ok_or_else(|| format!("{name}: expected a number of at least {least}"))
+    };
     Ok(match command["kind"].as_str().unwrap_or_default() {
-        "delay" => Disruption::Delay(duration(command, "delay_ms")?.unwrap_or(0)),
+        "delay" => Disruption::Delay { delay_ns: pause, jitter_ns: duration(command, "jitter_ms")?.unwrap_or(0) },
+        "loss" => Disruption::Loss(at_least(0.0, "loss")?),
+        "rate" => {
+            let bytes_per_second = (at_least(1.0, "rate_kbit")? * 1000.0 / 8.0) as u64;
+            Disruption::Relay(Relaying::Rate { bytes_per_second })
+        }
+        "slice" => Disruption::Relay(Relaying::Slice { size: at_least(1.0, "size")? as usize, pause }),
+        "truncate" => Disruption::Relay(Relaying::Truncate { size: at_least(0.0, "size")? as usize, pause }),
+        "slow-close" => Disruption::Relay(Relaying::SlowClose { pause }),
+        "cut" => Disruption::Cut,
+        "refuse" => Disruption::Refuse,
         "stall" => Disruption::Stall,
         "reset" => Disruption::Reset,
         "vanish" => Disruption::Vanish(Side::Server),
@@ -27,6 +43,15 @@ fn disruption(command: &Value) -> Result<Disruption, String> {
         "dns-timeout" => Disruption::Lookups(Lookup::Unanswered),
         other => return Err(format!("kind: unknown disruption {other:?}")),
     })
+}
+
+fn receiver(command: &Value) -> Result<Option<Side>, String> {
+    match command["direction"].as_str().unwrap_or("both") {
+        "both" => Ok(None),
+        "requests" => Ok(Some(Side::Server)),
+        "replies" => Ok(Some(Side::Client)),
+        other => Err(format!("direction: unknown direction {other:?}")),
+    }
 }
 
 fn action(command: &Value) -> Result<Action, String> {
@@ -59,12 +84,12 @@ impl World {
                 steps.map(|(node, at, sent, served)| json!([self.nodes[node].name, now - at, sent, served])).collect()
             }
             "disrupt" => {
-                self.start_disruption(fault()?, links, disruption(command)?);
+                self.start_disruption(fault()?, links, disruption(command)?, receiver(command)?);
                 self.describe_hits(fault()?)
             }
             "restore" => {
                 let hits = self.describe_hits(fault()?);
-                self.dependencies.faults.remove(fault()?);
+                self.end_disruption(fault()?);
                 hits
             }
             "intercept" => {

@@ -4,15 +4,22 @@
 mod calls;
 mod commands;
 pub mod exchanges;
+mod relays;
 mod requests;
 mod sweep;
 
 use super::event_queue::Event;
 use super::links::{Fate, Link, Message, Packet, LOCAL_DELAY};
 use super::stream::Stage;
+use super::tcp::timers::{RETRY, RETRY_MAX};
 use super::tcp::Segment;
 use super::World;
+use crate::engine::random::Random;
+use relays::{Relay, Relaying};
 use std::collections::{BTreeMap, BTreeSet};
+
+/// The `SO_PRIORITY` of a socket with which the harness only finds out whether a node has started.
+pub const PROBE_PRIORITY: i32 = 0x0B1D_FFFF;
 
 /// The identity of a connection between two nodes, which both of its sockets store.
 #[derive(Clone, Copy, PartialEq)]
@@ -21,6 +28,8 @@ pub struct Flow {
     pub port: u16,
     /// The client's socket.
     pub client: usize,
+    /// Whether that socket has `PROBE_PRIORITY`. A fault on the clients must not look like a failed start.
+    pub is_probe: bool,
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -38,8 +47,16 @@ pub enum Lookup {
 
 #[derive(Clone, Copy, PartialEq)]
 enum Disruption {
-    /// Every packet takes this many nanoseconds longer.
-    Delay(u64),
+    Delay {
+        delay_ns: u64,
+        jitter_ns: u64,
+    },
+    /// Each transmission of a segment is lost with this probability.
+    Loss(f64),
+    /// No packet arrives, so that no connection opens.
+    Cut,
+    /// The open connections are reset at once, and new ones are refused.
+    Refuse,
     /// Connections open, but carry nothing.
     Stall,
     /// The open connections are reset at once, and a new connection as soon as it is used.
@@ -47,19 +64,26 @@ enum Disruption {
     /// One side forgets the open connections without telling the other. New connections work.
     Vanish(Side),
     Lookups(Lookup),
+    Relay(Relaying),
 }
 
 struct Fault {
     disruption: Disruption,
+    /// The side whose incoming packets are affected, or `None` for both.
+    receiver: Option<Side>,
     /// The number of affected packets, connections or lookups of each dependency.
     hits: BTreeMap<Link, u64>,
     /// The connections that have vanished, by their client's socket.
     vanished: BTreeSet<usize>,
+    /// The number of bytes that each socket may still receive before its stream is truncated.
+    allowances: BTreeMap<usize, usize>,
 }
 
 #[derive(Default)]
 pub struct Dependencies {
     faults: BTreeMap<String, Fault>,
+    /// The relays that hold something, by their receiving socket.
+    relays: BTreeMap<usize, Relay>,
     exchanges: exchanges::Exchanges,
     calls: calls::Calls,
     requests: requests::Requests,
@@ -68,9 +92,32 @@ pub struct Dependencies {
 
 impl Fault {
     fn silences(&self, flow: Flow) -> bool {
-        self.disruption == Disruption::Stall && self.hits.contains_key(&flow.link)
+        matches!(self.disruption, Disruption::Stall | Disruption::Cut) && self.hits.contains_key(&flow.link)
             || self.vanished.contains(&flow.client)
     }
+    /// Returns whether the fault affects what one side of a connection receives.
+    fn covers(&self, flow: Flow, side: Side) -> bool {
+        self.hits.contains_key(&flow.link) && self.receiver.is_none_or(|receiver| receiver == side)
+    }
+    fn count(&mut self, flow: Flow, hits: u64) {
+        self.hits.entry(flow.link).and_modify(|count| *count += hits);
+    }
+}
+
+impl Flow {
+    fn side_of(self, socket: usize) -> Side {
+        if socket == self.client {
+            Side::Client
+        } else {
+            Side::Server
+        }
+    }
+}
+
+/// Returns the time until a segment is transmitted without being lost, or `None` if that exceeds `RETRY_MAX`.
+fn time_lost(probability: f64, random: &mut Random) -> Option<u64> {
+    let attempts = (0..).map(|losses| (RETRY << losses) - RETRY);
+    attempts.take_while(|time| *time < RETRY_MAX).find(|_| !random.bernoulli(probability))
 }
 
 impl Dependencies {
@@ -93,38 +140,64 @@ impl World {
     fn flow_of(&self, socket: usize) -> Option<Flow> {
         self.find_stream(socket)?.tcp.flow
     }
+    /// Returns the connection of `socket`, unless it is exempt from disruptions.
+    fn exposed_flow(&self, socket: usize) -> Option<Flow> {
+        self.flow_of(socket).filter(|flow| !flow.is_probe)
+    }
+    /// Counts a keepalive probe from `socket` for each cut that drops it. An idle connection sends nothing else.
+    pub(super) fn count_cut_probe(&mut self, socket: usize) {
+        let Some(flow) = self.exposed_flow(socket) else { return };
+        let cuts = self.dependencies.faults.values_mut().filter(|fault| fault.disruption == Disruption::Cut);
+        cuts.for_each(|fault| fault.count(flow, 1));
+    }
     /// Returns whether a fault drops the packets of the connection of `socket`.
     pub(super) fn is_silenced(&self, socket: usize) -> bool {
         let mut faults = self.dependencies.faults.values();
-        faults.any(|fault| self.flow_of(socket).is_some_and(|flow| fault.silences(flow)))
+        faults.any(|fault| self.exposed_flow(socket).is_some_and(|flow| fault.silences(flow)))
+    }
+
+    /// Returns the connection of a packet that a fault may disrupt, and the side that receives the packet.
+    fn destination(&self, packet: &Packet) -> Option<(Flow, Side)> {
+        let (flow, to) = match *packet {
+            _ if self.dependencies.faults.is_empty() => return None,
+            Packet::Open { socket, .. } => return Some((self.exposed_flow(socket)?, Side::Server)),
+            Packet::Opened { socket, .. } | Packet::Refused { socket } | Packet::Reset { socket } => {
+                (self.exposed_flow(socket)?, socket)
+            }
+            Packet::Data(Segment { from, to, .. }) => (self.exposed_flow(from).or(self.exposed_flow(to))?, to),
+            _ => return None,
+        };
+        Some((flow, flow.side_of(to)))
     }
 
     /// Applies the faults on a packet's connection to the `fate` that the packet has on its link. Returns `None` if
     /// the packet is destroyed together with its connection.
     pub(super) fn disrupt(&mut self, packet: &Packet, mut fate: Fate) -> Option<Fate> {
-        let (flow, is_handshake) = match *packet {
-            _ if self.dependencies.faults.is_empty() => (None, false),
-            Packet::Open { socket, .. } | Packet::Opened { socket, .. } | Packet::Refused { socket } => {
-                (self.flow_of(socket), true)
-            }
-            Packet::Data(Segment { from, to, .. }) => (self.flow_of(from).or(self.flow_of(to)), false),
-            Packet::Reset { socket } => (self.flow_of(socket), false),
-            _ => (None, false),
-        };
-        let (Some(flow), Fate::Shaped(mut shape)) = (flow, fate) else { return Some(fate) };
+        let (Some((flow, side)), Fate::Shaped(mut shape)) = (self.destination(packet), fate) else { return Some(fate) };
+        let is_handshake = !matches!(packet, Packet::Data(_) | Packet::Reset { .. });
         let mut is_reset = false;
         for fault in self.dependencies.faults.values_mut() {
             if fault.silences(flow) && !is_handshake {
                 fate = Fate::Dropped;
             }
-            let Some(hits) = fault.hits.get_mut(&flow.link) else { continue };
-            match fault.disruption {
-                Disruption::Delay(delay_ns) => shape.delay_ns += delay_ns,
-                Disruption::Stall if !is_handshake => {}
-                Disruption::Reset if matches!(packet, Packet::Data(_)) => is_reset = true,
+            match (fault.disruption, packet) {
+                _ if !fault.covers(flow, side) => continue,
+                (Disruption::Delay { delay_ns, jitter_ns }, _) => {
+                    shape.delay_ns += delay_ns;
+                    shape.jitter_ns += jitter_ns;
+                }
+                (Disruption::Loss(chance), Packet::Data(_)) => match time_lost(chance, self.links.random(flow.link)) {
+                    Some(0) => continue,
+                    Some(time) => shape.delay_ns += time,
+                    None => fate = Fate::Dropped,
+                },
+                (Disruption::Cut, Packet::Open { .. }) => fate = Fate::Dropped,
+                (Disruption::Refuse, Packet::Open { .. }) => fate = Fate::Rejected,
+                (Disruption::Stall | Disruption::Cut, _) if !is_handshake => {}
+                (Disruption::Reset | Disruption::Refuse, Packet::Data(_)) => is_reset = true,
                 _ => continue,
             }
-            *hits += 1;
+            fault.count(flow, 1);
         }
         match (packet, fate) {
             (Packet::Data(segment), _) if is_reset => {
@@ -159,13 +232,13 @@ impl World {
         (0..self.objects.len()).filter_map(as_client).collect()
     }
 
-    fn start_disruption(&mut self, name: &str, links: &[Link], disruption: Disruption) {
+    fn start_disruption(&mut self, name: &str, links: &[Link], disruption: Disruption, receiver: Option<Side>) {
         let hits = links.iter().map(|link| (*link, 0)).collect();
-        let mut fault = Fault { disruption, hits, vanished: BTreeSet::new() };
+        let mut fault = Fault { disruption, receiver, hits, vanished: BTreeSet::new(), allowances: BTreeMap::new() };
         for (flow, server) in self.open_flows() {
             let Some(hits) = fault.hits.get_mut(&flow.link) else { continue };
             match disruption {
-                Disruption::Reset => self.reset_both([flow.client, server]),
+                Disruption::Reset | Disruption::Refuse => self.reset_both([flow.client, server]),
                 Disruption::Vanish(side) => {
                     self.reset_arrived(if side == Side::Client { flow.client } else { server });
                     fault.vanished.insert(flow.client);

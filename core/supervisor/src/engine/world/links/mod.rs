@@ -213,7 +213,8 @@ impl World {
             return self.stall(message);
         }
         self.log_arrival(&message);
-        match message.packet {
+        let Some(packet) = self.unless_relayed(link, message.packet) else { return };
+        match packet {
             Packet::Open { socket, to } => self.open(link, socket, to),
             Packet::Opened { socket, peer } => self.opened(link, socket, peer),
             Packet::Refused { socket } => self.fail_connect(socket, libc::ECONNREFUSED),

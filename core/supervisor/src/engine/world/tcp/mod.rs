@@ -5,7 +5,7 @@
 pub mod timers;
 
 use super::address::{is_wildcard, source, target, Address};
-use super::dependencies::{exchanges::Turn, Flow};
+use super::dependencies::{exchanges::Turn, Flow, PROBE_PRIORITY};
 use super::event_queue::Event;
 use super::links::{Link, Message, Packet};
 use super::object::Kind;
@@ -78,13 +78,14 @@ impl World {
         let port = if port == 0 { self.choose_port(node, Protocol::Tcp, to.0) } else { port };
         let remote_node = route.unwrap_or(node);
         self.note_connecting(socket, node, remote_node);
-        let flow = (remote_node != node).then_some(Flow { link: (node, remote_node), port: to.1, client: socket });
         let stream = self.stream(socket).ok_or(ENOTSOCK)?;
+        let is_probe = stream.socket.options.given((SOL_SOCKET, SO_PRIORITY)) == Some(PROBE_PRIORITY);
+        let flow = Flow { link: (node, remote_node), port: to.1, client: socket, is_probe };
         (stream.stage, stream.socket.local, stream.remote) = (Stage::Connecting, (ip, port), to);
         stream.tcp = Connection {
             remote_node,
             has_no_route: route.is_err(),
-            flow,
+            flow: (remote_node != node).then_some(flow),
             connect_is_open: true,
             connect_began: Some(now),
             ..Connection::default()

@@ -27,6 +27,10 @@ pub enum Timer {
     },
     /// A fault on an exchange has something to do.
     Exchange,
+    /// A relay has something to deliver.
+    Relay {
+        due: u64,
+    },
     /// The time of a fault that was aimed at a request is up.
     Hit {
         key: u64,
@@ -111,6 +115,7 @@ impl World {
     /// Sends an empty segment to the peer's node. Returns whether an acknowledgement or a reset comes back.
     fn probe(&mut self, link: Link, socket: usize, peer: usize) -> bool {
         let back = (link.1, link.0);
+        self.count_cut_probe(socket);
         let is_unreachable = self.is_unreachable(link) || self.is_silenced(socket);
         if is_unreachable || !self.links.carries_probe(link) || !self.links.carries_probe(back) {
             return false;
@@ -127,6 +132,7 @@ impl World {
             Timer::Retransmission { due } => self.retransmit(socket, due),
             Timer::Keepalive { due } => self.keep_alive(socket, due),
             Timer::Exchange => self.end_due_actions(),
+            Timer::Relay { due } => self.relay_is_due(socket, due),
             Timer::Hit { key } => self.hit_is_due(key),
         }
     }

@@ -1,0 +1,1 @@
+"""What the network nemeses share: the `behaviours` of a disrupted connection, and the connections of the `clients`."""

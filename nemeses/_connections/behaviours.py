@@ -1,0 +1,97 @@
+"""The behaviours of the nemesis `dependency`: their words in a report, and the options that each of them takes."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from splitbrain.harness.contracts import options, units
+from splitbrain.harness.contracts.errors import UsageError
+
+_SIZE_MAX = 1 << 40
+
+
+@dataclass(frozen=True, slots=True)
+class Behaviour:
+    """A kind of `Disruption`. `defaults` has the fields that options can set. If it `cuts`, no data gets through."""
+
+    action: str
+    defaults: Mapping[str, Any] = field(default_factory=dict)
+    cuts: bool = False
+
+
+_CONNECTIONS = "the connections from {callers} to {callees}"
+
+BEHAVIOURS = {
+    "delay": Behaviour(f"Delay {_CONNECTIONS} by {{delay_ms}} ms", {"direction": "both", "jitter_ms": 0}),
+    "stall": Behaviour(f"Stall {_CONNECTIONS}", cuts=True),
+    "reset": Behaviour(f"Reset {_CONNECTIONS}", cuts=True),
+    "vanish": Behaviour("Make {callees} vanish from the open connections from {callers}, without closing them"),
+    "vanish-caller": Behaviour("Make {callers} vanish from the open connections to {callees}, without closing them"),
+    "dns": Behaviour("Fail the DNS lookups of {callees} by {callers}"),
+    "dns-timeout": Behaviour("Leave the DNS lookups of {callees} by {callers} unanswered"),
+    "cut": Behaviour(f"Drop all packets of {_CONNECTIONS}", cuts=True),
+    "refuse": Behaviour(f"Reset and refuse {_CONNECTIONS}", cuts=True),
+    "loss": Behaviour(f"Lose packets of {_CONNECTIONS}", {"direction": "both", "loss": 0.2}),
+    "rate": Behaviour(f"Limit {_CONNECTIONS} to {{rate_kbit}} kbit/s", {"direction": "both", "rate_kbit": 1000}),
+    # One byte is the only size that affects every message, however short.
+    "slice": Behaviour(
+        f"Split the data on {_CONNECTIONS} into {{size}}-byte pieces",
+        {"direction": "replies", "size": 1, "delay_ms": 1},
+    ),
+    "truncate": Behaviour(
+        f"End {_CONNECTIONS} after byte {{size}}", {"direction": "replies", "size": 1, "delay_ms": 0}
+    ),
+    "slow-close": Behaviour(
+        f"Delay the closing of {_CONNECTIONS} by {{delay_ms}} ms", {"direction": "replies", "delay_ms": 1000}
+    ),
+}
+
+
+def fields_of(owner: str, kinds: Sequence[str], **given: Any) -> dict[str, Any]:
+    """Converts the options that are not None to fields of a `Disruption`. Raises `UsageError`."""
+    fields = {}
+    for option, raw in given.items():
+        if raw is None:
+            continue
+        name, value = _field(owner, option, raw)
+        users = [kind for kind, behaviour in BEHAVIOURS.items() if name in behaviour.defaults]
+        if not set(users) & set(kinds):
+            raise UsageError(f"{owner}: `{option}` has no effect unless `behaviours` includes {' or '.join(users)}")
+        fields[name] = value
+    if "slice" in kinds and fields.get("size") == 0:
+        raise UsageError(f"{owner}: the size of a slice must be at least 1 byte")
+    return fields
+
+
+def rate_kbit(owner: str, raw: Any) -> float:
+    """Validates the option `rate`."""
+    try:
+        kbit = units.rate_kbit(raw)
+    except UsageError as problem:
+        raise UsageError(f"{owner}: rate: {problem}") from None
+    return options.number(owner, "rate in kbit", kbit, min=1, max=1e8)
+
+
+def _field(owner: str, option: str, raw: Any) -> tuple[str, Any]:
+    match option:
+        case "jitter":
+            return "jitter_ms", options.duration(owner, option, raw, min_s=0, max_s=60) * 1000
+        case "loss":
+            return "loss", options.chance(owner, option, raw)
+        case "rate":
+            return "rate_kbit", rate_kbit(owner, raw)
+        case "size":
+            return "size", _size(owner, raw)
+    if raw not in ("requests", "replies", "both"):
+        raise UsageError(f"{owner}: direction must be requests, replies or both, not {raw!r}")
+    return "direction", raw
+
+
+def _size(owner: str, raw: Any) -> int:
+    try:
+        size = units.size_bytes(raw)
+    except UsageError as problem:
+        raise UsageError(f"{owner}: size: {problem}") from None
+    return options.integer(owner, "size in bytes", size, min=0, max=_SIZE_MAX)
