@@ -25,7 +25,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, ClassVar
 
 from splitbrain.harness.contracts import options
-from splitbrain.harness.contracts._abilities.clocks import CLOCK_RATE, SimulatedClocks
+from splitbrain.harness.contracts._abilities.clocks import CLOCK_RATE, ImitatedClocks, SimulatedClocks
 from splitbrain.harness.contracts.cluster import Clocks, Cluster
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection, Status
@@ -130,6 +130,13 @@ class Clock(Targeted):
     def toll(self, nodes: Sequence[str], draw: Mapping[str, Any]) -> FaultImpact:
         """Returns an empty impact, because a node with a wrong clock still serves requests."""
         return FaultImpact()
+
+    async def setup(self, cluster: Cluster) -> None:
+        """Prepares the clocks of real nodes, so that faults begin on time, and on all of their nodes at once."""
+        await super().setup(cluster)
+        clocks: object = cluster.clocks
+        if isinstance(clocks, ImitatedClocks):
+            await asyncio.gather(*map(clocks.prepare, cluster.nodes))
 
     async def inject(self, cluster: Cluster, fault: Fault) -> Injection:
         clocks, draw = _clocks(cluster), fault.draw

@@ -117,6 +117,12 @@ class SpreadClocks:
         """Returns the clock offset of each reachable node."""
         return await _answered(each.offsets() for each in self._at.values())
 
+    async def prepare(self, node: str) -> None:
+        check(self._at, [node])
+        clocks: object = self._at[node]
+        if isinstance(clocks, ImitatedClocks):
+            await clocks.prepare(node)
+
     async def flaws(self) -> Mapping[str, Sequence[str]]:
         return await _answered(each.flaws() for each in self._at.values() if isinstance(each, ImitatedClocks))
 

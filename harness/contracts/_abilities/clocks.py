@@ -27,6 +27,10 @@ class SimulatedClocks(Protocol):
 class ImitatedClocks(Protocol):
     """Clocks that are imitated for each program, because the nodes share the clock of a real kernel."""
 
+    async def prepare(self, node: str) -> None:
+        """Does the slow part of a clock's first change in advance. That part briefly stops the node's programs."""
+        ...
+
     async def flaws(self) -> Mapping[str, Sequence[str]]:
         """Returns, by node, the cases in which a program did not get what a machine with its clock would give it."""
         ...

@@ -1,6 +1,6 @@
 """Wall clocks of real nodes, which share one kernel and therefore one true clock.
 
-From a node's first clock fault on, a *tracer* process follows the node's processes with ptrace:
+In a run with clock faults, a *tracer* process follows each node's processes with ptrace:
 
 - Programs read the time through the vDSO, which the tracer patches after each `execve` (`vdso`). Reads do not stop.
 - A seccomp filter stops the few system calls that carry a wall-clock time (`calls`), and the tracer converts that time

@@ -32,7 +32,10 @@ _DOWN = Evidence(Status.SKIPPED, why="the node was not running; its clock will s
 
 @dataclass(slots=True)
 class _State:
-    """The clock of one node. It has a tracer from its first fault on. Hold the node's lock to change this."""
+    """The clock of one node. It gets a tracer when it is prepared or first changed.
+
+    Hold the node's lock to change this.
+    """
 
     tracer: TracerHandle | None = None
     is_wrong: bool = False
@@ -82,6 +85,12 @@ class PatchedClocks:
         found = await asyncio.gather(*(to_its_end(partial(self._read_ms, name)) for name in self._nodes))
         return {name: offset_ms for name, offset_ms in zip(self._nodes, found, strict=True) if offset_ms is not None}
 
+    async def prepare(self, node: str) -> None:
+        """See `harness.contracts._abilities.clocks.ImitatedClocks`."""
+        check_nodes(self._states, [node])
+        async with self._locks[node]:
+            await to_its_end(partial(self._traced, node))
+
     async def flaws(self) -> Mapping[str, Sequence[str]]:
         """See `harness.contracts._abilities.clocks.ImitatedClocks`."""
         return {name: await to_its_end(state.tracer.flaws) for name, state in self._states.items() if state.tracer}
@@ -108,16 +117,20 @@ class PatchedClocks:
 
     def _set(self, node: str, offset_ns: int | None, ppm: int) -> Evidence:
         state = self._states[node]
-        if state.tracer is None:
-            if not (offset_ns or ppm):
-                return self._evidence(node)
-            state.tracer = TracerHandle()
-        if time.monotonic() - state.scanned_s >= RESCAN_S or not any(map(processes.alive, state.pids)):
-            self._adopt(node)
-        if refusal := state.tracer.set(offset_ns, ppm):
+        if state.tracer is None and not (offset_ns or ppm):
+            return self._evidence(node)
+        if refusal := self._traced(node).set(offset_ns, ppm):
             return Evidence(Status.SKIPPED, why=refusal)
         state.is_wrong = offset_ns != 0
         return self._evidence(node, offset_ns)
+
+    def _traced(self, node: str) -> TracerHandle:
+        """Returns a node's tracer, once it follows the node's processes."""
+        state = self._states[node]
+        state.tracer = state.tracer or TracerHandle()
+        if time.monotonic() - state.scanned_s >= RESCAN_S or not any(map(processes.alive, state.pids)):
+            self._adopt(node)
+        return state.tracer
 
     def _adopt(self, name: str) -> None:
         node, state = self._nodes[name], self._states[name]

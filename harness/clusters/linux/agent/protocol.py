@@ -34,7 +34,7 @@ from splitbrain.harness.contracts.system import Command, Exit, Finished
 METHODS: Mapping[str, tuple[str, ...]] = {
     "network": ("cut", "reject", "shape", "dependencies", "disrupt", "mend", "set_distances"),
     "processes": ("kill", "signal", "replace", "start", "pause", "resume", "alive"),
-    "clocks": ("skew", "drift", "offsets", "flaws"),
+    "clocks": ("skew", "drift", "offsets", "prepare", "flaws"),
     "limits": ("limit", "lift"),
     "disks": ("impair", "repair", "lose_power", "corrupt", "wipe"),
     "files": ("get", "put"),

@@ -88,6 +88,9 @@ class RemoteClocks:
         offsets: Mapping[str, float] = await self._agent.call("clocks.offsets")
         return offsets
 
+    async def prepare(self, node: str) -> None:
+        await self._agent.call("clocks.prepare", node)
+
     async def flaws(self) -> Mapping[str, Sequence[str]]:
         flaws: Mapping[str, Sequence[str]] = await self._agent.call("clocks.flaws")
         return flaws

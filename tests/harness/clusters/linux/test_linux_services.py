@@ -198,6 +198,17 @@ def test_a_process_that_exits_just_after_it_was_listed_is_skipped(monkeypatch: p
 
 
 @needs_patching
+def test_a_prepared_clock_is_patched_and_still_true() -> None:
+    async def main(services: Services, clocks: PatchedClocks) -> None:
+        await clocks.prepare("n1")
+        assert (await clocks.skew("n1", 0)).measured == {"offset_ms": 0, "pid": node.child.pid, "processes": 1}
+        assert time.time_ns() <= (node.wall_ns() or 0) <= time.time_ns()
+
+    node = LocalNode("n1")
+    on_nodes(main, node)
+
+
+@needs_patching
 def test_a_node_with_a_wrong_clock_can_be_paused_and_resumed() -> None:
     async def main(services: Services, clocks: PatchedClocks) -> None:
         for offset_ms in (5000, -5000, 7000):
