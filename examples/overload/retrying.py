@@ -1,7 +1,7 @@
-"""A web service that retries its reads: retrying.py SHARD,SHARD,...
+"""A web service that retries its reads: retrying.py DATABASE
 
 With `POLICY=eager`, it tries each read three times. `backoff` also pauses between the attempts, exponentially and with
-jitter. `budget` retries at most a tenth of the requests. Writes are sent once, so every policy is linearizable.
+jitter. `budget` retries at most a tenth of the requests. Writes are sent once.
 """
 
 import asyncio
@@ -12,7 +12,7 @@ import sys
 from serving import LOST, redis, serve
 
 POLICY = os.environ["POLICY"]
-SHARDS = sys.argv[1].split(",")
+DATABASE = sys.argv[1]
 TIMEOUT_S = 0.3
 ATTEMPTS = 3
 
@@ -26,7 +26,7 @@ class Service:
         for attempt in range(1, ATTEMPTS + 1):
             try:
                 async with asyncio.timeout(TIMEOUT_S):
-                    return await redis(SHARDS[int(key) % len(SHARDS)], key, value)
+                    return await redis(DATABASE, key, value)
             except LOST:
                 if value is not None or attempt == ATTEMPTS or not self._may_retry():
                     break

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shutil
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -17,11 +18,12 @@ from splitbrain.harness.contracts import plugins
 from splitbrain.harness.reference import pages as reference_pages
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.targets.toy import Toy
-from tests.supervised import needs_supervisor
-from tests.tiers import CLUSTERS
+from tests.supervised import needs_namespaces, needs_supervisor
+from tests.tiers import CLUSTERS, needs
 
 ROOT = Path(__file__).parents[2]
-CHAPTERS = sorted((ROOT / "docs" / "tutorial").glob("*.md"))
+OVERLOAD = ROOT / "docs" / "tutorial" / "11-overload.md"
+CHAPTERS = sorted(set(OVERLOAD.parent.glob("*.md")) - {OVERLOAD})
 DOCUMENTS = [
     *ROOT.glob("*.md"),
     *ROOT.glob("docs/**/*.md"),
@@ -52,6 +54,14 @@ def test_a_command_ends_and_prints_as_told(command: pages.Command, tmp_path: Pat
     for name, text in pages.read(command.file).files.items():
         (tmp_path / name).write_text(text)
     shell.holds(command, tmp_path)
+
+
+@needs_namespaces
+@needs("redis-server")
+@pytest.mark.parametrize("command", list(commands_of(OVERLOAD)))
+def test_a_command_about_overload_ends_and_prints_as_told(command: pages.Command, tmp_path: Path) -> None:
+    shutil.copytree(ROOT / "examples" / "overload", tmp_path, dirs_exist_ok=True)
+    test_a_command_ends_and_prints_as_told(command, tmp_path)
 
 
 @pytest.mark.parametrize(
