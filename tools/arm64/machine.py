@@ -39,6 +39,8 @@ def building() -> Iterator[None]:
 def cached(name: str, recipe: str, build: Callable[[Path], object]) -> Path:
     """Returns a directory of the cache. `build` creates it, unless it was already built from the same `recipe`."""
     place = CACHE / f"{name}-{hashlib.sha256(recipe.encode()).hexdigest()[:12]}"
+    if place.exists():
+        return place
     with building():
         if not place.exists():
             for outdated in CACHE.glob(f"{name}-*"):

@@ -97,7 +97,7 @@ class Inputs(_Record):
     version: str = __version__
     revision: int = REVISION
     plan: dict[str, str] = {}
-    architecture: str = Field("", pattern=r"^[\w-]*$")
+    architecture: str = Field(default="", pattern=r"^[\w-]*$")
     machine: dict[str, str] = {}
     limitations: list[str] = []
     run: str = ""
