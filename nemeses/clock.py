@@ -27,7 +27,6 @@ from typing import Any, ClassVar
 from splitbrain.harness.contracts import options
 from splitbrain.harness.contracts._abilities.clocks import CLOCK_RATE, ImitatedClocks, SimulatedClocks
 from splitbrain.harness.contracts.cluster import Clocks, Cluster
-from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection, Status
 from splitbrain.harness.contracts.nemesis import FaultImpact
 from splitbrain.nemeses.targeted import Targeted
@@ -98,9 +97,7 @@ class Clock(Targeted):
         monotonic = options.flag(self.family, "monotonic", monotonic)
         usual_kinds = ["drift"] if monotonic else list(KINDS)
         self.kinds = options.choices(self.family, "kinds", usual_kinds if kinds is None else kinds, (*KINDS, _STEP))
-        if monotonic:
-            if "drift" not in self.kinds:
-                raise UsageError(f"{self.family}: monotonic clocks never jump, so `monotonic` needs the kind `drift`")
+        if monotonic and "drift" in self.kinds:
             self._chosen["monotonic"] = True
             self.needs |= {CLOCK_RATE}
         self._steps_ms: defaultdict[str, float] = defaultdict(float)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from pathlib import Path
+from random import Random
 from typing import Any
 
 import pytest
@@ -66,9 +67,10 @@ def test_a_real_cluster_refuses_it(tmp_path: Path) -> None:
         isolate_slow_primary(tmp_path, margin=0, cluster="process")
 
 
-def test_a_monotonic_clock_cannot_jump() -> None:
-    with pytest.raises(UsageError, match="needs the kind `drift`"):
-        Clock(monotonic=True, kinds="bump")
+def test_it_does_not_apply_to_jumps() -> None:
+    """The gate adds a claim's options to every schedule, including those that step clocks."""
+    plain, monotonic = Clock(kinds="step"), Clock(kinds="step", monotonic=True)
+    assert (monotonic.needs, monotonic.draw(Random(1))) == (plain.needs, plain.draw(Random(1)))
 
 
 @given(rates=st.lists(st.integers(-900_000, 900_000), min_size=1, max_size=5))
