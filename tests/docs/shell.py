@@ -33,6 +33,7 @@ def run(script: str, folder: Path, **variables: str) -> subprocess.CompletedProc
     install = f"--quiet --upgrade --no-deps --no-build-isolation --no-index --target {site}"
     for name, command in {
         "splitbrain": f'exec {sys.executable} -m splitbrain "$@"',
+        "pytest": f'exec {sys.executable} -m pytest "$@"',
         "pip": f'[ "$1" = install ] && shift && exec {sys.executable} -m pip install {install} "$@"',
     }.items():
         (tools / name).write_text(f"#!/bin/sh\n{command}\n")

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import sys
 from pathlib import Path
 
 import pages
@@ -29,11 +28,8 @@ def example(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     compose = (folder / "compose.yaml").read_text()
     for image, archive in yaml.safe_load((folder / "fault-test.yaml").read_text())["images"].items():
         compose = compose.replace(f"image: {image}", f"image: {archive}")
-    (folder / "bin").mkdir()
-    program = f'#!/bin/sh\nexec {sys.executable} -m pytest "$@"\n'
-    for name, text in {**PAGE.files, "compose.yaml": compose, "pytest.ini": "", "bin/pytest": program}.items():
+    for name, text in {**PAGE.files, "compose.yaml": compose, "pytest.ini": ""}.items():
         (folder / name).write_text(text)
-    (folder / "bin/pytest").chmod(0o755)
     return folder
 
 
