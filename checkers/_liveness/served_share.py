@@ -104,7 +104,7 @@ class ServedShare:
         earlier, later = Interval(heal.after.start_ns, outage.start_ns), Interval(outage.end_ns, heal.after.end_ns)
         is_relapse = self._baseline.level(earlier) > self._baseline.level(outage)
         is_over = self._service.offered(later) >= calm.REQUESTS_MIN and not is_relapse
-        return is_over or cause_of(self._history, self._baseline.interval, outage).is_draining
+        return is_over or cause_of(self._history, self._baseline.interval, heal.after.start_ns, outage).is_draining
 
     def _missing_evidence(self, heals: Sequence[Comeback]) -> str:
         """A pass needs a confirmed heal of each family, and no sign of an outage after the last such heal."""
@@ -126,7 +126,7 @@ class ServedShare:
     def _anomaly(self, heal: Comeback, outage: Interval) -> Anomaly:
         level, answers = self._baseline.level(outage), self._service.answers
         explained = Interval(min(outage.start_ns, (heal.after.start_ns + outage.end_ns) // 2), outage.end_ns)
-        cause = cause_of(self._history, self._baseline.interval, explained)
+        cause = cause_of(self._history, self._baseline.interval, heal.after.start_ns, explained)
         late = "" if heal.seconds is None else f", and was back for good only after {heal.seconds:g} s"
         limit = "" if self._within_s is None else f" within {self._within_s:g} s"
         message = (

@@ -31,9 +31,9 @@ class Cause(NamedTuple):
     is_draining: bool = False
 
 
-def cause_of(history: History, before: Interval, outage: Interval) -> Cause:
-    """Compares an outage with the time before the faults."""
-    restarts = _restarts(history, outage)
+def cause_of(history: History, before: Interval, healed_ns: int, outage: Interval) -> Cause:
+    """Compares an outage that followed the heal at `healed_ns` with the time before the faults."""
+    restarts = _restarts(history, Interval(healed_ns, outage.end_ns))
     traffic = Traffic.of(history)
     if traffic is None:
         return Cause(restarts)
@@ -48,10 +48,9 @@ def cause_of(history: History, before: Interval, outage: Interval) -> Cause:
     return Cause("; ".join(filter(None, (restarts, loop, backlog.text))), backlog.is_draining)
 
 
-def _restarts(history: History, outage: Interval) -> str:
-    """Counts all restarts so far, unless they had ended before the outage."""
-    restarts = [marker for marker in markers(history, UNHEALTHY_RESTART) if marker.time < outage.end_ns]
-    if not restarts or restarts[-1].time < outage.start_ns:
+def _restarts(history: History, since_heal: Interval) -> str:
+    restarts = [marker for marker in markers(history, UNHEALTHY_RESTART) if marker.time in range(*since_heal)]
+    if not restarts:
         return ""
     counts = Counter(str(marker.node) for marker in restarts)
     each = [f"{node} {'once' if count == 1 else f'{count} times'}" for node, count in sorted(counts.items())]
