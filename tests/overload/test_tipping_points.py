@@ -98,3 +98,10 @@ def test_a_campaign_needs_only_a_capacity_to_find_a_retry_storm(tmp_path: Path) 
     assert answer["overload"][0]["served"] == pytest.approx(19, rel=0.05)
     assert answer["amplification"][0]["factor"] == pytest.approx(2, rel=0.25)
     assert "did not recover from a pause of db" in (tmp_path / answer["page"]).read_text()
+
+
+def test_a_gate_checks_a_share_under_an_open_load(tmp_path: Path) -> None:
+    claim = STORE | {"expect": STORE["expect"][0], "script": fault("surge"), "time": "28s", "seeds": 2}
+    (tmp_path / "claims.yaml").write_text(json.dumps({"claims": [claim]}))
+    answer = answer_of(tmp_path, "gate", "claims.yaml")
+    assert answer["verdict"] == "pass", answer

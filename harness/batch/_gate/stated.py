@@ -93,7 +93,7 @@ class Stated:
         """Like `imposed_on`, but keeps the duration and the faults, as a short measuring run needs."""
         kept = (self.fields - _PLUGINS - {*_FIXED_FAULTS, "time"}) | {"quotas", "skip"}
         if self.fixes_load:
-            kept |= {"workload", "concurrency", "timeout"}
+            kept |= {"arrivals", "workload", "concurrency", "timeout"}
         merged = {
             "target": _with_options(chosen.target, self.plan.target.options),
             "cluster": self._cluster(chosen.cluster),
