@@ -8,7 +8,7 @@ roles:
     after: [db]
     command: /usr/bin/python3 queueing.py {lists.db}
     count: 2
-    environment: {START_S: 12}
+    environment: {START_S: 20}
     health: bash health.sh
   web:
     port: 8080

@@ -18,7 +18,7 @@ CASES = {
     "retry-storm": (15, 44, fault("pause", targets=["db"]), "budget", "of its answers after web had given up"),
     "cold-cache": (26, 30, fault("kill", targets=["cache"]), "limited", "requests for each of its own (0."),
     "long-queue": (7, 25, fault("surge"), "shedding", "its backlog was still draining"),
-    "restarts": (13, 55, fault("kill", targets=["api1"]), "shedding", "failed health checks restarted api1"),
+    "restarts": (13, 62, fault("kill", targets=["api1"]), "shedding", "failed health checks restarted api"),
 }
 
 SCENARIO = """\

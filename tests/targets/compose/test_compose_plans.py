@@ -230,3 +230,11 @@ services:
         assert sources.for_engine(container.image, container.source)
     finally:
         subprocess.run(["docker", "rmi", container.source], capture_output=True, check=False)
+
+
+def test_a_service_gets_a_capacity_and_is_restarted_only_with_a_health_check(tmp_path: Path) -> None:
+    text = "services: {a: {image: IMAGE%s}}\nx-splitbrain:\n  clients: a\n  capacity: {a: 50}\n  restart_unhealthy: a"
+    node = planned(tmp_path, text % ", healthcheck: {test: ping}").system.node("a")
+    assert (node.capacity, node.restarts_unhealthy) == (50, True)
+    with pytest.raises(PlanError, match=r"compose.yaml:5: .*a has no health check"):
+        planned(tmp_path, text % "")
