@@ -66,3 +66,12 @@ jobs:
       - run: make wheel
       # Colima shares only the home directory.
       - run: TMPDIR=$RUNNER_TEMP tools/try-install.sh python3 dist/*.whl
+
+  # The README and a scenario, on arm64 hardware.
+  arm64:
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v6
+      - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      - run: make wheel try-wheel

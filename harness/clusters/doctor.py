@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 from splitbrain.harness.clusters.supervised import folder, machine
 from splitbrain.harness.clusters.supervised._layers import storage
-from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts import _placement, plugins
 from splitbrain.harness.contracts.cluster import CAPABILITIES, HasKinds
 from splitbrain.harness.contracts.errors import ClusterError, SplitbrainError
 
@@ -54,6 +54,8 @@ def examine_machines(options: Mapping[str, Any]) -> Mapping[str, Mapping[str, st
 
 def simulator_caveat() -> str:
     """Returns a line for each way in which simulations on this machine differ from those on others, if any."""
+    if _placement.obstacle("sim"):
+        return ""
     lines = []
     if leaks := machine.describe(machine.support().leaks):
         lines.append(f"sim runs real programs here, but such runs may not replay exactly: {leaks}")
