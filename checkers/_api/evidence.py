@@ -11,6 +11,7 @@ from splitbrain.checkers._api.operations import (
     CREATE,
     Life,
     Usage,
+    could_show,
     error_of,
     is_abandoned,
     overlap,
@@ -59,7 +60,11 @@ def unexercised(anomaly: str, lives: Sequence[Life], lists: Sequence[Request]) -
 def _is_cut_off(life: Life, lists: Sequence[Request]) -> bool:
     if not life.is_acknowledged or life.deletes:
         return False
-    later = [listing for listing in _lists_of(life, lists) if listing.start > life.creates[-1].end]
+    later = [
+        listing
+        for listing in _lists_of(life, lists)
+        if listing.start > life.creates[-1].end and could_show(listing, life)
+    ]
     return any(not listing.got["complete"] and life.number not in listing.got["items"] for listing in later)
 
 

@@ -168,6 +168,11 @@ def error_of(history: History, request: Request) -> Mapping[str, Any]:
     return error if isinstance(error, Mapping) else {}
 
 
+def could_show(listing: Request, life: Life) -> bool:
+    """Returns false if a list recognizes items by their identifiers, and was not told that of this one."""
+    return "ids" not in listing.asked or life.number in listing.asked["ids"].values()
+
+
 def is_abandoned(request: Request) -> bool:
     return isinstance(request.got, Mapping) and ABANDONED in request.got
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from splitbrain.checkers._api import anomalies
 from splitbrain.checkers._api.content import damaged
-from splitbrain.checkers._api.operations import CONFIRM, LIST, Life, Usage, error_of, overlap
+from splitbrain.checkers._api.operations import CONFIRM, LIST, Life, Usage, could_show, error_of, overlap
 from splitbrain.checkers._api.registers import Access, Register, contradicted
 from splitbrain.checkers._api.reused_ids import undisturbed
 from splitbrain.checkers._api.violation import Violation, final_reads, first_alike, is_settled, latest
@@ -87,7 +87,7 @@ class Violations:
             return bool(read.got["found"])
         if life.number in self._rows[read.start]:
             return True
-        return False if read.got["complete"] else None
+        return False if read.got["complete"] and could_show(read, life) else None
 
     def _lost_updates(self) -> Iterator[Violation]:
         cases = [

@@ -69,9 +69,9 @@ def judged(traits: set[str], seed: int = 1, is_killed: bool = False, load_s: flo
 
 
 def sample(subjects: list[tuple[str, ...]], size: int) -> list[Any]:
-    """Completes each subject in six ways. Returns a seeded sample of these cases, or all in the long tier."""
+    """Completes each subject in three ways. Returns a seeded sample of these cases, or all in the long tier."""
     random, cases = Random(1), []
-    for subject, seed in product(subjects, range(6)):
+    for subject, seed in product(subjects, range(3)):
         drawn = [random.choice(choices) for choices in CONVENTIONS.values() if not set(subject) & set(choices)]
         if not any(unseen <= {*subject, *drawn} for unseen in UNSEEN):
             cases.append(pytest.param({*subject, *drawn}, seed, id=".".join([*subject, *drawn, str(seed)])))

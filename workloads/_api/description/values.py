@@ -17,6 +17,7 @@ TEXT = "sb<n>"
 VALUES_MAX = 1000
 """The most values in one body. References can make the smallest valid body exponentially large."""
 DATE, NEXT_DATE = "2099-01-01", "2099-01-02"
+TIME = "12:00:00"
 UNUSED_ID = 997
 """A plausible amount that is the identifier of no item, because learning creates fewer."""
 
@@ -29,7 +30,7 @@ _BASE64 = "c2Jf"
 _BY_FORMAT = {
     "date-time": f"{DATE}T00:00:00Z",
     "date": DATE,
-    "time": "12:00:00",
+    **dict.fromkeys(("time", "time-local", "partial-time"), TIME),
     "duration": "PT1H",
     "byte": _BASE64,
     "base64": _BASE64,
@@ -103,7 +104,7 @@ class Values:
             yield from (confined(choice) for choice in sorted(schema.choices, key=lambda choice: choice != default))
             return
         if schema.type == "object":
-            for reference in self.references(name, schema)[:1] if "id" in schema.properties else ():
+            for reference in self._embedded(schema, name)[:1]:
                 yield self._object(schema, depth) | {"id": reference}
             yield self._object(schema, depth)
         elif schema.type == "array":
@@ -118,6 +119,12 @@ class Values:
             yield from other_texts(schema)
         elif schema.type in ("string", "") and not address_for(name, schema.text("format")):
             yield from ("json", "application/json") if words(name)[-1:] in (["type"], ["format"]) else _OTHER_TEXTS
+
+    def _embedded(self, schema: Schema, name: str) -> list[str]:
+        """Returns the items that an object in a field may stand for, by the name of the field or of its schema."""
+        if not name or "id" not in schema.properties:
+            return []
+        return self.references(name, schema) or self.references(schema.name.rpartition("/")[2], schema)
 
     def _scalars(self, schema: Schema, name: str) -> list[Any]:
         """A field such as `tag_name` more often names a new thing than an existing one, unlike `tag_id`."""

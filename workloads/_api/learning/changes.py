@@ -8,7 +8,15 @@ from typing import Any
 
 from splitbrain.workloads._api.description.addresses import confined
 from splitbrain.workloads._api.description.schemas import Schema
-from splitbrain.workloads._api.description.values import TEXT, is_identifier, number, other_number, other_texts, text
+from splitbrain.workloads._api.description.values import (
+    TEXT,
+    TIME,
+    is_identifier,
+    number,
+    other_number,
+    other_texts,
+    text,
+)
 from splitbrain.workloads._api.learned import content, places, templates
 from splitbrain.workloads._api.learned.model import Resource
 from splitbrain.workloads._api.learning import fields
@@ -50,6 +58,8 @@ def changes(schema: Schema, resource: Resource, read: Any) -> list[Change]:
                 found.append(Change(place, templates.varied(sent), shown_at, renames=True))
         elif place in texts:
             found.append(Change(place, sent if templates.is_unique(sent) else texts[place], shown_at))
+            if sent is None and shown_at:  # springdoc, for example, describes a time of day as any text.
+                found.append(Change(place, TIME, shown_at))
         else:
             current = places.at(read, shown_at) if shown_at else None
             others = [value for value in dict.fromkeys(_values(part, name, sent)) if not content.same(value, current)]

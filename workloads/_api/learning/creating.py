@@ -70,7 +70,7 @@ class Creator:
         raise (unread or refusals)[0]
 
     def _first_bodies(self, schema: Schema) -> Iterator[Any]:
-        """Yields a small body, one with all texts, the description's own example, and one with all fields."""
+        """Yields a small body, one with all texts, the description's own example, and two with all fields."""
         simplest = self.values.simplest(schema) if schema.type else {}
         if not isinstance(simplest, dict):
             yield simplest
@@ -87,9 +87,11 @@ class Creator:
         for example in self.values.alternatives(schema, "")[1:2]:
             if isinstance(example, dict):
                 yield places.merged(self._extended(schema, simplest | example, chosen), dict(self.example))
-        everything = {place: options[-1] for place, options in additions(schema, simplest, self.values).items()}
-        everything |= {place: False for place, value in everything.items() if value is True}
-        yield places.merged(with_additions(simplest, everything), dict(self.example))
+        optional = additions(schema, simplest, self.values)
+        for choice in (-1, 0):  # The description may not say which fields of a nested item are required, either.
+            everything = {place: options[choice] for place, options in optional.items()}
+            everything |= {place: False for place, value in everything.items() if value is True}
+            yield places.merged(with_additions(simplest, everything), dict(self.example))
 
     def _extended(self, schema: Schema, body: Any, added: Mapping[str, Any]) -> Any:
         """Adds optional fields. The envelope of such a field gets its required fields too."""

@@ -66,13 +66,15 @@ async def check_delete(laboratory: Laboratory, resource: Resource, item: Item) -
     response = await laboratory.write(resource, resource.delete, item)
     if not response.acknowledges:
         return noted(resource, _refusal(response), delete=None)
+    reads = []
     for delay_s in DELAYS_S:
         await laboratory.sleep(delay_s)
         response = await laboratory.call(resource.read, item)
         if response.status in _ABSENT:
             break
+        reads.append(response)
     else:
-        return noted(resource, _survival(resource, before, response), delete=None)
+        return noted(resource, _survival(resource, before, reads[0]), delete=None)
     resource = resource.model_copy(update={"absent": tuple(sorted({*resource.absent, response.status}))})
     if not resource.list:
         return resource

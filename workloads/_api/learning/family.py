@@ -123,7 +123,13 @@ class Family:
         return not schema.text("format").startswith("uuid") or bool(_UUID.fullmatch(value))
 
     def _values_named(self, member: _Member, word: str) -> list[str]:
-        values = self._laboratory.parents[member.alias].values
+        """Leaves out the values by which the item refers to its own parents."""
+        sent = places.scalars(self._laboratory.resources[member.alias].create.body, "sent")
+        values = [
+            place
+            for place in self._laboratory.parents[member.alias].values
+            if not templates.parents_in(sent.get(place))
+        ]
         named = [
             place for place in values if words(place.rpartition(".")[2]) in ([word], [*member.candidate.noun, word])
         ]

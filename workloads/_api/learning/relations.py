@@ -94,9 +94,11 @@ class Relations:
 
     async def _refers(self, draft: Resource, scalar: Scalar, reference: str) -> bool:
         """A field refers to a resource if the next identifier is refused until an item has it."""
-        if await self._accepts(draft, scalar, await self._new_identifier(reference) + 1):
+        newest = await self._new_identifier(reference)
+        if await self._accepts(draft, scalar, newest + 1):
             return False
-        return await self._accepts(draft, scalar, await self._new_identifier(reference))
+        following = await self._new_identifier(reference)
+        return following != newest and await self._accepts(draft, scalar, following)
 
     async def _new_identifier(self, reference: str) -> int:
         laboratory = self.laboratory

@@ -51,6 +51,7 @@ class Audit:
         self._patience_s = patience_s
 
     def run(self) -> Task[None]:
+        self._ledger.note_end_of_load()
         if (yield from self._create(self._names[0], _FIRST_TRIES)):
             yield from self._use_every_resource()
         inspection = yield from self._inspect()

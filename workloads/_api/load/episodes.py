@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from splitbrain.checkers._api.operations import DELETE, UPDATE
+from splitbrain.checkers._api.operations import DELETE, READ, UPDATE
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.workloads._api.learned.items import UnknownValue
 from splitbrain.workloads._api.load.ledger import Ledger
@@ -179,7 +179,12 @@ class Episodes:
                 record.touched.update((op.value["field"], *record.resource.overwritten))
             elif op.f == DELETE:
                 record.exists, record.was_deleted = None, True
-        replies = yield [Call(op, delay_s + random.uniform(0, spread_s)) for op in operations]
+        # A write that begins with a read needs a head start.
+        start_s = self.latency_s.get((record.name, READ), 0.0) if any("first" in op.value for op in operations) else 0.0
+        waits_s = [delay_s if "first" in op.value else delay_s + start_s for op in operations]
+        replies = yield [
+            Call(op, wait_s + random.uniform(0, spread_s)) for op, wait_s in zip(operations, waits_s, strict=True)
+        ]
         self._ledger.note_race(record, replies)
         for reply in replies:
             self._ledger.note(record, reply)

@@ -102,6 +102,11 @@ class Ledger:
         }
         self.races.update((record.name, f) for f in winners)
 
+    def note_end_of_load(self) -> None:
+        """The replies to the last creates of the load never reach the ledger."""
+        for name in {record.name for record in self.records if record.resource.reuses_ids and not record.has_address}:
+            self._forget_deleted(name)
+
     def _note_owner(self, record: Record) -> None:
         """An item that is recognized by its identifier is gone once another item has that."""
         if record.resource.mark.identifier and record.has_address:
