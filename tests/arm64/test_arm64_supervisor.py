@@ -1,0 +1,48 @@
+"""The supervisor's own tests pass on emulated arm64."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+
+from tests.arm64.emulation import EMULATED
+from tools.arm64 import builds, machine
+
+pytestmark = EMULATED
+
+QUICK = ("determinism", "kernel")
+"""The modules of quick tests that depend most on the architecture."""
+
+# Some tests mount overlays, which cannot write to the overlay that holds the checkout.
+PREPARATION = """
+scratch=$CHECKOUT/core/target/cross/aarch64-unknown-linux-gnu/tmp
+mkdir -p "$scratch"
+mount --bind /project "$scratch"
+export SPLITBRAIN_TEST_STRICT=1
+"""
+
+
+@pytest.fixture(scope="session")
+def suites(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return builds.supervisor_tests(tmp_path_factory.mktemp("suites"))
+
+
+def assert_passes(suites: Path, command: str, cpu: str = machine.FAST_CPU) -> None:
+    output = machine.run(PREPARATION + command, software=suites, cpu=cpu)
+    assert re.search(r"test result: ok\. [1-9]", output), output
+
+
+def test_the_features_of_a_newer_cpu_are_hidden(suites: Path) -> None:
+    assert_passes(suites, "quick cpu::", machine.NEWEST_CPU)
+
+
+@pytest.mark.parametrize("module", QUICK)
+def test_quick_tests(suites: Path, module: str) -> None:
+    assert_passes(suites, f"quick {module}::")
+
+
+@pytest.mark.parametrize("program", ["etcd", "redis", "node", "java"])
+def test_a_real_program_starts_and_replays(suites: Path, program: str) -> None:
+    assert_passes(suites, f"system ::{program}")

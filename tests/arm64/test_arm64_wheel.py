@@ -1,0 +1,74 @@
+"""The arm64 wheel does on an emulated machine what the README promises."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from tests.arm64.emulation import EMULATED
+from tests.docs import pages
+from tools.arm64 import builds, machine
+
+pytestmark = EMULATED
+
+README = pages.read(machine.CHECKOUT / "README.md")
+
+COMPOSE_FILE = """
+services:
+  db:
+    image: redis
+    command: redis-server --appendonly yes --appendfsync always --protected-mode no --dir /data
+    volumes: [/data]
+    healthcheck: {test: [CMD, redis-cli, ping], interval: 1s}
+  tests: {image: redis, command: sleep infinity}
+x-splitbrain:
+  images: {redis: "oci-archive:redis.tar"}
+  spare: [tests]
+  test:
+    - {name: count, node: tests, command: sh -c "sleep 0.2; redis-cli -h db incr n", indeterminate: [1]}
+    - {name: counted, node: tests, command: sh -c "redis-cli -h db exists n | grep -x 1", when: final}
+"""
+IMAGE_BUILDER = """
+from pathlib import Path
+from tests import images
+images.oci_archive(Path("redis.tar"), images.programs("redis-server", "redis-cli", "sh", "sleep", "grep"))
+"""
+
+
+@pytest.fixture(scope="session")
+def wheel(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return builds.installed_wheel(tmp_path_factory.mktemp("wheel"))
+
+
+def test_the_readme_finds_the_bug_in_your_own_system(wheel: Path) -> None:
+    [example] = [command for command in README.commands if "new target kv" in command.script]
+    output = machine.run(f"set +e\n{example.script}\ntest $? = {example.exits}", software=wheel)
+    assert "✗ fail  kv" in output and "it was never synced" in pages.spaced(output), output
+
+
+def test_the_scenario_of_the_readme_passes_without_the_bug(wheel: Path) -> None:
+    output = machine.run("splitbrain new target kv\npytest test_kv.py", files=README.files, software=wheel)
+    assert "1 passed" in output
+
+
+def test_a_compose_file_passes_and_replays(wheel: Path) -> None:
+    script = """
+        PYTHONPATH=$CHECKOUT python3 build_image.py
+        splitbrain run compose.yaml --nemesis kill --interval 1s --time 3s --concurrency 1 --seed 1
+        run=$(dirname "$(find runs -name inputs.json)")
+        grep '"architecture": "arm64"' "$run/inputs.json"
+        splitbrain replay "$run"
+    """
+    output = machine.run(script, files={"compose.yaml": COMPOSE_FILE, "build_image.py": IMAGE_BUILDER}, software=wheel)
+    assert "the history is identical" in output
+
+
+def test_clock_faults_on_real_nodes_are_faithful(wheel: Path) -> None:
+    # The project's conftest.py needs packages that the machine lacks.
+    script = """
+        cd "$CHECKOUT"
+        pytest --noconftest -o addopts= -W ignore::pytest.PytestConfigWarning \\
+            'tests/faults/test_clock_probe.py::test_the_probe_sees_a_machine_with_that_clock[process]'
+    """
+    assert "1 passed" in machine.run(script, software=wheel)
