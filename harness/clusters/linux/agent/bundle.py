@@ -20,7 +20,7 @@ _BASICS = ("__init__", "_placement", "errors", "plugins", "renamed", "suggestion
 CONTRACTS = tuple(f"{name}.py" for name in (*_BASICS, *_MODELS))
 CLUSTERS = ("__init__.py", "damage.py")
 FILES = ("__init__.py", *(f"contracts/{one}" for one in CONTRACTS), *(f"clusters/{one}" for one in CLUSTERS))
-FOLDERS = ("contracts/_arch", "contracts/faults", "node", "clusters/linux")
+FOLDERS = ("contracts/_abilities", "contracts/_arch", "contracts/faults", "node", "clusters/linux")
 
 _EPOCH = (1980, 1, 1, 0, 0, 0)
 
