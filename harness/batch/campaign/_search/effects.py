@@ -76,8 +76,10 @@ class EffectsObserver:
 
 def _ratios(outcome: Outcome, system: System) -> tuple[Ratio, ...]:
     """Reads the supervisor's report, because a history has the traffic only in a test of overload."""
+    if len(system.roles) < 2 or "simulation" not in outcome.stats:
+        return ()
     history, epoch = outcome.history, outcome.folder.epoch()
-    if len(system.roles) < 2 or "simulation" not in outcome.stats or not (history and epoch and outcome.faults):
+    if not (history and epoch and outcome.faults):
         return ()
     counts = json.loads(outcome.folder.simulation.read_bytes())["traffic"]
     roles = {node.name: node.role for node in system.nodes}
