@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shlex
 from pathlib import Path
 
 import pages
@@ -25,6 +26,7 @@ PREPARATIONS = {
     "faults.md": "",
     "gate.md": "",
     "handover.md": FAILED_RUN,
+    "overload.md": f"cp -r {shlex.quote(str(DOCS.parent))}/examples/overload/. .",
     "runs.md": "",
     "simulator.md": FAILED_RUN,
     "systems.md": NEW_SERVER,
