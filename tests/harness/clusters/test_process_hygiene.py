@@ -18,7 +18,7 @@ from controller_process import ControllerProcess
 from process_tree import descendants
 from waiting import DEADLINE_S
 
-from splitbrain.harness.clusters.linux import ledger, nft, processes
+from splitbrain.harness.clusters.linux import _clocks, ledger, nft, processes
 
 HERE = Path(__file__).parent
 NOBODY = 65534
@@ -112,7 +112,9 @@ def test_an_interrupted_controller_takes_its_cluster_down(user: str, number: sig
 def test_the_nodes_of_a_killed_controller_end_by_themselves_and_its_files_are_swept(user: str) -> None:
     with Controller(user) as living, Controller(user) as killed:
         family = killed.family()
-        assert len(family) == 3 + 2 * 3  # an init and a service per node
+        tracers = [pid for pid in family if _clocks.__name__ in processes.command_line(pid)]
+        assert len(tracers) == 1  # only n2 has a wrong clock
+        assert len(family) == 3 + 2 * 3 + len(tracers)  # an init and a service per node
         assert traces(user, killed.run)["processes"] and not traces(user, killed.run)["tables"]
         before = traces(user, living.run)
         killed.kill()
