@@ -6,6 +6,9 @@ only if those members would be a majority of all nodes.
 
 If a change request gets no response, the target's member list is polled until the change appears or a timeout expires.
 After a timeout the fault is indeterminate, and healing tries again.
+
+A joining node may exit because it cannot reach its peers, or because they have not heard of it yet. The join is then
+repeated. `no-crash` judges the exit.
 """
 
 from __future__ import annotations
@@ -19,11 +22,12 @@ from typing import Any, ClassVar
 from splitbrain.harness.contracts import options
 from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.contracts.cluster import Cluster
-from splitbrain.harness.contracts.errors import HarnessError, Unsupported
+from splitbrain.harness.contracts.errors import HarnessError, NodeError, Unsupported
 from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection, Status
 from splitbrain.harness.contracts.nemesis import FaultImpact
 from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.target import Membership, Target
+from splitbrain.nemeses import down
 from splitbrain.nemeses.targeted import Targeted
 from splitbrain.nemeses.victims import resolve
 
@@ -34,6 +38,9 @@ LEAST = 3
 
 LOOK_S = 0.2
 """The interval between polls of the member list while a change is pending."""
+
+_RESTART_PAUSE_S = 1.0
+"""The pause before a joining node that has exited is started again. A start costs far more than a poll."""
 
 
 class Members(Targeted):
@@ -112,7 +119,7 @@ class Members(Targeted):
             else:
                 if node in members:
                     return Evidence(Status.APPLIED, {"members": _plain(members)})
-                evidence = await self._change(cluster, node, self._target().join, belongs=True)
+                evidence = await self._join_once(cluster, node)
             if evidence.status is Status.APPLIED:
                 return evidence
             if asyncio.get_running_loop().time() >= deadline:
@@ -120,12 +127,20 @@ class Members(Targeted):
                 return Evidence(Status.INDETERMINATE, evidence.measured, evidence.why)
             await asyncio.sleep(LOOK_S)
 
+    async def _join_once(self, cluster: Cluster, node: str) -> Evidence:
+        try:
+            return await self._change(cluster, node, self._target().join, belongs=True)
+        except NodeError as problem:
+            await asyncio.sleep(_RESTART_PAUSE_S)
+            return Evidence(Status.INDETERMINATE, why=str(problem))
+
     async def _change(
         self, cluster: Cluster, node: str, act: Callable[[Cluster, str], Awaitable[None]], *, belongs: bool
     ) -> Evidence:
         """Requests one membership change, and polls the member list until the change appears.
 
         `belongs` is true if `node` should be a member afterwards. Polling ends when the `patience` timeout expires.
+        Raises `NodeError` if a joining node fails to start, or exits.
         """
         pending = ""
         try:
@@ -143,6 +158,8 @@ class Members(Targeted):
                 seen: dict[str, Any] = {"members": _plain(members)}
             except HarnessError as problem:
                 seen, pending = {}, pending or str(problem)
+            if belongs and await _has_exited(cluster, node):
+                raise NodeError(f"{node} exited before it became a member")
             if asyncio.get_running_loop().time() >= deadline:
                 why = pending or "the target confirmed the change, but its list of members does not show it"
                 return Evidence(Status.INDETERMINATE, seen, why)
@@ -163,6 +180,13 @@ class Members(Targeted):
     def _target(self) -> Membership:
         assert self._membership is not None, "meet() must be called before the run"
         return self._membership
+
+
+async def _has_exited(cluster: Cluster, node: str) -> bool:
+    """Returns whether a node is down, although no fault keeps it down."""
+    if cluster.processes is None or node in down.held(cluster):
+        return False
+    return not (await cluster.processes.alive()).get(node, True)
 
 
 def _one(draw: Mapping[str, Any], nodes: Sequence[str]) -> str:

@@ -37,7 +37,7 @@ class Membership(Protocol):
 
     async def join(self, cluster: Cluster, node: str) -> None:
         """Adds a removed node to the membership again. The node's data directory is emptied first if the target
-        requires that. Raises the same errors as `leave`."""
+        requires that. Raises the same errors as `leave`, or `NodeError` if the node does not start."""
         ...
 
 

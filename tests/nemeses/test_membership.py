@@ -118,6 +118,33 @@ def test_joining_is_tried_until_it_works() -> None:
     assert council.diary == ["leave n2", "join n2", "join n2", "join n2"]
 
 
+class FalseStarts(Council):
+    """Members whose first starts fail: before the cluster has seen them running if `is_noticed`, or else just after."""
+
+    def __init__(self, failures: int, *, is_noticed: bool) -> None:
+        super().__init__()
+        self.failures = failures
+        self.is_noticed = is_noticed
+
+    async def join(self, cluster: Any, node: str) -> None:
+        self.failures -= 1
+        if self.failures < 0:
+            await super().join(cluster, node)
+        elif self.is_noticed:
+            raise NodeError(f"{node} crashed at start")
+
+
+@pytest.mark.parametrize("is_noticed", [True, False])
+def test_a_member_that_exits_at_its_start_is_started_again(is_noticed: bool) -> None:
+    [_, joined], _ = scene(FalseStarts(2, is_noticed=is_noticed), "inject", "heal", patience=5)
+    assert joined == Evidence(Status.APPLIED, {"members": NODES})
+
+
+def test_a_member_that_never_starts_is_not_healed() -> None:
+    [_, joined], _ = scene(FalseStarts(1000, is_noticed=True), "inject", "heal")
+    assert joined == Evidence(Status.INDETERMINATE, why="n2 crashed at start")
+
+
 def test_who_cannot_be_taken_in_is_told_at_the_end() -> None:
     council = Council(fails=[None, *[Failed("never")] * 1000])
     with pytest.raises(HarnessError, match="n2 could not join the cluster again: the target refused: never"):
