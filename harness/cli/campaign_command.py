@@ -99,6 +99,7 @@ from splitbrain.harness.cli.completion import names, names_with_commas
 @click.option(
     "--keep", type=click.Choice(["failures", "all"]), default="failures", show_default=True, help="Which runs to save."
 )
+@click.option("--verbose", is_flag=True, help="Also print each claim, what is untried, and the measurements.")
 @runs_option
 @json_option
 def command(targets: tuple[str, ...], runs_root: Path, as_json: bool, **given: Any) -> int:
@@ -107,7 +108,7 @@ def command(targets: tuple[str, ...], runs_root: Path, as_json: bool, **given: A
     A TARGET is a compose file, a target file, a pytest scenario as FILE.py::TEST, or a name from `splitbrain list
     targets`. A file with the setting `api` is tested from its OpenAPI description.
 
-    The summary lists each distinct failure once, and gives the statistical confidence in each claim. Every run is
+    The summary lists each distinct failure once, and the page gives the confidence in each claim. Every run is
     recorded, and failing runs are saved. Running the command again with the same name continues after the last seed.
     The exit code covers only the runs of the current invocation.
 

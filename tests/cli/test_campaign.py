@@ -23,7 +23,7 @@ def folder(splitbrain: Any) -> Path:
 
 
 def test_a_clean_store_passes_leaves_a_line_a_run_and_goes_on(splitbrain: Any, folder: Path) -> None:
-    done = splitbrain("campaign", "raft", "--seeds", "3", *SHORT)
+    done = splitbrain("campaign", "raft", "--seeds", "3", "--verbose", *SHORT)
     assert done.returncode == 0, done.stdout + done.stderr
     assert "3 clean runs: under 64 % of runs violate it, at 95 % confidence" in done.stdout
     assert "packet 3/3" in done.stdout
@@ -57,10 +57,11 @@ def test_a_planted_bug_is_told_once_kept_and_repeated(splitbrain: Any, folder: P
     done = splitbrain(*FORGETFUL, "--seeds", "3")
     assert done.returncode == 1, done.stdout + done.stderr
     assert done.stdout.count("crdt: crdt-cart-keeps: came-back in cart: new, ") == 1
-    again = next(line for line in done.stdout.splitlines() if "replay:" in line).split("splitbrain ", 1)[1]
-    assert splitbrain(*shlex.split(again)).returncode == 1
+    assert "next:     splitbrain findings crdt+forgets-removals" in done.stdout
+    assert "confidence" not in done.stdout
     found = splitbrain.json(*FORGETFUL, "--seeds", "2", "--from-seed", "100")
     [failure] = found["failures"]
+    assert splitbrain(*shlex.split(failure["command"])[1:]).returncode == 1
     assert failure["new"] is False
     assert failure["times"] >= 2
     assert (folder / "runs" / failure["run"] / "report.html").exists()

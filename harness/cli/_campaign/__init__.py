@@ -1,4 +1,4 @@
 """The terminal interface of `splitbrain campaign`.
 
-`campaign` executes the command. `progress`, `table` and `page` present it.
+`campaign` executes the command. `progress`, `summary`, `table` (for `--verbose`) and `page` present it.
 """

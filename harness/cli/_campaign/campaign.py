@@ -28,6 +28,7 @@ from splitbrain.harness.batch.campaign._search.search_space import Bounds, Nothi
 from splitbrain.harness.cli._campaign import table as campaign_table
 from splitbrain.harness.cli._campaign.page import with_page
 from splitbrain.harness.cli._campaign.progress import CampaignProgress
+from splitbrain.harness.cli._campaign.summary import show_summary
 from splitbrain.harness.cli._options.options import CAMPAIGN_RUNS
 from splitbrain.harness.cli._options.plan_from_options import quotas_from
 from splitbrain.harness.cli._preparing import prepared_target
@@ -51,7 +52,7 @@ _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._+-]{0,99}")
 def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given: Any) -> int:
     """Runs or continues a campaign, and returns the exit code.
 
-    `given` holds the command-line options.
+    `given` holds the command-line options. The full results are printed unless `verbose` is false.
     """
     budget_s = float("inf") if given["budget"] is None else duration_s(given["budget"])
     cpu_budget_s = float("inf") if given.get("cpu_budget") is None else duration_s(given["cpu_budget"])
@@ -115,8 +116,9 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
     if as_json:
         echo(json.dumps(found))
     else:
+        show = campaign_table.show_answer if given.get("verbose", True) else show_summary
         with saving():
-            campaign_table.show_answer(found, runs_root)
+            show(found, runs_root)
     if ending is not None:
         if found["verdict"] != "fail":
             raise ending

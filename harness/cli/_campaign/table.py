@@ -1,16 +1,15 @@
-"""The text output of `splitbrain campaign`: distinct failures, confidence in each claim, experiments and totals."""
+"""The output of `splitbrain campaign --verbose`: failures, confidence in each claim, experiments and totals."""
 
 from __future__ import annotations
 
-import shlex
 from collections import Counter
 from collections.abc import Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from splitbrain.harness.cli import show
+from splitbrain.harness.cli._campaign import wording
 from splitbrain.harness.cli._campaign.experiment_lines import experiment_lines
-from splitbrain.harness.contracts.verdict import Verdict
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -20,7 +19,6 @@ _UNCHECKED_MAX = 6
 _LOG_NOTES_MAX = 3
 _UNPROVEN_MAX = 3
 _MEASUREMENTS_MAX = 12
-_EVIDENCE_MAX = 8
 _SYMPTOMS_MAX = 5
 _DEPENDENCIES_MAX = 5
 
@@ -34,11 +32,11 @@ def show_answer(found: dict[str, Any], runs_root: Path) -> None:
         if failure["here"]:
             _failure(out, failure, runs_root)
     if any(failure["run"] for failure in found["failures"] if failure["here"]):
-        command = shlex.join(["splitbrain", "findings", found["name"], "--runs", str(runs_root)])
+        command = wording.findings_command(found, runs_root)
         out.print(f"to shrink and report each failure: {show.plain(command)}\n")
     earlier = [failure for failure in found["failures"] if not failure["here"]]
     for failure in earlier[:EARLIER_MAX]:
-        out.print(f"not seen this time: {_named(failure)}: {_times(failure['times'])} before")
+        out.print(f"not seen this time: {wording.named(failure)}: {wording.times(failure['times'])} before")
     for problem in found["problems"]:
         run = f"{show.plain(problem['target'])}, seed {problem['seed']}"
         out.print(f"the harness failed: {run}: {show.plain(problem['why'], has_lines=True)}")
@@ -55,7 +53,7 @@ def show_answer(found: dict[str, Any], runs_root: Path) -> None:
     out.print()
     if found.get("page"):
         out.print(f"page: {show.plain(found['page'])}")
-    _sum(out, found)
+    out.print(wording.totals(found, with_experiments=True))
 
 
 def _labelled(out: Console, lines: Iterable[tuple[str, str]]) -> None:
@@ -81,18 +79,13 @@ def _profile(out: Console, target: str, profile: dict[str, Any], *, is_new: bool
 
 
 def _failure(out: Console, failure: dict[str, Any], runs_root: Path) -> None:
-    new = "new, " if failure["new"] else ""
-    before = failure["times"] - failure["here"]
-    times = _times(failure["here"]) + (f", {before} before" if before else "")
-    out.print(f"{show.verdict('fail')}  {_named(failure)}: {new}{times}, first with seed {failure['first_seed']}")
+    out.print(wording.heading(failure))
     out.print(f"  {show.plain(failure['message'])}")
-    if not failure["cause"]:  # which already sums up the evidence
-        for line in failure.get("evidence", ())[-_EVIDENCE_MAX:]:
-            out.print(f"    {show.plain(line)}")
+    for line in (*wording.evidence(failure), *failure.get("story", ())):
+        out.print(f"    {show.plain(line)}")
     if failure["needs"] and failure["times"] > 1:
         out.print(f"  all its runs had {show.plain(' and '.join(failure['needs']))}")
-    under = ", ".join(failure["nemeses"]) or "no faults"
-    out.print(f"  smallest: seed {failure['seed']} under {show.plain(under)}")
+    out.print(f"  smallest: {wording.smallest(failure)}")
     if failure["command"]:
         out.print(f"  replay:   {show.plain(failure['command'])}")
     if failure["run"]:
@@ -108,14 +101,8 @@ def _failure(out: Console, failure: dict[str, Any], runs_root: Path) -> None:
 def _symptom(symptom: dict[str, Any], runs_root: Path) -> str:
     new = "new, " if symptom["new"] else ""
     report = f": {runs_root / symptom['run']}/report.html" if symptom["run"] else ""
-    return f"{symptom['claim']}: {symptom['anomaly']} in {symptom['workload']}: {new}{_times(symptom['times'])}{report}"
-
-
-def _named(failure: dict[str, Any]) -> str:
-    words = (failure["target"], failure["claim"], failure["anomaly"], failure["workload"])
-    target, claim, anomaly, workload = map(show.plain, words)
-    about = ": ".join(filter(None, (failure.get("subject"), failure["cause"])))
-    return f"[bold]{target}: {claim}[/]: {anomaly} in {workload}" + (f" ({show.plain(about)})" if about else "")
+    times = wording.times(symptom["times"])
+    return f"{symptom['claim']}: {symptom['anomaly']} in {symptom['workload']}: {new}{times}{report}"
 
 
 def _claims(out: Console, found: dict[str, Any]) -> None:
@@ -141,7 +128,7 @@ def _claims(out: Console, found: dict[str, Any]) -> None:
         )
     out.print(table)
     for limit in found["limits"]:
-        shown = f"shown in {limit['shown']} of {_runs(limit['runs'])}"
+        shown = f"shown in {limit['shown']} of {wording.runs(limit['runs'])}"
         out.print(f"known limit  {show.plain(limit['target'])}: {show.plain(limit['claim'])}: {shown}")
 
 
@@ -151,7 +138,7 @@ def _log_notes(out: Console, notes: list[dict[str, Any]]) -> None:
     for one in notes[:_LOG_NOTES_MAX]:
         under = f", all with {' and '.join(one['nemeses'])}" if one["nemeses"] else ""
         failed = f", {one['failed']} failed" if one["failed"] else ""
-        where = f"{one['target']}: {_runs(one['runs'])}{failed}{under}, first seed {one['first_seed']}"
+        where = f"{one['target']}: {wording.runs(one['runs'])}{failed}{under}, first seed {one['first_seed']}"
         out.print(f"note  {show.plain(where)}\n  {show.plain(one['line'])}")
     if len(notes) > _LOG_NOTES_MAX:
         out.print(f"note  {len(notes) - _LOG_NOTES_MAX} more, which the page and --json list")
@@ -167,39 +154,3 @@ def _unchecked(out: Console, claims: list[dict[str, str]]) -> None:
         out.print(f"not checked  {show.plain(line)}")
     if more := sum(map(len, list(by_workload.values())[_UNCHECKED_MAX:])):
         out.print(f"not checked  {more} more, which the page and --json list")
-
-
-def _sum(out: Console, found: dict[str, Any]) -> None:
-    verdicts = ", ".join(
-        f"{found['verdicts'][one.value]} {one.value}" for one in reversed(Verdict) if found["verdicts"][one.value]
-    )
-    seen = [failure for failure in found["failures"] if failure["here"]]
-    new = sum(failure["new"] for failure in seen)
-    failures = f"; {len(seen)} distinct failure{'s' if len(seen) != 1 else ''}, {new} new" if seen else ""
-    if left := len(found["unchecked"]):
-        failures += f"; {left} claim{'s' if left != 1 else ''} not checked: continue the campaign"
-    accounts = found.get("experiments", {}).values()
-    if untried := sum(account["untried"] for account in accounts):
-        failures += f"; {untried:,} of {sum(account['total'] for account in accounts):,} experiments not tried"
-    if found.get("stopped"):
-        failures += "; stopped early"
-    total = found["total"]
-    before = f"; {_runs(total['runs'])} in {total['calls']} invocations" if total["calls"] > 1 else ""
-    torn = f"; {found['torn']} lines of the record could not be read" if found["torn"] else ""
-    counted = f"{_runs(found['runs'])}{verdicts and ': '}{verdicts} in {found['seconds']:.1f} s"
-    counted += f" ({found['cpu_s']:.1f} s of CPU)"
-    if measuring := found["measuring"]["runs"]:
-        counted += f", after {_runs(measuring)} to measure"
-    if found["skipped"]:
-        failures += f"; {found['skipped']} of the seeds skipped, which would have repeated a failure"
-    out.print(
-        f"{show.verdict(found['verdict'])}  campaign {show.plain(found['name'])}: {counted}{failures}{before}{torn}"
-    )
-
-
-def _times(number: int) -> str:
-    return "once" if number == 1 else f"{number} times"
-
-
-def _runs(number: int) -> str:
-    return "1 run" if number == 1 else f"{number} runs"

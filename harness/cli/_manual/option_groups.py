@@ -15,7 +15,7 @@ GROUPS = {
     "Runs": "--seed --seeds --no-extra-runs --from-seed --test-count --name --blind --jobs --ray",
     "Verdict": "--baseline --update-baseline --strict-baseline --inconclusive",
     "Output": "--runs --store --keep --keep-all --json --junit --sarif --markdown --csv --github --log-stderr "
-    "--log-net-send --log-net-recv",
+    "--log-net-send --log-net-recv --verbose",
 }
 OTHER = "Other options"
 

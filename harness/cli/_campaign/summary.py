@@ -1,0 +1,107 @@
+"""The default text output of `splitbrain campaign`: its failures, its coverage and the next command, on one screen."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from splitbrain.harness.cli import show
+from splitbrain.harness.cli._campaign import wording
+
+_FAILURE_LINES_MAX = 19
+"""With the five closing lines, the failures fill a terminal of 24 lines."""
+
+_MESSAGE_CHARS_MAX = 240
+_FAMILIES_MAX = 4
+_LOADS_MAX = 3
+
+
+def show_summary(found: Mapping[str, Any], runs_root: Path) -> None:
+    """Prints the summary of a campaign's JSON document."""
+    failures = [failure for failure in found["failures"] if failure["here"]]
+    remarks = [*_obstacles(found), *_loads(found)]
+    lines = [*_failures(failures, runs_root, _FAILURE_LINES_MAX - len(remarks)), *remarks]
+    if lines:
+        lines.append("")
+    lines.append(f"coverage: {show.plain(_coverage(found))}")
+    if found.get("page"):
+        lines.append(f"page:     {show.plain(found['page'])}")
+    lines.append(f"next:     {show.plain(_next_step(found, failures, runs_root))}")
+    lines.append(wording.totals(found, with_experiments=False))
+    out = show.console()
+    for line in lines:
+        out.print(line)
+
+
+def _failures(failures: Sequence[Mapping[str, Any]], runs_root: Path, room: int) -> list[str]:
+    """Describes the failures in at most `room` lines. The more there are, the less is said about each."""
+    share = max(room // max(len(failures), 1), 2)
+    shown = failures if share * len(failures) <= room else failures[: (room - 1) // share]
+    lines = [line for failure in shown for line in _failure(failure, runs_root, share)]
+    if len(shown) < len(failures):
+        lines.append(f"and {len(failures) - len(shown)} more, which the page lists")
+    return lines
+
+
+def _failure(failure: Mapping[str, Any], runs_root: Path, room: int) -> list[str]:
+    report = [f"  report:   {show.plain(runs_root / failure['run'])}/report.html"] if failure["run"] else []
+    room -= 1 + len(report)
+    message = [f"  {show.plain(_first_line(failure['message']))}"]
+    evidence = [f"    {show.plain(line)}" for line in failure.get("story") or wording.evidence(failure)]
+    smallest = [f"  smallest: {wording.smallest(failure)}"]
+    symptoms = dict.fromkeys(f"{symptom['claim']}: {symptom['anomaly']}" for symptom in failure.get("also", ()))
+    also = [f"  also:     {show.plain(_first_line('; '.join(symptoms)))}"] if symptoms else []
+    if len(message + evidence + smallest + also) > room:
+        evidence = []
+    return [wording.heading(failure), *(message + evidence + smallest + also)[:room], *report]
+
+
+def _obstacles(found: Mapping[str, Any]) -> Iterator[str]:
+    """Yields the first reason of each kind, other than a failure, for which the campaign cannot pass."""
+    for label, runs in (("the harness failed", found["problems"]), ("not proven", found["unproven"])):
+        if runs:
+            run = f"{runs[0]['target']}, seed {runs[0]['seed']}"
+            yield show.plain(f"{label}: {run}: {_first_line(runs[0]['why'])}{_others(runs)}")
+    if claims := found["unchecked"]:
+        yield show.plain(f"not checked: {claims[0]['target']}: {claims[0]['claim']}{_others(claims)}")
+
+
+def _loads(found: Mapping[str, Any]) -> Iterator[str]:
+    for item in found["overload"][:_LOADS_MAX]:
+        yield show.plain(f"load: {item['target']}: {item['text']}")
+
+
+def _coverage(found: Mapping[str, Any]) -> str:
+    tried, total = (sum(account[name] for account in found["experiments"].values()) for name in ("tried", "total"))
+    parts = [f"{tried:,} of {total:,} experiments tried" if total else "no experiments were counted"]
+    if families := sorted({fault["family"] for fault in found["untried"] if fault.get("is_possible")}):
+        more = f" and {len(families) - _FAMILIES_MAX} more" if families[_FAMILIES_MAX:] else ""
+        parts.append(f"untried faults: {', '.join(families[:_FAMILIES_MAX])}{more}")
+    if missed := len(found["never_hit"]):
+        parts.append(f"assertions or test commands never hit: {missed:,}")
+    if earlier := sum(not failure["here"] for failure in found["failures"]):
+        parts.append(f"earlier failures not seen this time: {earlier:,}")
+    return "; ".join(parts)
+
+
+def _next_step(found: Mapping[str, Any], failures: Sequence[Mapping[str, Any]], runs_root: Path) -> str:
+    if any(failure["run"] for failure in failures):
+        return f"{wording.findings_command(found, runs_root)}  # shrinks and explains each failure"
+    if broken := [problem["run"] for problem in found["problems"] if problem["run"]]:
+        return shlex.join(["splitbrain", "replay", str(runs_root / broken[0])])
+    if found["problems"]:
+        return "the same command with --verbose prints each error in full"
+    if found["unproven"]:
+        return "the same command with --keep all saves inconclusive runs, whose reports say why"
+    return "the same command continues the search"
+
+
+def _others(items: Sequence[object]) -> str:
+    return f" (and {len(items) - 1} more)" if items[1:] else ""
+
+
+def _first_line(text: str) -> str:
+    line = text.partition("\n")[0][:_MESSAGE_CHARS_MAX]
+    return line if line == text else f"{line} …"

@@ -1,0 +1,77 @@
+"""The phrases that a campaign's summary shares with its full output. Lines are Rich markup, unless stated otherwise."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from splitbrain.harness.cli import show
+from splitbrain.harness.contracts.verdict import Verdict
+
+_EVIDENCE_MAX = 8
+
+
+def heading(failure: Mapping[str, Any]) -> str:
+    new = "new, " if failure["new"] else ""
+    before = failure["times"] - failure["here"]
+    seen = times(failure["here"]) + (f", {before} before" if before else "")
+    return f"{show.verdict('fail')}  {named(failure)}: {new}{seen}, first with seed {failure['first_seed']}"
+
+
+def named(failure: Mapping[str, Any]) -> str:
+    words = (failure["target"], failure["claim"], failure["anomaly"], failure["workload"])
+    target, claim, anomaly, workload = map(show.plain, words)
+    about = ": ".join(filter(None, (failure.get("subject"), failure["cause"])))
+    return f"[bold]{target}: {claim}[/]: {anomaly} in {workload}" + (f" ({show.plain(about)})" if about else "")
+
+
+def evidence(failure: Mapping[str, Any]) -> Sequence[str]:
+    """Returns the lines that a failure quotes, as plain text. A failure's cause already sums them up."""
+    return () if failure["cause"] else failure.get("evidence", ())[-_EVIDENCE_MAX:]
+
+
+def smallest(failure: Mapping[str, Any]) -> str:
+    under = ", ".join(failure["nemeses"]) or "no faults"
+    return f"seed {failure['seed']} under {show.plain(under)}"
+
+
+def findings_command(found: Mapping[str, Any], runs_root: Path) -> str:
+    """Returns the command that shrinks the failures, as plain text."""
+    return shlex.join(["splitbrain", "findings", found["name"], "--runs", str(runs_root)])
+
+
+def totals(found: Mapping[str, Any], *, with_experiments: bool) -> str:
+    """Returns the last line, which has the verdict."""
+    verdicts = ", ".join(
+        f"{found['verdicts'][one.value]} {one.value}" for one in reversed(Verdict) if found["verdicts"][one.value]
+    )
+    seen = [failure for failure in found["failures"] if failure["here"]]
+    new = sum(failure["new"] for failure in seen)
+    failures = f"; {len(seen)} distinct failure{'s' if len(seen) != 1 else ''}, {new} new" if seen else ""
+    if left := len(found["unchecked"]):
+        failures += f"; {left} claim{'s' if left != 1 else ''} not checked: continue the campaign"
+    accounts = found.get("experiments", {}).values()
+    if with_experiments and (untried := sum(account["untried"] for account in accounts)):
+        failures += f"; {untried:,} of {sum(account['total'] for account in accounts):,} experiments not tried"
+    if found.get("stopped"):
+        failures += "; stopped early"
+    total = found["total"]
+    before = f"; {runs(total['runs'])} in {total['calls']} invocations" if total["calls"] > 1 else ""
+    torn = f"; {found['torn']} lines of the record could not be read" if found["torn"] else ""
+    counted = f"{runs(found['runs'])}{verdicts and ': '}{verdicts} in {found['seconds']:.1f} s"
+    counted += f" ({found['cpu_s']:.1f} s of CPU)"
+    if measuring := found["measuring"]["runs"]:
+        counted += f", after {runs(measuring)} to measure"
+    if found["skipped"]:
+        failures += f"; {found['skipped']} of the seeds skipped, which would have repeated a failure"
+    return f"{show.verdict(found['verdict'])}  campaign {show.plain(found['name'])}: {counted}{failures}{before}{torn}"
+
+
+def times(number: int) -> str:
+    return "once" if number == 1 else f"{number} times"
+
+
+def runs(number: int) -> str:
+    return "1 run" if number == 1 else f"{number} runs"

@@ -1,0 +1,53 @@
+"""A campaign's summary fits a screen, and always says why the campaign did not pass."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from splitbrain.harness.cli._campaign.summary import show_summary
+from tests.harness.batch.campaign.accounts import STEPS, answer, kill, run_with, scope
+from tests.harness.batch.campaign.runs import ERROR, FAIL, UNSURE, ran
+
+Capture = pytest.CaptureFixture[str]
+
+
+def printed(found: dict[str, Any], capsys: Capture) -> list[str]:
+    show_summary(found | {"page": "campaign.html"}, Path("runs"))
+    return capsys.readouterr().out.splitlines()
+
+
+def test_a_pass_names_the_faults_that_it_has_not_tried(capsys: Capture) -> None:
+    *lines, verdict = printed(answer([run_with([STEPS])], scope([STEPS, kill("db")])), capsys)
+    assert lines == [
+        "coverage: 2 of 4 experiments tried; untried faults: kill",
+        "page:     campaign.html",
+        "next:     the same command continues the search",
+    ]
+    assert verdict.startswith("✓ pass  campaign nightly: 1 run")
+
+
+@pytest.mark.parametrize("count", [1, 2, 5, 9, 10, 40])
+def test_any_number_of_failures_fits_and_none_goes_unmentioned(count: int, capsys: Capture) -> None:
+    found = answer([ran(1, FAIL), ran(2, ERROR, problem="no disk\n" * 50)])
+    found["failures"] = [found["failures"][0] | {"story": ["[bold]a step"] * 14}] * count
+    lines = printed(found, capsys)
+    assert len(lines) <= 24
+    shown = sum("report.html" in line for line in lines)
+    assert shown == count or f"and {count - shown} more, which the page lists" in lines
+    assert lines.count("    [bold]a step") == (14 if count == 1 else 0)
+    assert lines[-2].startswith("next:     splitbrain findings nightly --runs runs")
+
+
+def test_an_error_is_named_with_the_command_that_repeats_it(capsys: Capture) -> None:
+    lines = printed(answer([ran(1, ERROR, folder="raft/1"), ran(2, ERROR)]), capsys)
+    assert lines[0] == "the harness failed: raft, seed 1: no disk (and 1 more)"
+    assert lines[-2] == "next:     splitbrain replay runs/raft/1"
+
+
+def test_an_inconclusive_campaign_says_why(capsys: Capture) -> None:
+    lines = printed(answer([ran(1, UNSURE, doubt="nothing was served")]), capsys)
+    assert lines[0] == "not proven: raft, seed 1: nothing was served"
+    assert "--keep all" in lines[-2]
