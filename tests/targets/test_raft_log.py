@@ -198,6 +198,14 @@ def test_a_refused_command_tells_what_it_found_also_the_second_time() -> None:
     assert registers.read("x")["value"] == 4
 
 
+def test_reading_a_list_does_not_grow_the_snapshot() -> None:
+    registers = Registers()
+    registers.apply(["n1", 1, "txn", [["append", "x", 5]]])
+    before = registers.state()
+    assert registers.apply(["n1", 2, "txn", [["r", "x", None]]]) == {"type": "txn_ok", "results": [[5]]}
+    assert registers.state() == before
+
+
 def test_what_is_too_old_to_remember_is_not_done_and_leaves_its_fate_open() -> None:
     registers = Registers()
     for number in range(1, REMEMBERED + 2):

@@ -5,6 +5,9 @@ restore an overwritten value. Every command therefore carries a serial number an
 request. A duplicate gets the original result (Ongaro, "Consensus: Bridging Theory and Practice", 2014, section 6.3).
 Only the last `REMEMBERED` results per node are retained. An older command is not applied, and is reported as
 indeterminate.
+
+A transaction that only reads is harmless to repeat, so its result is not retained. Otherwise a snapshot would hold
+hundreds of copies of each list that clients read.
 """
 
 from __future__ import annotations
@@ -14,7 +17,7 @@ from typing import Any
 
 from splitbrain.harness.node import Body, RpcError
 from splitbrain.harness.node.errors import PRECONDITION_FAILED, TIMEOUT
-from splitbrain.targets.bundled.servers.values import Step, transact
+from splitbrain.targets.bundled.servers.values import Step, is_read_only, transact
 
 REMEMBERED = 512
 """Number of recent command results that are kept per node in order to detect duplicate commands."""
@@ -50,15 +53,17 @@ class Registers:
         return {"type": "read_ok", "value": self._values.get(key)}
 
     def apply(self, command: Command) -> Body:
-        """Applies `command`, and returns the response for the client. A duplicate command is not applied again."""
-        node, number = command[0], command[1]
+        """Applies `command`, and returns the response for the client. A duplicate write is not applied again."""
+        node, number, what, *arguments = command
+        if what == "txn" and is_read_only(*arguments):
+            return self._transact(*arguments)
         done = self._done[node]
         answer = done.get(number)
         if answer is not None:
             return answer
         if number <= self._forgotten.get(node, -1):
             return {"type": "error", "code": TIMEOUT, "text": "too old to know whether it was done before"}
-        answer = done[number] = self._do(*command[2:])
+        answer = done[number] = self._do(what, *arguments)
         if len(done) > REMEMBERED:
             oldest, _ = done.popitem(last=False)
             self._forgotten[node] = max(oldest, self._forgotten.get(node, -1))
