@@ -1,24 +1,6 @@
 """The result of a gate as one JSON document. `gate --json` prints this document, and all reports are built from it.
 
-    verdict, exit_code, file, seconds, runs
-    cases[]     name, claim, file, line, target, workload, cluster, nemeses, expect, verdict, why, wanted, runs, clean,
-                    inconclusive, outages, errors, confidence, bound (upper bound on the fraction of violating runs;
-                    null if not applicable), operations, seconds, shown, known[]
-      tried, untried  the names of the search's schedules with and without a clean run; absent if there are none
-      severity  the figures of the violations (`severity`); present if some are accepted or new
-      unclaimed[] violations of default claims that the case does not expect, such as crashes: as `shown`
-      tolerated present if the case is inconclusive, and `--inconclusive warn` applies
-      shown     the violation that decided the case: seed, anomaly, message, witness (lines), command, run (a path),
-                fingerprint, and subject and causes if the evidence names them; null if there is none. `choice` is what
-                the search chose for the run, in a form that only the gate reads. `replayed` is present if the plan
-                came from the previous gate
-      known[]   violations that the baseline accepts: as `shown`, plus reason, issue, expires, baseline (file:line)
-    baseline[]  claim, anomaly, state (shown, unexplained, absent, expired, unknown, untried), why, file, line, and
-                subject and cause if the entry has them
-    objections[] name, verdict, why, file, line: the reasons against a pass that belong to no case
-    never_hit[] target, kind, message, location: assertions and test commands that no run hit; absent if there are none
-
-A fingerprint uses only values that are equal across runs, so that alerting tools can deduplicate a violation.
+`docs/json.md` specifies its fields.
 """
 
 from __future__ import annotations
@@ -45,7 +27,7 @@ def document(
     seconds: float,
     not_run: Collection[str] = (),
 ) -> dict[str, Any]:
-    """Returns the gate's result as the JSON document that the module docstring describes.
+    """Returns the gate's result as a JSON document.
 
     `not_run` names the cases of the file that were not selected.
     """

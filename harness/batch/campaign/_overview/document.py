@@ -1,13 +1,4 @@
-"""The item `experiments` of a campaign's JSON document. For each target whose record has an account, it contains:
-
-total, tried, failed, untried   numbers of experiments; those that `failed` are among the `tried`
-why_untried       {reason: number of experiments}
-unaccounted_runs  the number of runs that did not record their experiments, and are not counted
-gaps[]            kind, claims, faults, places, experiments (`harness.batch.campaign._overview.gaps`)
-impossible[]      family, why, schedules (empty if the family cannot be used at all)
-each[]            workload, claim, family, variant, place {kind, role, callee, name}, state (failed, tried, untried),
-                  passed and failed (numbers of runs), why (it is untried), failures (fingerprints)
-"""
+"""The item `experiments` of a campaign's JSON document (`docs/json.md`), for each target that has an account."""
 
 from __future__ import annotations
 

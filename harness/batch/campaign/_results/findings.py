@@ -2,36 +2,8 @@
 
 `harness.batch._known_failures.identity` defines the same failure. Runs also show different failures if they have no
 kind of fault in common, or if their workloads differ and the evidence names neither a subject nor a cause. An outage
-that only ever came with one crash is a symptom of that crash. A *call* is one invocation of the command. The JSON
-document contains:
-
-    format, name, verdict, exit_code, call (from 0), seconds, cpu_s, torn
-    runs, verdicts           counts for this call;   measuring: its measuring runs;   total: counts for the whole record
-    skipped       the number of seeds that this call skipped, because they would have repeated a failure
-    failures[]    fingerprint, target, claim, workload, anomaly, subject, cause, message, times, here (times in this
-                  call), new (it has a symptom that was first seen in this call), first_seed, last_at_s, needs (the
-                  kinds of fault common to its runs), nemeses, command, run, first_run, runs (paths, the latest
-                  first), and from the command evidence (lines that the smallest run quotes)
-      also[]      its other symptoms: fingerprint, claim, workload, anomaly, message, times, here, new, seed, run
-    claims[]      target, claim, runs, clean, excused (clean runs that add no confidence), violated, unanswered
-                  (inconclusive runs and errors), errors, here (runs of this call), verdict (of this call), bound (null
-                  once violated), sure (the confidence as a sentence)
-    unchecked[]   claims that no run has checked, and that prevent a pass: target, workload, claim
-    unproven[]    inconclusive runs that prevent a pass: target, seed, why
-    limits[]      target, claim, runs, shown
-    problems[]    harness errors in this call: seed, target, why, run
-    coverage      workloads {name: runs}, faults {family: {runs, applied}}, nodes {number: runs}, mixes (distinct)
-    experiments   by target: what was tried, and what was not (`harness.batch.campaign._overview.document`)
-    untried[]     fault families: target, family, why, and is_possible if a longer campaign may try it
-    never_hit[]   assertions and test commands that no run satisfied: target, kind, message, location
-    profiles      added by the command: what was measured of each target (`harness.batch.campaign._profiling.profile`)
-    page          added by the command: the path of the campaign page
-    log_notes[]   errors that were logged only under faults: target, line, runs, failed, first_seed, nemeses
-    overload[]    target, workload, claim, capacity, text, and the fields of `harness.batch._overload.tipping_point`
-    amplification[]   target, caller, callee, factor, is_clear (it is beyond chance), seed, text
-
-Verdicts and the exit code cover only the current call, so a bug that has since been fixed does not fail a CI job.
-The confidence in a claim is computed from the whole record.
+that only ever came with one crash is a symptom of that crash. A *call* is one invocation of the command.
+`docs/json.md` specifies the fields of the JSON document.
 """
 
 from __future__ import annotations
