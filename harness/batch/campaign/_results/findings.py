@@ -251,7 +251,7 @@ def coverage(runs: Sequence[Run]) -> dict[str, Any]:
 def document(
     name: str, record: Record, call: int, seconds: float, missing: Mapping[str, Mapping[str, str]] | None = None
 ) -> dict[str, Any]:
-    """Returns the campaign's results as the JSON document that the module docstring describes.
+    """Returns the campaign's results as a JSON document.
 
     `missing` has an entry for each target. The entry maps each fault family that could not be tested to the reason.
     """
