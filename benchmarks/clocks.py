@@ -22,6 +22,7 @@ actions = {
     "read the clock": (time.time, 100),
     "make another system call": (os.getppid, 100),
     "wait for a wall-clock time that has passed": (lambda: libc.sem_timedwait(semaphore, long_ago), 1),
+    "read the times of a file": (lambda: os.stat("/"), 1),
     "receive a signal": (lambda: signal.raise_signal(signal.SIGUSR1), 1),
     "run a program": (lambda: subprocess.run(["true"]), 1),
 }

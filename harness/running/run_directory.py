@@ -21,6 +21,7 @@ Early runs have no version and are still readable. The version increases only if
 directory. Adding a file or a field does not change the version.
 """
 
+_CLOCK_FLAWS = "clock-flaws.json"
 _EPOCH = "epoch.json"
 _UNSAFE = re.compile(r"[^A-Za-z0-9._-]+")
 
@@ -177,11 +178,6 @@ class RunFolder:
         return self.path / "report.html"
 
     @property
-    def clock_flaws(self) -> Path:
-        """Lists what a real cluster could not imitate of the nodes' clocks. Most runs have no such file."""
-        return self.path / "clock-flaws.txt"
-
-    @property
     def logs(self) -> Path:
         return self.path / "logs"
 
@@ -200,6 +196,20 @@ class RunFolder:
             return Epoch(int(found["cluster_ns"]), int(found["utc_ns"]))
         except (OSError, ValueError, KeyError, TypeError):
             return None
+
+    def write_clock_flaws(self, flaws: dict[str, int]) -> None:
+        """Writes what `clock_flaws` returns."""
+        self.write(self.path / _CLOCK_FLAWS, json.dumps(flaws, indent=1) + "\n")
+
+    def clock_flaws(self) -> dict[str, int]:
+        """Returns what a real cluster could not imitate of the nodes' clocks, and since which time of the history."""
+        try:
+            found = json.loads((self.path / _CLOCK_FLAWS).read_bytes())
+            return {flaw: int(since_ns) for flaw, since_ns in found.items()}
+        except FileNotFoundError:
+            return {}
+        except (OSError, ValueError, TypeError, AttributeError, OverflowError):
+            return {f"{_CLOCK_FLAWS} is damaged": 0}
 
     def simulated(self) -> Simulated | None:
         """Returns the supervisor's report, or None if the run was not a simulation of real programs."""

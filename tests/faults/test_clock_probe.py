@@ -19,9 +19,9 @@ PROBE = Path(__file__).with_name("clock_probe")
 READINGS = ("clock_gettime", "coarse", "tai", "gettimeofday", "time", "clock_gettime call", "gettimeofday call")
 ON_TIME = dict.fromkeys(("semaphore", "condition", "sleep", "timer_fd", "posix_timer"), "on time")
 ANSWERS = {
-    "readings ahead": dict.fromkeys((*READINGS, "new program"), 5),
+    "readings ahead": dict.fromkeys((*READINGS, "new file", "new program"), 5),
     "waits ahead": ON_TIME,
-    "readings behind": dict.fromkeys((*READINGS, "new program"), -5),
+    "readings behind": dict.fromkeys((*READINGS, "new file", "new program"), -5),
     "waits behind": ON_TIME,
     "first reading after a restart": -5,
     "waits across a step": ON_TIME,
@@ -60,7 +60,7 @@ def test_the_probe_sees_a_machine_with_that_clock(cluster: str, tmp_path: Path) 
     [fault] = outcome.faults
     assert fault["status"] == "applied", fault["why"]
     assert fault["nodes"]["n1"]["measured"] == ANSWERS
-    assert not outcome.folder.clock_flaws.exists()
+    assert not outcome.folder.clock_flaws()
 
 
 @pytest.mark.process
@@ -93,4 +93,4 @@ def test_a_users_image_restarts_on_its_clock(tmp_path: Path, monkeypatch: pytest
         subprocess.run(["docker", "rmi", sources.fetch(image)], capture_output=True, check=False)
     first_s, second_s = map(int, (outcome.folder.logs / "app" / "app.log").read_text().split())
     assert (second_s - first_s) // 86_400 == 9
-    assert not outcome.folder.clock_flaws.exists()
+    assert not outcome.folder.clock_flaws()

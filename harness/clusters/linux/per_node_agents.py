@@ -123,7 +123,7 @@ class SpreadClocks:
         if isinstance(clocks, ImitatedClocks):
             await clocks.prepare(node)
 
-    async def flaws(self) -> Mapping[str, Sequence[str]]:
+    async def flaws(self) -> Mapping[str, Mapping[str, float]]:
         return await _answered(each.flaws() for each in self._at.values() if isinstance(each, ImitatedClocks))
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import Protocol, runtime_checkable
 
 from splitbrain.harness.contracts.faults import Evidence
@@ -31,6 +31,9 @@ class ImitatedClocks(Protocol):
         """Does the slow part of a clock's first change in advance. That part briefly stops the node's programs."""
         ...
 
-    async def flaws(self) -> Mapping[str, Sequence[str]]:
-        """Returns, by node, the cases in which a program did not get what a machine with its clock would give it."""
+    async def flaws(self) -> Mapping[str, Mapping[str, float]]:
+        """Returns, by node, the cases in which a program did not get what a machine with its clock would give it.
+
+        Each description has the seconds since the case first occurred. Unlike a time, an age is valid on any machine.
+        """
         ...

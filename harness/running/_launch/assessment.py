@@ -14,8 +14,7 @@ from splitbrain.harness.contracts.explaining import explaining
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._failures.crashes import crashes
-from splitbrain.harness.judging.judge import ClaimVerdict
-from splitbrain.harness.running._launch import default_claims
+from splitbrain.harness.running._launch import clock_flaws, default_claims
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.results import likely_mistakes, node_errors
 from splitbrain.harness.running.results.heal_failures import heal_failures
@@ -48,10 +47,9 @@ def assess(
     failures = heal_failures(history, crashed)
     problem = joined(problem or (None if crashed or failures else unhealed), *failures, *unfaithful)
     notes += [caveat] if simulated and (caveat := simulated.caveat()) else []
-    if folder.clock_flaws.exists():
-        flaws = "; ".join(folder.clock_flaws.read_text(encoding="utf-8", errors="replace").splitlines())
-        notes.append(f"the cluster could not imitate a wrong clock completely: {flaws}")
-        claims = [_doubted(claim) for claim in claims]
+    if flaws := folder.clock_flaws():
+        notes.append(f"the cluster could not imitate a wrong clock completely: {'; '.join(flaws)}")
+        claims = clock_flaws.doubted(claims, experiment, history, folder.logs, since_ns=min(flaws.values()))
     counts: Mapping[str, Any] = {}
     with explaining("the run has no statistics", notes.append):
         counts = plugins.load("checkers", "stats")().check(history, budget=experiment.budget).stats
@@ -65,14 +63,6 @@ def assess(
         claims = node_errors.explained(claims, folder.logs)
         notes += likely_mistakes.notes(experiment.plan.workload.name, claims, spans, folder.logs)
     return _with_refusals(Outcome(experiment, folder, claims, spans, dict(counts) | timing, history, problem, notes))
-
-
-def _doubted(claim: ClaimVerdict) -> ClaimVerdict:
-    """Withdraws a violation, which a flaw of the cluster's clocks may have caused."""
-    if claim.verdict is not Verdict.FAIL and not claim.anomalies:
-        return claim
-    why = f"the cluster's imitation of a wrong clock may have caused this: {claim.why}"
-    return replace(claim, verdict=Verdict.INCONCLUSIVE, why=why, anomalies=())
 
 
 def _with_refusals(outcome: Outcome) -> Outcome:

@@ -296,10 +296,15 @@ class _Life:
 
     async def _collect_clock_flaws(self) -> None:
         clocks: object = self.cluster.clocks
-        if isinstance(clocks, ImitatedClocks):
-            lines = [f"on {node}, {flaw}\n" for node, flaws in (await clocks.flaws()).items() for flaw in flaws]
-            if lines:
-                self.folder.write(self.folder.clock_flaws, "".join(lines))
+        if isinstance(clocks, ImitatedClocks) and (epoch := self.folder.epoch()):
+            asked_ns = self.cluster.now() - epoch.cluster_ns  # a slow answer makes a flaw seem earlier, never later
+            flaws = {
+                f"on {node}, {flaw}": asked_ns - round(age_s * 1e9)
+                for node, ages in (await clocks.flaws()).items()
+                for flaw, age_s in ages.items()
+            }
+            if flaws:
+                self.folder.write_clock_flaws(flaws)
 
     async def _collect_logs(self) -> None:
         await self.cluster.collect_logs(self.folder.logs)

@@ -12,6 +12,7 @@ import signal
 import struct
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 
@@ -34,6 +35,12 @@ def seconds(read):
     return pair[0]
 
 
+def new_file():
+    with tempfile.TemporaryFile() as file:
+        os.write(file.fileno(), b"x")
+        return os.fstat(file.fileno()).st_mtime
+
+
 def readings():
     return {
         "clock_gettime": time.time(),
@@ -43,6 +50,7 @@ def readings():
         "time": libc.time(None),
         "clock_gettime call": seconds(lambda pair: libc.syscall(SYS_CLOCK_GETTIME, REALTIME, pair)),
         "gettimeofday call": seconds(lambda pair: libc.syscall(SYS_GETTIMEOFDAY, pair, None)),
+        "new file": new_file(),
         "new program": int(subprocess.check_output(["date", "+%s"])),
     }
 

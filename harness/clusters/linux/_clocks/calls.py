@@ -39,6 +39,8 @@ _TRACED: Mapping[str, Sequence[_Test]] = {
     "clock_gettime": [_Test(2, [_MARK], negated=True), _Test(0, WALL_CLOCKS)],
     "gettimeofday": [],
     "time": [],
+    "adjtimex": [],
+    "clock_adjtime": [_Test(0, [0])],
     "clock_nanosleep": [_Test(1, [ABSOLUTE]), _Test(0, WALL_CLOCKS)],
     "futex_wait": [_Test(5, [0])],
     "futex_waitv": [_Test(4, [0])],
@@ -46,6 +48,9 @@ _TRACED: Mapping[str, Sequence[_Test]] = {
     "mq_timedreceive": [],
     "timer_settime": [],
     "timerfd_settime": [_Test(1, [ABSOLUTE], mask=ABSOLUTE)],
+    **dict.fromkeys(("stat", "lstat", "fstat", "newfstatat", "statx"), ()),
+    **dict.fromkeys(("utime", "utimes", "futimesat", "utimensat"), ()),
+    "io_uring_enter": [],
     "ptrace": [],
     "prctl": [_Test(0, [_PR_SET_PTRACER])],
 }

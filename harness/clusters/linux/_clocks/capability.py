@@ -91,7 +91,7 @@ class PatchedClocks:
         async with self._locks[node]:
             await to_its_end(partial(self._traced, node))
 
-    async def flaws(self) -> Mapping[str, Sequence[str]]:
+    async def flaws(self) -> Mapping[str, Mapping[str, float]]:
         """See `harness.contracts._abilities.clocks.ImitatedClocks`."""
         return {name: await to_its_end(state.tracer.flaws) for name, state in self._states.items() if state.tracer}
 

@@ -8,6 +8,7 @@ import socket
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
@@ -25,6 +26,7 @@ class TracerHandle:
     """
 
     def __init__(self) -> None:
+        self._started_s = time.monotonic()
         self._lock = threading.Lock()
         self._socket, theirs = socket.socketpair()
         self._socket.settimeout(_TIMEOUT_S)
@@ -55,12 +57,12 @@ class TracerHandle:
         """Returns the offset in the memory of each of the processes that is patched, all for the same instant."""
         return dict(self._ask("read", pids))
 
-    def flaws(self) -> list[str]:
-        """Returns the cases so far in which a program did not get what a machine with this clock would give it."""
+    def flaws(self) -> dict[str, float]:
+        """See `harness.contracts._abilities.clocks.ImitatedClocks`."""
         try:
-            return list(self._ask("flaws"))
+            return dict(self._ask("flaws"))
         except ClusterError as failure:
-            return [str(failure)]
+            return {str(failure): time.monotonic() - self._started_s}  # its record of earlier flaws is lost
 
     def close(self) -> None:
         """Ends the tracer, which kills the traced processes. Idempotent."""

@@ -5,7 +5,8 @@ from __future__ import annotations
 import ctypes
 import os
 import struct
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager
 from typing import Any
 
 from splitbrain.harness.clusters.linux._clocks.vdso import host_abi
@@ -45,6 +46,17 @@ def request(kind: int, tid: int, data: Any = 0, *, address: int = 0) -> None:
 def own_call(name: str, *arguments: int | bytes | None) -> int:
     """Makes a system call in the tracer itself. Raises OSError."""
     return _checked(_libc.syscall(_ABI.calls[name], *arguments))
+
+
+@contextmanager
+def borrowed(pid: int, fd: int) -> Iterator[int]:
+    """Yields a copy of a traced process's descriptor. Raises OSError."""
+    with ExitStack() as opened:
+        pidfd = os.pidfd_open(pid)
+        opened.callback(os.close, pidfd)
+        copy = own_call("pidfd_getfd", pidfd, fd, 0)
+        opened.callback(os.close, copy)
+        yield copy
 
 
 def _checked(result: int) -> int:

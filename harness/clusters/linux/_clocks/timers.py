@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import fcntl
-import os
 import re
 import struct
-from contextlib import ExitStack, suppress
+from contextlib import suppress
 from pathlib import Path
 
 from splitbrain.harness.clusters.linux._clocks import ptrace
@@ -35,10 +34,26 @@ def moved(timer: Timer, setting: Setting) -> Timer | None:
     return timer._replace(deadline_ns=timer.deadline_ns + expiries * timer.interval_ns, setting=setting)
 
 
-def clock_of_posix_timer(pid: int, id: int) -> int | None:
+def clocks_of_posix_timers(pid: int) -> dict[int, int]:
+    """Returns the clock of each of a process's timers, by the timer's ID."""
     listed = Path(f"/proc/{pid}/timers").read_text(encoding="ascii")
-    found = re.search(rf"^ID: {id}$.*?^ClockID: (\S+)", listed, re.MULTILINE | re.DOTALL)
-    return int(found[1]) if found else None
+    found = re.findall(r"^ID: (\d+)$.*?^ClockID: (\S+)", listed, re.MULTILINE | re.DOTALL)
+    return {int(id): int(clock_id) for id, clock_id in found}
+
+
+def find_posix_timers(process: Process) -> None:
+    """Records the wall-clock timers that a process has created before it was traced. Linux hides how they are set."""
+    with suppress(FileNotFoundError):
+        clocks = clocks_of_posix_timers(process.pid)
+        process.unseen_timers = {id for id, clock_id in clocks.items() if clock_id in WALL_CLOCKS}
+
+
+def report_unseen(process: Process, clock: Clock) -> None:
+    """Reports a timer that cannot be moved to a wrong clock, because the tracer has not seen it being set."""
+    if process.unseen_timers and not clock.setting.is_true:
+        process.unseen_timers.intersection_update(clocks_of_posix_timers(process.pid))
+        if process.unseen_timers:
+            clock.report(f"{name_of(process.pid)} has a POSIX timer from before tracing, which kept the true time")
 
 
 def clock_of_timer_fd(pid: int, fd: int) -> int | None:
@@ -73,11 +88,7 @@ def move_timer_fds(process: Process, clock: Clock) -> None:
 
 
 def _set_timer_fd(pid: int, fd: int, timer: Timer, state: dict[str, str]) -> None:
-    with ExitStack() as opened:
-        pidfd = os.pidfd_open(pid)
-        opened.callback(os.close, pidfd)
-        copy = ptrace.own_call("pidfd_getfd", pidfd, fd, 0)
-        opened.callback(os.close, copy)
+    with ptrace.borrowed(pid, fd) as copy:
         ptrace.own_call("timerfd_settime", copy, _flags(state), true_itimerspec(timer), None)
         if unread := int(state["ticks"]):  # setting a timer discards them
             fcntl.ioctl(copy, _TFD_IOC_SET_TICKS, struct.pack("<Q", unread))

@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import os
 import struct
+import time
+from bisect import bisect_left
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass
+from operator import attrgetter
 from pathlib import Path
 from typing import NamedTuple
 
@@ -21,17 +24,45 @@ GONE = (ProcessLookupError, FileNotFoundError)
 _FLAWS_MAX = 10
 
 
-@dataclass(slots=True)
 class Clock:
-    """A node's clock. `flaws` says where programs did not get what a machine with this clock would give them."""
+    """A node's clock, with all the settings that it has had."""
 
-    setting: Setting = field(default_factory=Setting)
-    version: int = 0
-    flaws: list[str] = field(default_factory=list)
+    def __init__(self) -> None:
+        self.chosen_file_times: set[int] = set()
+        self.flaws: dict[str, float] = {}
+        """Where programs did not get what a machine with this clock would give them, and since which monotonic time."""
+        self._settings = [Setting()]
+        self._flaws_to_come: set[str] = set()
+
+    @property
+    def setting(self) -> Setting:
+        return self._settings[-1]
+
+    @property
+    def version(self) -> int:
+        """The number of changes so far."""
+        return len(self._settings) - 1
+
+    def change(self, setting: Setting) -> None:
+        self._settings.append(setting)
+        while self._flaws_to_come:
+            self.report(self._flaws_to_come.pop())
+
+    def shown_ns(self, true_ns: int) -> int:
+        """Returns what the clock showed at a true time."""
+        following = bisect_left(self._settings, true_ns, lo=1, key=attrgetter("since_ns"))
+        return true_ns + self._settings[following - 1].offset_ns(true_ns)
 
     def report(self, flaw: str) -> None:
-        if flaw not in self.flaws and len(self.flaws) < _FLAWS_MAX:
-            self.flaws.append(flaw)
+        if len(self.flaws) < _FLAWS_MAX:
+            self.flaws.setdefault(flaw, time.monotonic())
+
+    def report_if_ever_wrong(self, flaw: str) -> None:
+        """Reports a flaw that is harmless until the clock's first change."""
+        if self.version:
+            self.report(flaw)
+        else:
+            self._flaws_to_come.add(flaw)
 
 
 class Timer(NamedTuple):
@@ -53,6 +84,8 @@ class Process:
         """The address of the vDSO, once that is patched."""
         self.timer_fds: dict[int, Timer] = {}
         self.posix_timers: dict[int, Timer] = {}
+        self.unseen_timers: set[int] = set()
+        """The POSIX timers on a wall clock that have not been set since tracing began."""
         self.held: list[tuple[Thread, Call]] | None = None
         """While one thread runs an errand, the others that wait for its end."""
         self._memory: int | None = None

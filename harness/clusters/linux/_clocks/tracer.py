@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 
 from splitbrain.harness.clusters.linux import processes
-from splitbrain.harness.clusters.linux._clocks import ptrace, seizing, timers, vdso
+from splitbrain.harness.clusters.linux._clocks import file_times, ptrace, rings, seizing, timers, vdso
 from splitbrain.harness.clusters.linux._clocks.errands import Errand, Errands
 from splitbrain.harness.clusters.linux._clocks.ptrace import Call, Registers
 from splitbrain.harness.clusters.linux._clocks.setting import RATE_ONE, Setting
@@ -67,12 +67,14 @@ class Tracer:
                 process.begin_change()
         now_ns = time.time_ns()
         shift_ns = clock.setting.offset_ns(now_ns) if offset_ns is None else offset_ns
-        clock.setting = Setting(now_ns, ppm * RATE_ONE // 1_000_000, shift_ns)
-        clock.version += 1
+        if shift_ns != clock.setting.offset_ns(now_ns):
+            file_times.wait_for_stamps_after(now_ns)  # or a program that has seen the jump could get an older stamp
+        clock.change(Setting(now_ns, ppm * RATE_ONE // 1_000_000, shift_ns))
         self._interrupt_waits()
         for process in patched:
             with self._reporting(process.pid):
                 process.end_change(clock)
+                timers.report_unseen(process, clock)
                 timers.move_timer_fds(process, clock)
         return ""
 
@@ -86,8 +88,8 @@ class Tracer:
                     offsets.append((pid, process.setting().offset_ns(now_ns)))
         return offsets
 
-    def flaws(self) -> list[str]:
-        return self._clock.flaws
+    def flaws(self) -> dict[str, float]:
+        return {flaw: time.monotonic() - since_s for flaw, since_s in self._clock.flaws.items()}
 
     def serve_threads(self) -> None:
         """Handles each thread that has stopped or exited. All are collected first, so that none can starve others."""
@@ -114,6 +116,9 @@ class Tracer:
                 process.patch(self._clock)
                 timers.find_timer_fds(process)
                 timers.move_timer_fds(process, self._clock)
+                timers.find_posix_timers(process)
+                timers.report_unseen(process, self._clock)
+                rings.inspect_all(process, self._clock)
                 return
             self.serve_threads()
             if self._processes.get(pid) is not process:  # it has exited, or executed a program, which is patched

@@ -6,7 +6,7 @@ import ctypes
 from collections.abc import Callable
 from functools import partial
 
-from splitbrain.harness.clusters.linux._clocks import calls, timers
+from splitbrain.harness.clusters.linux._clocks import calls, file_times, rings, timers
 from splitbrain.harness.clusters.linux._clocks.ptrace import Call, Registers
 from splitbrain.harness.clusters.linux._clocks.setting import REALTIME, SECOND_NS, WALL_CLOCKS
 from splitbrain.harness.clusters.linux._clocks.tracee import TIMESPEC, Clock, Thread, Timer, name_of, timespec
@@ -22,6 +22,8 @@ _DEADLINES = {
 """The calls that wait, each with the argument that points to its deadline."""
 
 _ERESTARTNOHAND, _ERESTART_RESTARTBLOCK = -514, -516
+_TIMEX_STATUS_AT, _TIMEX_TIME_AT = 40, 72
+_STA_NANO = 0x2000
 
 
 def translate(thread: Thread, call: Call, clock: Clock) -> None:
@@ -35,6 +37,15 @@ def translate(thread: Thread, call: Call, clock: Clock) -> None:
         _wait(thread, call, clock)
     elif call.name in ("timer_settime", "timerfd_settime"):
         _set_timer(thread, call, clock)
+    elif call.name in file_times.READING:
+        if clock.version:
+            thread.on_return = partial(file_times.convert, thread.process, call, clock)
+    elif call.name in file_times.CHOOSING:
+        file_times.remember(thread.process, call, clock)
+    elif call.name == "io_uring_enter":
+        rings.inspect(thread.process, _int(call.arguments[0]), clock)
+    elif call.name in ("adjtimex", "clock_adjtime"):
+        thread.on_return = partial(_tell_ntp_time, thread, call, clock)
     elif call.name in ("ptrace", "prctl"):
         clock.report(f"{name_of(thread.process.pid)} could not use ptrace, as debuggers and LeakSanitizer do")
     else:
@@ -56,6 +67,16 @@ def _tell_time(thread: Thread, call: Call, clock: Clock, registers: Registers) -
         registers.store()
     if first:
         thread.process.write(first, answer)
+
+
+def _tell_ntp_time(thread: Thread, call: Call, clock: Clock, registers: Registers) -> None:
+    if registers.result < 0:
+        return
+    at = call.arguments[0 if call.name == "adjtimex" else 1]
+    status = int.from_bytes(thread.process.read(at + _TIMEX_STATUS_AT, 4), "little")
+    seconds, rest_ns = divmod(clock.setting.now_ns(), SECOND_NS)
+    fraction = rest_ns if status & _STA_NANO else rest_ns // 1000
+    thread.process.write(at + _TIMEX_TIME_AT, TIMESPEC.pack(seconds, fraction))
 
 
 def _wait(thread: Thread, call: Call, clock: Clock) -> None:
@@ -84,9 +105,13 @@ def _set_timer(thread: Thread, call: Call, clock: Clock) -> None:
     is_fd = call.name == "timerfd_settime"
     known = process.timer_fds if is_fd else process.posix_timers
     known.pop(id, None)
+    if not is_fd:
+        process.unseen_timers.discard(id)
     if not (flags & calls.ABSOLUTE and deadline_ns):
         return
-    clock_id = timers.clock_of_timer_fd(process.pid, id) if is_fd else timers.clock_of_posix_timer(process.pid, id)
+    clock_id = (
+        timers.clock_of_timer_fd(process.pid, id) if is_fd else timers.clocks_of_posix_timers(process.pid).get(id)
+    )
     if clock_id is None or clock_id not in WALL_CLOCKS:
         return
     timer = Timer(clock_id, deadline_ns, interval_ns, clock.setting)

@@ -91,8 +91,8 @@ class RemoteClocks:
     async def prepare(self, node: str) -> None:
         await self._agent.call("clocks.prepare", node)
 
-    async def flaws(self) -> Mapping[str, Sequence[str]]:
-        flaws: Mapping[str, Sequence[str]] = await self._agent.call("clocks.flaws")
+    async def flaws(self) -> Mapping[str, Mapping[str, float]]:
+        flaws: Mapping[str, Mapping[str, float]] = await self._agent.call("clocks.flaws")
         return flaws
 
 

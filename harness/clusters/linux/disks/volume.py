@@ -73,6 +73,7 @@ class Volume:
                 with self._image.open("wb") as file:
                     file.truncate(self._size)
                 made = ["mkfs.ext4", "-q", "-F", "-m", "0", "-E", "lazy_itable_init=1,lazy_journal_init=1,nodiscard"]
+                made += ["-I", "256"]  # older versions give small disks inodes whose times are whole seconds
                 self._run([*made, str(self._image)], (0,))
             self.mount()
             with files.opened(self.data) as there:

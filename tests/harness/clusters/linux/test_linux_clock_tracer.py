@@ -82,7 +82,7 @@ def test_readings_and_waits_follow_the_clock(start: Start, tracer: TracerHandle)
     probe.ask("begin waits", HOUR_S)
     tracer.set(0)
     assert_waits_end_on_time(probe)
-    assert tracer.flaws() == []
+    assert tracer.flaws() == {}
 
 
 def test_waits_that_began_before_a_pause_and_the_first_fault_follow_a_step(start: Start, tracer: TracerHandle) -> None:
@@ -134,7 +134,7 @@ def test_a_process_is_adopted_while_it_starts_threads_and_programs(start: Start,
         assert hours_ahead(busy.ask()) == 1
         assert hours_ahead(busy.ask("exec")) == 1
         assert busy.wait() == 0
-    assert tracer.flaws() == []
+    assert tracer.flaws() == {}
 
 
 def test_the_gate_holds_a_program_until_it_is_adopted(start: Start, tracer: TracerHandle, tmp_path: Path) -> None:
@@ -163,4 +163,79 @@ def test_a_program_that_cannot_follow_prevents_the_fault(start: Start, tracer: T
         assert tracer.read([other.pid]) == {other.pid: 0}
     assert debugged.wait() == -signal.SIGKILL, "no process outlives its tracer"
     assert tracer.set(HOUR_NS) == ""
-    assert tracer.flaws() == []
+    assert tracer.flaws() == {}
+
+
+EVALUATOR = """
+import ctypes, json, mmap, os, struct, subprocess, sys, time
+libc = ctypes.CDLL(None)
+def submit(code, flags):
+    layout = (ctypes.c_uint32 * 30)()
+    ring = libc.syscall(425, 1, layout)
+    if ring < 0:
+        return False
+    deadline = (ctypes.c_long * 2)(2**32, 0)
+    request = struct.pack("<B15xQII", code, ctypes.addressof(deadline), 1, flags)
+    mmap.mmap(ring, 64, offset=0x10000000).write(request)
+    mmap.mmap(ring, mmap.PAGESIZE)[layout[11]] = 1  # the queue's tail
+    return libc.syscall(426, ring, 1, 0, 0, None, None) == 1
+for line in sys.stdin:
+    print(json.dumps(eval(*json.loads(line))), flush=True)
+"""
+
+
+def test_a_file_keeps_the_time_at_which_it_was_written(start: Start, tracer: TracerHandle, tmp_path: Path) -> None:
+    program = start(*PYTHON, "-c", EVALUATOR)
+    program.ask(f"os.chdir({str(tmp_path)!r})")
+    tracer.adopt([program.pid])
+    offsets = [0, 5, -5, 3, -3, 0, 1]
+    for name, hours in enumerate(offsets):
+        tracer.set(hours * HOUR_NS)
+        program.ask(f"os.mkdir('{name}')")
+    assert [hours_ahead(program.ask(f"os.stat('{name}').st_mtime")) for name in range(len(offsets))] == offsets
+    by_statx = program.ask("subprocess.getoutput('stat -c %X,%Y,%Z 1')")
+    assert [hours_ahead(int(one)) for one in by_statx.split(",")] == [5, 5, 5]
+
+    chosen_ns = time.time_ns() - 1
+    program.ask(f"os.utime('1', ns=({chosen_ns}, {chosen_ns})), time.sleep(0.02), os.chmod('1', 0o700)")
+    assert program.ask("os.stat('1').st_atime_ns, os.stat('1').st_mtime_ns") == [chosen_ns, chosen_ns]
+    program.ask("os.utime('1')")
+    assert hours_ahead(program.ask("os.stat('1').st_mtime")) == 1
+    assert tracer.flaws() == {}
+
+
+def test_the_time_of_ntp_follows_the_clock(start: Start, tracer: TracerHandle) -> None:
+    program = start(*PYTHON, "-c", EVALUATOR)
+    tracer.adopt([program.pid])
+    tracer.set(HOUR_NS)
+    state, seconds = program.ask("libc.adjtimex(timex := (ctypes.c_long * 26)()), timex[9]")
+    if state < 0:
+        pytest.skip("this machine forbids adjtimex")
+    assert hours_ahead(seconds) == 1
+
+
+@pytest.mark.parametrize("is_traced", [False, True])
+def test_a_wall_clock_deadline_of_io_uring_is_a_flaw(start: Start, tracer: TracerHandle, is_traced: bool) -> None:
+    program = start(*PYTHON, "-c", EVALUATOR)
+    tracer.adopt([program.pid] if is_traced else [])
+    if not program.ask("submit(11, 9)"):
+        pytest.skip("this machine forbids io_uring")
+    tracer.adopt([program.pid])
+    assert tracer.flaws() == {}
+    tracer.set(HOUR_NS)
+    [flaw] = tracer.flaws()
+    assert "gave io_uring a wall-clock deadline" in flaw
+
+
+def test_only_a_timer_that_cannot_follow_is_a_flaw(start: Start, tracer: TracerHandle) -> None:
+    seen, unseen = (start(*PYTHON, "-c", EVALUATOR) for _ in range(2))
+    for program in (seen, unseen):
+        assert program.ask("libc.timer_create(0, None, ctypes.byref(timer := ctypes.c_void_p()))") == 0
+    tracer.adopt([seen.pid])
+    assert seen.ask("libc.timer_settime(timer, 0, bytes(32), None)") == 0
+    tracer.set(HOUR_NS)
+    seen.ask("submit(11, 1)")  # on the monotonic clock
+    assert tracer.flaws() == {}
+    tracer.adopt([unseen.pid])
+    [flaw] = tracer.flaws()
+    assert "a POSIX timer from before tracing" in flaw

@@ -1,0 +1,33 @@
+"""A flaw of a real cluster's clocks withdraws the violations that it may have caused, and no others."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import splitbrain
+from splitbrain import Verdict
+from splitbrain.harness.running._launch.assessment import assess
+
+
+def test_a_violation_stands_if_it_precedes_the_first_flaw(tmp_path: Path) -> None:
+    run = splitbrain.run(
+        "multi-leader",
+        workload={"name": "read-write", "rate": 20, "keys": 1},
+        script=[{"at": 0, "lasts": 3, "partition": {}}],
+        expect=["linearizable"],
+        time=4,
+        settle=1,
+        seed=1,
+        runs=tmp_path,
+    )
+    assert run.verdict is Verdict.FAIL
+    for since_s, verdict in ((-1, Verdict.INCONCLUSIVE), (0.001, Verdict.INCONCLUSIVE), (3, Verdict.FAIL)):
+        run.folder.write_clock_flaws({"the last flaw": 10**12, "the first flaw": round(since_s * 1e9)})
+        judged = assess(run.experiment, run.folder)
+        assert judged.verdict is verdict
+        assert any("the first flaw" in note for note in judged.notes)
+        proof = [run.history[row] for anomaly in judged.claims[0].anomalies for row in anomaly.ops]
+        assert all(event.time < since_s * 1e9 for event in proof)
+
+    (run.folder.path / "clock-flaws.json").write_text("[")
+    assert assess(run.experiment, run.folder).verdict is Verdict.INCONCLUSIVE
