@@ -55,6 +55,36 @@ def test_a_check_that_hangs_is_interrupted_even_within_a_longer_wait() -> None:
 
 
 @pytest.mark.usefixtures("clock")
+def test_a_check_that_swallows_its_interruption_gets_another() -> None:
+    def blocking() -> None:
+        with suppress(BaseException):
+            threading.Event().wait()
+        threading.Event().wait()
+
+    async def suspending() -> None:
+        with suppress(BaseException):
+            await asyncio.Event().wait()
+        await asyncio.Event().wait()
+
+    with pytest.raises(TimeoutError, match="was still running"):
+        nodes().wait_until(blocking, 0.01)
+    for check in (blocking, suspending):
+        with pytest.raises(TimeoutError, match="was still running"):
+            asyncio.run(nodes().wait_until_async(check, 0.01))
+
+
+def test_a_wait_can_be_cancelled() -> None:
+    async def test() -> None:
+        wait = asyncio.create_task(nodes().wait_until_async(bool, LONG_S))
+        await asyncio.sleep(0)
+        wait.cancel()
+        await wait
+
+    with pytest.raises(asyncio.CancelledError):
+        asyncio.run(test())
+
+
+@pytest.mark.usefixtures("clock")
 def test_a_command_holds_only_if_it_succeeds() -> None:
     assert nodes().wait_until(lambda: nodes()["db"].run("true"), LONG_S).status == 0
     for check in (lambda: nodes()["db"].run("false"), lambda: subprocess.CompletedProcess([], 1)):

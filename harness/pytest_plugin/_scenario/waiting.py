@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 import inspect
-import signal
 import sys
-import threading
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager, suppress
 from subprocess import CompletedProcess
 from time import monotonic, sleep
-from types import FrameType
 from typing import TypeVar
 
 from splitbrain.harness.contracts.errors import NodeError, SplitbrainError, UsageError
+from splitbrain.harness.pytest_plugin._scenario.deadlines import Interruption, cancelled_after
 
 T = TypeVar("T")
 
@@ -24,14 +22,11 @@ _PAUSE_SHARE = 0.05
 _GRACE_S = 0.25
 """How long a check may go on after the deadline. An interruption could leave a client in the middle of a request."""
 
-_SIGNAL = signal.SIGVTALRM
-"""The signal that interrupts a check. Tests and their plugins use SIGALRM."""
-
 
 def block(check: Callable[[], T], timeout_s: float) -> T:
     __tracebackhide__ = True
     wait = _Wait(timeout_s)
-    with _interrupted_after(timeout_s + _GRACE_S):
+    with Interruption() as interruption, interruption.after(timeout_s + _GRACE_S):
         while wait.left_s > 0:
             with wait.attempt():
                 if wait.accepts(value := check()):
@@ -50,15 +45,15 @@ async def suspend(check: Callable[[], Awaitable[T] | T], timeout_s: float) -> T:
     if not _is_in_event_loop():
         raise UsageError("wait_until_async() needs asyncio: with Trio, call wait_until() in a thread")
     wait = _Wait(timeout_s)
-    with suppress(TimeoutError):
-        async with asyncio.timeout(timeout_s + _GRACE_S):
-            while wait.left_s > 0:
-                with wait.attempt():
+    with cancelled_after(timeout_s + _GRACE_S), Interruption() as interruption:
+        while wait.left_s > 0:
+            with wait.attempt():
+                with interruption.after(wait.left_s + _GRACE_S):  # the check may block the event loop
                     returned = check()
-                    value: T = await returned if isinstance(returned, Awaitable) else returned
-                    if wait.accepts(value):
-                        return value
-                await asyncio.sleep(wait.pause_s)
+                value: T = await returned if isinstance(returned, Awaitable) else returned
+                if wait.accepts(value):
+                    return value
+            await asyncio.sleep(wait.pause_s)
     raise wait.timeout()
 
 
@@ -118,45 +113,6 @@ def _holds(value: object) -> bool:
     if inspect.isawaitable(value) or inspect.isgenerator(value) or inspect.isroutine(value):
         raise UsageError(f"the check returned {value!r:.80}, which is always true: return its result instead")
     return value.returncode == 0 if isinstance(value, CompletedProcess) else bool(value)
-
-
-class _Overdue(BaseException):
-    """Ends a check. The retry loop of a library would catch an `Exception`."""
-
-
-@contextmanager
-def _interrupted_after(seconds: float) -> Iterator[None]:
-    """Ends the block silently after some time. Python can interrupt only the main thread."""
-    __tracebackhide__ = True
-    if threading.current_thread() is not threading.main_thread() or seconds > threading.TIMEOUT_MAX:
-        yield
-        return
-    overdue, main = _Overdue(), threading.get_ident()
-    is_due, has_ended = threading.Event(), threading.Event()
-
-    def watch() -> None:
-        if not has_ended.wait(seconds):
-            is_due.set()
-            signal.pthread_kill(main, _SIGNAL)
-
-    def interrupt(number: int, frame: FrameType | None) -> None:
-        if callable(enclosing):  # a check may itself wait
-            enclosing(number, frame)
-        if is_due.is_set() and not has_ended.is_set():
-            raise overdue
-
-    enclosing = signal.signal(_SIGNAL, interrupt)
-    watcher = threading.Thread(target=watch, name="splitbrain", daemon=True)
-    watcher.start()
-    try:
-        yield
-    except _Overdue as raised:
-        if raised is not overdue:
-            raise
-    finally:
-        has_ended.set()
-        watcher.join()
-        signal.signal(_SIGNAL, enclosing)
 
 
 def _is_in_event_loop() -> bool:
