@@ -339,7 +339,12 @@ def test_a_check_in_a_task_or_at_the_end_of_the_session_is_not_lost(project: Pro
         def test_lost(system, finish):
             asyncio.run(beside(consume(), finish))
 
+        @pytest.mark.xfail(raises=TimeoutError, strict=True)
+        def test_lost_wait(system):
+            asyncio.run(beside(system.wait_until_async(bool, 0.5), lambda task: task.cancel()))
+
         def test_retrieved_or_of_a_library(system):
+            assert asyncio.tasks.Task is asyncio.Task
             asyncio.run(beside(consume(), lambda task: task.exception()))
             asyncio.run(beside(asyncio.open_connection("db", 1), id))
 
@@ -348,5 +353,5 @@ def test_a_check_in_a_task_or_at_the_end_of_the_session_is_not_lost(project: Pro
         """
     )
     session = project.pytest()
-    assert list(session.outcomes.values()) == ["xfailed", "xfailed", "passed", "failure"], session.output
+    assert list(session.outcomes.values()) == ["xfailed"] * 3 + ["passed", "failure"], session.output
     assert "exited with status 1" in session.cases["test_session"].text

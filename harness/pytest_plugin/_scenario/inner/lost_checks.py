@@ -6,17 +6,15 @@ import gc
 import logging
 import sys
 import traceback
-from typing import Any
 
 import pytest
 
 from splitbrain.harness.pytest_plugin._scenario import waiting
+from splitbrain.harness.pytest_plugin._scenario.inner import tasks
 from splitbrain.harness.pytest_plugin._scenario.sameness.project_code import is_of_project
 from splitbrain.harness.pytest_plugin._scenario.unapplied import Unapplied
 
 _WARNINGS = ("PytestUnhandledThreadExceptionWarning", "PytestReturnNotNoneWarning")
-
-_FAILED_CHECKS = (AssertionError, pytest.fail.Exception)
 
 
 class LostChecks:
@@ -36,30 +34,30 @@ class LostChecks:
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_setup(self) -> None:
         logging.getLogger("asyncio").addFilter(self._note_logged)
-        if "asyncio" in sys.modules:
-            self._watch_tasks()
+        tasks.watch(self._note, _is_failed_check)
 
     @pytest.hookimpl(trylast=True)
     def pytest_runtest_call(self) -> None:
         """Runs after the test function, if that has returned. A fixture may still await the tasks that it holds."""
         __tracebackhide__ = True
         self._unapplied.check()
-        self._raise_lost(_FAILED_CHECKS)
+        self._raise_lost(may_be_awaited=True)
         self._has_call_passed = True
 
     @pytest.hookimpl(trylast=True)
     def pytest_runtest_teardown(self) -> None:
         __tracebackhide__ = True
         if self._has_call_passed:
-            self._raise_lost((BaseException,))
+            self._raise_lost(may_be_awaited=False)
 
-    def _raise_lost(self, of_live_tasks: tuple[type[BaseException], ...]) -> None:
-        """Raises the first exception that nobody retrieved. Tasks that still exist count only with the given types."""
+    def _raise_lost(self, *, may_be_awaited: bool) -> None:
+        """Raises the first exception that nobody retrieved. Of tasks that `may_be_awaited`, only checks count."""
         __tracebackhide__ = True
         if asyncio := sys.modules.get("asyncio"):
             gc.collect()
             for future in (one for one in gc.get_objects() if issubclass(type(one), asyncio.Future)):
-                if isinstance(error := _unretrieved(future), of_live_tasks):
+                error = tasks.unretrieved(future)
+                if not may_be_awaited or _is_failed_check(error):
                     self._note(error)
         if self._errors:
             self._errors[0].add_note("This was raised in an asyncio task or callback that nothing awaited.")
@@ -69,32 +67,21 @@ class LostChecks:
         """Keeps an exception unless it is a library's own, whose background tasks may well end under a fault."""
         if error is None:
             return
-        files = (frame.f_code.co_filename for frame, _ in traceback.walk_tb(error.__traceback__))
-        if any(file == waiting.__file__ or is_of_project(file, self._folder) for file in files):
+        if any(file == waiting.__file__ or is_of_project(file, self._folder) for file in _files_of(error)):
             self._errors.append(error)
 
     def _note_logged(self, record: logging.LogRecord) -> bool:
         self._note(record.exc_info[1] if record.exc_info else None)
         return True
 
-    def _watch_tasks(self) -> None:
-        """Covers what asyncio does not log: a failed task that is then cancelled, and any if logging is turned off."""
-        import asyncio
 
-        note = self._note
-
-        class Task(asyncio.Task[Any]):
-            def cancel(self, msg: object = None) -> bool:
-                return not isinstance(_unretrieved(self), _FAILED_CHECKS) and super().cancel(msg)
-
-            def __del__(self) -> None:
-                note(_unretrieved(self))
-                super().__del__()
-
-        setattr(asyncio.tasks, "Task", Task)  # noqa: B010 - a task factory would have to be set on every loop
+def _is_failed_check(error: BaseException | None) -> bool:
+    if isinstance(error, BaseExceptionGroup):
+        return any(map(_is_failed_check, error.exceptions))
+    if isinstance(error, TimeoutError):
+        return waiting.__file__ in _files_of(error)
+    return isinstance(error, AssertionError | pytest.fail.Exception)
 
 
-def _unretrieved(future: Any) -> BaseException | None:
-    """Returns the exception that asyncio would log for a future. `exception()` would mark it as retrieved."""
-    error: BaseException | None = future._exception if future._log_traceback else None
-    return error
+def _files_of(error: BaseException) -> list[str]:
+    return [frame.f_code.co_filename for frame, _ in traceback.walk_tb(error.__traceback__)]
