@@ -20,6 +20,7 @@ from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDe
 from splitbrain.harness.contracts.nemesis import FaultImpact
 from splitbrain.harness.contracts.system import System
 from splitbrain.nemeses._connections.behaviours import BEHAVIOURS, fields_of
+from splitbrain.nemeses._connections.clients import callers_in
 from splitbrain.nemeses.endpoints import LINKS, OnDependencies, links_of, pick
 from splitbrain.nemeses.victims import SEED_BITS
 
@@ -31,7 +32,7 @@ class Dependency(OnDependencies):
     """Faults on one dependency: the connections from some nodes to others are slow, stall, break or cannot be opened.
 
     A fault affects all the nodes that `callers` and `callees` name. For an option that is not set, it picks one node
-    that has such connections. The connections of `clients` are affected at all callees.
+    that has such connections. The caller `clients` includes the test commands, and is affected at all callees.
 
     Args:
         behaviours: the kinds of fault, from which each fault picks one. The default is `delay`, `stall`, `reset`,
@@ -93,6 +94,7 @@ class Dependency(OnDependencies):
         if self._clients and "dns" in self.needs:
             raise UsageError(f"{self.family}: the DNS faults affect only the lookups of nodes, not those of `clients`")
         if self._clients:
+            self._clients = callers_in(system)
             self.needs |= {CLIENTS}
 
     def draw(self, random: _random.Random) -> Mapping[str, Any]:
@@ -137,7 +139,7 @@ class Dependency(OnDependencies):
         callers, callees = (list(dict.fromkeys(ends)) for ends in zip(*links, strict=True))
         resolved = {
             "nodes": [node for node in dict.fromkeys(callers + callees) if node not in self._clients],
-            "callers": ", ".join(dict.fromkeys(map(self._name_of, callers))),
+            "callers": ", ".join(dict.fromkeys(CLIENTS if one in self._clients else one for one in callers)),
             "callees": ", ".join(callees),
             **{name: value for name, value in self._parameters(draw).items() if value != "both"},
             "drops": self.toll(cluster.nodes, draw).drops,

@@ -14,7 +14,6 @@ from splitbrain.harness.contracts.faults import Evidence, Injection, Status
 from splitbrain.harness.contracts.nemesis import AlwaysSkipped
 from splitbrain.harness.contracts.suggestions import did_you_mean, listed
 from splitbrain.harness.contracts.system import System
-from splitbrain.nemeses._connections.clients import callers_in
 
 LINKS = "links"
 """The parameter of a fault that lists its dependencies. A nemesis chooses them just before the injection."""
@@ -25,8 +24,8 @@ class OnDependencies:
 
     Args:
         interval: mean duration of a fault, and of the pause before the next one, such as `10s`.
-        callers: the roles or nodes that open the connections, or `clients` for a scenario, the test commands and the
-            workload's clients; by default, any node.
+        callers: the roles or nodes that open the connections, or `clients` for a scenario or the workload's clients; by
+            default, any node.
         callees: the roles or nodes that accept the connections; by default, any node.
     """
 
@@ -45,7 +44,7 @@ class OnDependencies:
         """Resolves the roles in the options. Raises `UsageError` for an unknown name."""
         self.system = system
         if self.allows_clients and CLIENTS in self.callers:
-            self._clients = callers_in(system)
+            self._clients = [CLIENTS]
         for option, names in (("callers", self.callers), ("callees", self.callees)):
             clients = [CLIENTS] if option == "callers" and self.allows_clients else []
             known = list(dict.fromkeys([*filter(None, system.roles), *system.names, *clients]))
@@ -71,10 +70,11 @@ class OnDependencies:
     def candidates(self, nodes: Sequence[str]) -> list[Dependency]:
         """Returns the dependencies that a fault may affect. One end of each is among `nodes`."""
         allowed = {*nodes, *self._others}
+        of_tests = {*self._clients, *self._test_nodes()}
         return [
             (caller, callee)
             for caller, callee in self.named_links()
-            if (caller in allowed or caller in self._clients) and callee in allowed
+            if (caller in allowed or caller in of_tests) and callee in allowed
             if caller in nodes or callee in nodes
         ]
 
@@ -90,9 +90,10 @@ class OnDependencies:
     async def teardown(self, cluster: Cluster) -> None:
         """Does nothing, because the cluster removes any remaining network faults when it shuts down."""
 
-    def _name_of(self, caller: str) -> str:
-        """Returns the name by which the option `callers` selects a caller."""
-        return CLIENTS if caller in self._clients else caller
+    def _test_nodes(self) -> list[str]:
+        """Returns the nodes that `callers` names, if all of them only run test commands. These are otherwise spared."""
+        named = [] if self._clients else self.system.select(self.callers)
+        return named if all(self.system.node(name).idle for name in named) else []
 
     def _names(self, option: str, raw: Any) -> tuple[str, ...]:
         names = [raw] if isinstance(raw, str) else raw

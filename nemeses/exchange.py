@@ -70,7 +70,7 @@ class _OnExchanges(OnDependencies):
         if block and not hit:
             block.may_begin.set()
             hit = await _network(cluster).intercept(fault.id, links, replace(how, until=block.has_ended))
-        return replace(hit, caller=self._name_of(hit.caller)) if hit else None
+        return hit
 
 
 class Exchange(_OnExchanges):

@@ -95,8 +95,6 @@ def _end(node: str, role: str, given: Any) -> Any:
     names = [given] if isinstance(given, str) else list(given or ())
     if node == CLIENTS or (role != NODES and (not names or role in names)):
         return role
-    if CLIENTS in names and node not in names:  # a node that runs the test commands
-        return CLIENTS
     return [name for name in names if name != CLIENTS]
 
 
