@@ -6,6 +6,7 @@ import asyncio
 import subprocess
 import threading
 from collections.abc import Callable
+from concurrent.futures import Future
 from contextlib import suppress
 
 import pytest
@@ -92,7 +93,7 @@ def test_a_command_holds_only_if_it_succeeds() -> None:
             nodes().wait_until(check, LONG_S)
 
 
-@pytest.mark.parametrize("check", [lambda: asyncio.sleep(0), lambda: "".isdigit, lambda: (False for _ in "a")])
+@pytest.mark.parametrize("check", [lambda: asyncio.sleep(0), lambda: "".isdigit, lambda: (False for _ in "a"), Future])
 def test_a_result_that_is_always_true_is_a_mistake(check: Callable[[], object]) -> None:
     with pytest.raises(UsageError):
         nodes().wait_until(check, LONG_S)

@@ -76,6 +76,7 @@ def cancelled_after(seconds: float) -> Iterator[None]:
     loop, task = asyncio.get_running_loop(), asyncio.current_task()
     assert task is not None, "only a coroutine uses this"
     earlier, own = task.cancelling(), 0
+    timer: asyncio.TimerHandle
 
     def cancel() -> None:
         nonlocal own, timer

@@ -5,6 +5,7 @@ from __future__ import annotations
 import inspect
 import sys
 from collections.abc import Awaitable, Callable, Iterator
+from concurrent.futures import Future
 from contextlib import contextmanager, suppress
 from subprocess import CompletedProcess
 from time import monotonic, sleep
@@ -110,7 +111,8 @@ def _holds(value: object) -> bool:
     if inspect.iscoroutine(value):
         value.close()
         raise UsageError("wait_until() cannot await a coroutine: use `await system.wait_until_async(...)`")
-    if inspect.isawaitable(value) or inspect.isgenerator(value) or inspect.isroutine(value):
+    is_lazy = isinstance(value, Future | filter | map) or inspect.isgenerator(value)
+    if is_lazy or inspect.isawaitable(value) or inspect.isroutine(value):
         raise UsageError(f"the check returned {value!r:.80}, which is always true: return its result instead")
     return value.returncode == 0 if isinstance(value, CompletedProcess) else bool(value)
 
