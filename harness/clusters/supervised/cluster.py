@@ -37,6 +37,7 @@ from splitbrain.harness.clusters.supervised.processes import Processes
 from splitbrain.harness.clusters.supervised.view import View, is_native
 from splitbrain.harness.contracts import _placement, dependencies
 from splitbrain.harness.contracts._abilities.clocks import CLOCK_RATE
+from splitbrain.harness.contracts._abilities.probes import IS_PROBING, PROBE_PRIORITY
 from splitbrain.harness.contracts._abilities.volumes import Volumes
 from splitbrain.harness.contracts.cluster import CAPABILITIES, IMPAIRMENTS, Cluster, Connection
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
@@ -280,7 +281,7 @@ class ProgramsCluster(Cluster):
     async def dial(self, node: str, port: int) -> socket.socket:
         if node not in self._nodes:
             raise UsageError(f"there is no node {node!r} to connect to; nodes are {', '.join(self.nodes)}")
-        return await dialing.dial(self._nodes[node].address, port)
+        return await dialing.dial(self._nodes[node].address, port, priority=PROBE_PRIORITY if IS_PROBING.get() else 0)
 
     def address(self, node: str) -> str:
         """See `harness.contracts.cluster.StartsClients`. The harness runs in the same network as the nodes."""

@@ -20,6 +20,7 @@ from splitbrain.harness.clusters.supervised.nodes import Node
 from splitbrain.harness.clusters.supervised.refusals import with_refusals
 from splitbrain.harness.clusters.supervised.signals import signalled
 from splitbrain.harness.clusters.supervised.view import View
+from splitbrain.harness.contracts._abilities.probes import PROBE_PRIORITY
 from splitbrain.harness.contracts.errors import NodeError, check_nodes
 from splitbrain.harness.contracts.faults import Evidence, Status
 from splitbrain.harness.contracts.system import KILLED, Exit
@@ -39,9 +40,6 @@ POLL_SHARE = 0.05
 """While a node is slow to start, the delay between polls is this fraction of the time already spent waiting."""
 
 ACCEPT_S_MAX = 1.0
-
-_PROBE_PRIORITY = 0x0B1D_FFFF
-"""The socket priority that the supervisor exempts from the faults on the clients' connections."""
 
 
 class Processes:
@@ -265,7 +263,7 @@ class Processes:
 async def _accepts(address: str, port: int) -> bool:
     try:
         async with asyncio.timeout(ACCEPT_S_MAX):
-            (await dial(address, port, priority=_PROBE_PRIORITY)).close()
+            (await dial(address, port, priority=PROBE_PRIORITY)).close()
     except (ConnectionError, TimeoutError):
         return False
     return True

@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from splitbrain.harness.contracts._abilities.containers import as_running
+from splitbrain.harness.contracts._abilities.probes import probing
 from splitbrain.harness.contracts.cluster import Cluster, ReportsExits, RunsCommands
 from splitbrain.harness.contracts.errors import NodeError
 from splitbrain.harness.contracts.observations import HEALTH
@@ -173,7 +174,8 @@ async def accepts(cluster: Cluster, node: str, port: int, timeout_s: float) -> b
     """Returns whether a port of a node accepts a connection in time."""
     try:
         async with asyncio.timeout(timeout_s):
-            (await cluster.dial(node, port)).close()
+            with probing():
+                (await cluster.dial(node, port)).close()
     except OSError:
         return False
     return True

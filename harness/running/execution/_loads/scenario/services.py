@@ -12,6 +12,7 @@ from typing import Any
 
 from splitbrain.harness.contracts._abilities.capacity import ProvidesCapacity
 from splitbrain.harness.contracts._abilities.containers import as_running
+from splitbrain.harness.contracts._abilities.probes import probing
 from splitbrain.harness.contracts._load.endpoints import Endpoint, HasEndpoints
 from splitbrain.harness.contracts.cluster import Cluster, RunsCommands
 from splitbrain.harness.contracts.dependencies import CLIENTS
@@ -118,7 +119,8 @@ class Services:
             while not await accepts(self._cluster, node.name, self._listening[node.name], _CONNECT_S):  # noqa: ASYNC110
                 await asyncio.sleep(_PAUSE_S)
         if isinstance(self._target, ReportsReadiness):
-            await self._target.node_ready(self._cluster, node.name)
+            with probing():
+                await self._target.node_ready(self._cluster, node.name)
 
     async def _await_any_port(self, node: SystemNode) -> None:
         while True:
