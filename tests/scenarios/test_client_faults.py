@@ -13,10 +13,14 @@ import pytest
 
 import splitbrain
 from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.system import System, SystemNode
 from splitbrain.harness.running.execution._starting.admission import admit
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning._script.recording import entry_of
 from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.nemeses._sweep import Sweep
+from splitbrain.nemeses.endpoints import OnDependencies
+from splitbrain.nemeses.exchange import Exchange
 from tests.scenarios.project import Project, verdict_of
 from tests.supervised import needs_namespaces
 
@@ -45,7 +49,10 @@ def faults_of(project: Project, cluster: str, *checks: str) -> list[dict[str, An
     project.write_tests(f"import client_checks\n\ndef test_client(system):\n{body}")
     session = project.pytest("--splitbrain-keep=all", f"--splitbrain-cluster={cluster}")
     assert session.outcomes == {"test_client": "passed"}, session.output
-    return list(verdict_of(project.only_run())["faults"])
+    faults = list(verdict_of(project.only_run())["faults"])
+    for fault in faults:
+        assert (f"passed without its fault {fault['id']}:" in session.output) == (fault["status"] != "applied")
+    return faults
 
 
 @pytest.mark.parametrize(
@@ -101,6 +108,23 @@ def test_an_isolated_node_serves_the_test_unless_the_clients_are_included(projec
     assert session.outcomes == {"test_isolation": "passed"}, session.output
 
 
+@needs_namespaces
+def test_the_probes_of_the_harness_are_no_evidence_for_a_fault(project: Project) -> None:
+    project.write("kv.yaml", f"command: {sys.executable} -m http.server 8080\nport: 8080\nready: /\n")
+    project.write_tests(
+        """
+        def test_no_request(system):
+            with system.fault("dependency", callers="clients", behaviours="cut"):
+                time.sleep(1)
+                system["n1"].kill()
+                system["n1"].start()
+        """
+    )
+    session = project.pytest()
+    assert "dropped_packets stayed at 0" in session.output
+    assert verdict_of(project.only_run())["verdict"] == "inconclusive"
+
+
 POLLER = """
     import socket, time
 
@@ -123,8 +147,8 @@ def test_the_faults_of_a_plan_reach_test_commands_and_can_be_scripted_again(proj
     faults = [
         {"dependency": {"callers": "clients", "behaviours": "truncate", "size": 4}},
         {"partition": {"clients": True}},
-        {"exchange": {"callers": "clients", "behaviours": "lose-reply", "endings": "reset"}},
-        {"sweep": {"callers": "clients", "containing": "9", "behaviours": "lose-reply"}},
+        {"exchange": {"callers": "tests", "behaviours": "lose-reply", "endings": "reset"}},
+        {"sweep": {"callers": "tests", "containing": "9", "behaviours": "lose-reply"}},
     ]
     script = [{"at": at, "lasts": 0.5, **fault} for at, fault in enumerate(faults, 1)]
     target = str(project.folder / "kv.yaml")
@@ -136,8 +160,21 @@ def test_the_faults_of_a_plan_reach_test_commands_and_can_be_scripted_again(proj
 
     experiment = resolve(Plan.build({"target": target, "script": script}))
     again = [entry_of(fault, experiment.plan, experiment.system, 1, 1).options for fault in outcome.faults]
-    assert [options.get("callers") for options in again] == [["clients"], None, ["clients"], "clients"]
+    assert [options.get("callers") for options in again] == [["clients"], None, ["tests"], "tests"]
     assert again[1] == {"clients": True, "targets": ["web"]}
+
+
+@pytest.mark.parametrize("family", [Exchange, Sweep])
+@pytest.mark.parametrize(
+    ("callers", "expected"), [(["clients"], {"clients"}), (["web", "tests"], {"web"}), (["tests"], {"tests"})]
+)
+def test_a_plan_of_an_earlier_release_selects_no_messages_of_test_commands(
+    family: type[OnDependencies], callers: list[str], expected: set[str]
+) -> None:
+    """Only the last plan was a usage error."""
+    nemesis = family(callers=callers)
+    nemesis.meet_system(System((SystemNode("web"), SystemNode("db"), SystemNode("tests", idle=True))))
+    assert {caller for caller, _ in nemesis.candidates(["web", "db"])} == expected
 
 
 @needs_namespaces

@@ -15,6 +15,8 @@ from hypothesis import strategies as st
 
 from splitbrain.harness.pytest_plugin._scenario.sameness import variables
 from splitbrain.harness.pytest_plugin._scenario.sameness.parameters import described, digest
+from tests.scenarios.project import Project
+from tests.supervised import needs_supervisor
 
 
 @dataclass
@@ -59,3 +61,57 @@ def test_only_reads_that_would_have_seen_the_users_value_count(
     os.getenv("SHOP_DEFAULT")
     del os.environ["SHOP_DEFAULT"]
     assert [read[:2] for read in reads] == [("SHOP_DIRECT", None), ("SHOP_DEFAULT", digest("2"))]
+
+
+def test_a_copy_of_the_environment_reads_the_names_beside_it(reads: list[variables.Read]) -> None:
+    os.environ.copy().get("SHOP_COPIED")
+    assert [read.name for read in reads] == ["SHOP_COPIED"]
+
+
+@needs_supervisor
+def test_a_difference_refuses_a_scenario_only_if_it_decides_the_result(project: Project, tmp_path: Path) -> None:
+    project.write_tests(
+        """
+        import os, uuid
+
+        KEYS = [uuid.uuid4()]
+
+        @pytest.mark.parametrize("key", KEYS)
+        def test_harmless(system, key):
+            time.sleep(len(os.getenv("TOKEN", "")))
+            assert key in KEYS
+            assert os.getenv("EXPECTED") is None
+
+        def test_decisive(system):
+            if os.getenv("TOKEN"):
+                assert os.getenv("EXPECTED", "1") == "1"
+        """
+    )
+    variables = {"TOKEN": "correct-horse", "EXPECTED": "2", "XDG_STATE_HOME": str(tmp_path / "state")}
+    session = project.pytest("-Werror", "--splitbrain-keep=all", directory=None, **variables)
+    assert session.outcomes == {"test_harmless[key0]": "passed", "test_decisive": "error"}, session.output
+    assert "with TOKEN, EXPECTED, its result differs" in session.cases["test_decisive"].text
+    _, warnings = session.output.split("warnings summary")
+    assert 'add env=["TOKEN"]' in warnings
+    assert "the parameter 'key' has another value" in warnings
+    assert not [file for file in tmp_path.rglob("*") if file.is_file() and b"correct-horse" in file.read_bytes()]
+
+
+@needs_supervisor
+def test_a_command_refuses_another_parameter_only_if_a_variable_is_withheld(
+    project: Project, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    project.write_tests(
+        """
+        import os, uuid
+
+        @pytest.mark.parametrize("key", [os.getenv("SHOP_KEY", uuid.uuid4())], ids=["any"])
+        def test_key(system, key):
+            pass
+        """
+    )
+    assert project.splitbrain("run", "test_kv.py::test_key").returncode == 0
+    monkeypatch.setenv("SHOP_KEY", "x")
+    refused = project.splitbrain("run", "test_kv.py::test_key")
+    assert refused.returncode == 4
+    assert "refused as a scenario" in " ".join((refused.stdout + refused.stderr).split())

@@ -11,9 +11,10 @@ import os
 import shlex
 import sys
 import time
-from collections.abc import Generator, Mapping
+import warnings
+from collections.abc import Callable, Generator, Mapping
 from contextlib import ExitStack
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -26,7 +27,7 @@ from splitbrain.harness.contracts.foreign_text import printable
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.pytest_plugin import _marker
 from splitbrain.harness.pytest_plugin._scenario import exchange, planning, worker
-from splitbrain.harness.pytest_plugin._scenario.sameness import differences, parameters
+from splitbrain.harness.pytest_plugin._scenario.sameness import confirmation, parameters
 from splitbrain.harness.pytest_plugin._scenario.startup import Startup
 from splitbrain.harness.pytest_plugin._scenario.worker import Executed
 from splitbrain.harness.running.execution._loads.scenario.protocol import Ending
@@ -113,37 +114,35 @@ class Scenarios:
                 with Path(file).open("a", encoding="utf-8") as described:
                     described.write(json.dumps(fields["target"]) + "\n")
                 return
-            executed = self._unless_different(item, self._execute(fields))
+            executed = self._execute(item, fields)
         except SplitbrainError as problem:
             executed = Executed(Verdict.ERROR, str(problem))
         item.stash[_RUN] = _Run(executed, marked["seed"], time.monotonic() - began_s)
         item.user_properties.append(("seed", marked["seed"]))
+        for warning in executed.warnings:
+            _warn(item, warning)
         if executed.verdict is Verdict.ERROR and not executed.reports:
             pytest.fail(printable(executed.objections, keep="\n\t"), pytrace=False)
 
-    def _unless_different(self, item: pytest.Item, executed: Executed) -> Executed:
-        """Refuses a result that the test may owe to a difference between the sessions. A failure only gets a note."""
-        found = differences.between(item, executed.observed, self._startup)
-        if not found:
-            return executed
-        if executed.ending is Ending.BROKEN or any(report["outcome"] == "failed" for report in executed.reports):
-            return replace(executed, objections="\n".join([executed.objections, *(f"note: {one}" for one in found)]))
-        return Executed(Verdict.ERROR, "\n".join(f"{differences.REFUSED}: {one}" for one in found))
+    def _execute(self, item: pytest.Item, fields: Mapping[str, Any]) -> Executed:
+        config = self._config
+        runs_root = config.invocation_params.dir / config.getoption("splitbrain_runs")
+        executed = self._in_worker(worker.execute, fields, runs_root, config.getoption("splitbrain_keep") == "all")
+        repeat = partial(self._in_worker, worker.execute_with, fields)
+        return confirmation.confirmed(item, executed, self._startup, repeat)
 
     def _conclude(self, item: pytest.Item) -> None:
         run = item.stash.get(_RUN, None)
         if run is not None and run.overrules_test:
             pytest.fail(printable(run.executed.objections, keep="\n\t"), pytrace=False)
 
-    def _execute(self, fields: Mapping[str, Any]) -> Executed:
+    def _in_worker(self, execute: Callable[..., Executed], *arguments: object) -> Executed:
         """Executes a run in a worker process, which later tests use again. Raises `SplitbrainError`."""
-        config = self._config
         if self._pool is None:
             # Simulated programs see the module path, and pytest's depends on the directory and the collected files.
             self._pool = self._open.enter_context(WorkerPool(1, shares_path=False))
-        runs_root = config.invocation_params.dir / config.getoption("splitbrain_runs")
         try:
-            self._pool.begin(None, worker.execute, fields, runs_root, config.getoption("splitbrain_keep") == "all")
+            self._pool.begin(None, execute, *arguments)
             [done] = self._pool.done()
         except BaseException:  # Ctrl-C, or the timeout of another plugin: the worker must remove its cluster
             self._pool = None
@@ -194,6 +193,14 @@ class Scenarios:
             lines += [f"report: {folder}/report.html", f"repeat: {shlex.join(words)}"]
             lines += [f"replay: {shlex.join(['splitbrain', 'replay', folder])}"]
         return printable("\n".join(lines), keep="\n\t")
+
+
+def _warn(item: pytest.Item, text: str) -> None:
+    """Adds a warning to pytest's summary. `item.warn` would fail the test in a project whose warnings are errors."""
+    line = (item.location[1] or 0) + 1
+    message = warnings.WarningMessage(pytest.PytestWarning(printable(text)), pytest.PytestWarning, str(item.path), line)
+    details = {"warning_message": message, "when": "runtest", "nodeid": item.nodeid, "location": None}
+    item.ihook.pytest_warning_recorded.call_historic(kwargs=details)
 
 
 def _take_outcome(report: pytest.TestReport, inner: pytest.TestReport) -> None:

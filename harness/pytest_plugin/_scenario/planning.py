@@ -12,13 +12,10 @@ import pytest
 
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.pytest_plugin._scenario import exchange, passed_options, plugin_choice
-from splitbrain.harness.pytest_plugin._scenario.sameness import parameters
+from splitbrain.harness.pytest_plugin._scenario.sameness import differences, parameters, variables
 from splitbrain.harness.pytest_plugin._scenario.startup import Startup
 
 _PYTEST_MIN = (7, 4)
-
-_PLUGIN_VARIABLES = ("PYTEST_PLUGINS", "DJANGO_SETTINGS_MODULE", "DJANGO_CONFIGURATION")
-"""The variables that stand for options of pytest or its plugins. They hold the names of modules, and no secrets."""
 
 _OF_OTHER_LOADS = ("workload", "arrivals", "value_size", "concurrency")
 
@@ -57,7 +54,7 @@ def plan_of(item: pytest.Item, name: str, marked: Mapping[str, Any], startup: St
         "plugins": plugins,
         "installed": plugin_choice.installed(config),
         "warnings": sys.warnoptions,
-        "parameters": item.stash[parameters.AS_COLLECTED],
+        "parameters": _parameters(item, startup),
         "python_path": _python_path(config),
         "arguments": passed.arguments(),
         "options": passed.values(),
@@ -68,6 +65,11 @@ def plan_of(item: pytest.Item, name: str, marked: Mapping[str, Any], startup: St
     fields["target"] = {"name": target, "options": {**options, "scenario": scenario}}
     quotas = fields.get("quotas", {})
     return fields | ({"quotas": {"cpu": _CPU_QUOTA, **quotas}} if isinstance(quotas, Mapping) else {})
+
+
+def _parameters(item: pytest.Item, startup: Startup) -> dict[str, int]:
+    """Returns the digests that the run must insist on. Unless a variable is withheld, other values are just random."""
+    return item.stash[parameters.AS_COLLECTED] if differences.withheld(item, startup.reads, startup) else {}
 
 
 def _list(value: object) -> list[Any]:
@@ -100,7 +102,11 @@ def _target(raw: object, item: pytest.Item) -> tuple[str, dict[str, Any]]:
 
 
 def _environment(names: list[str], startup: Startup) -> dict[str, str]:
-    usual = {name: os.environ[name] for name in _PLUGIN_VARIABLES if name in startup.variables and name in os.environ}
+    usual = {
+        name: os.environ[name]
+        for name in variables.PLUGIN_VARIABLES
+        if name in startup.variables and name in os.environ
+    }
     return usual | {name: f"${{{name}}}" for name in names if name in os.environ}
 
 

@@ -39,7 +39,13 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 @pytest.hookimpl(hookwrapper=True)
 def pytest_load_initial_conftests(early_config: pytest.Config) -> Generator[None]:
-    early_config.stash[_STARTUP] = Startup.now(early_config.known_args_namespace)
+    startup = Startup.now(early_config.known_args_namespace)
+    if getattr(early_config.known_args_namespace, "splitbrain_describe", None):
+        from splitbrain.harness.pytest_plugin._scenario.sameness import variables
+
+        withheld = startup.variables.difference(variables.OWN_VARIABLES)
+        startup = startup._replace(reads=variables.watch(str(early_config.rootpath), withheld))
+    early_config.stash[_STARTUP] = startup
     yield
 
 

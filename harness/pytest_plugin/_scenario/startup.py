@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import argparse
 import os
-from typing import NamedTuple
+from collections.abc import Sequence
+from typing import Any, NamedTuple
 
 
 class Startup(NamedTuple):
@@ -12,6 +13,8 @@ class Startup(NamedTuple):
 
     options: frozenset[str]
     variables: frozenset[str]
+    reads: Sequence[Sequence[Any]] = ()
+    """The project's reads of these variables since then. Only a session that a command has started records them."""
 
     @classmethod
     def now(cls, options: argparse.Namespace) -> Startup:

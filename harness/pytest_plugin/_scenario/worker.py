@@ -4,12 +4,16 @@ from __future__ import annotations
 
 import json
 import logging
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from copy import deepcopy
 from dataclasses import dataclass, field
 from pathlib import Path
+from tempfile import NamedTemporaryFile
 from typing import Any
 
+from splitbrain.harness.contracts._load.own_faults import of_plan
+from splitbrain.harness.contracts.faults import Status
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.execution._loads.scenario.protocol import RESULT_FILE, STACK_FILE, Ending
 
@@ -20,6 +24,7 @@ class Executed:
 
     `ending` is None if the test never reported one. `reports` are pytest's serialized reports. `objections` say why the
     run did not pass, and `folder` is its directory if that was kept. `observed` is for `sameness.differences`.
+    If the result `is_expected`, pytest shows no failure, but only the `warnings`.
     """
 
     verdict: Verdict
@@ -28,11 +33,15 @@ class Executed:
     reports: list[dict[str, Any]] = field(default_factory=list)
     folder: Path | None = None
     observed: dict[str, Any] = field(default_factory=dict)
+    warnings: list[str] = field(default_factory=list)
+    is_expected: bool = False
+    is_simulated: bool = False
 
 
-def execute(fields: Mapping[str, Any], runs_root: Path, keeps_all: bool) -> Executed:
-    """Executes and judges a run. Raises `UsageError` for an invalid plan."""
+def execute(fields: Mapping[str, Any], runs_root: Path | None, keeps_all: bool) -> Executed:
+    """Executes and judges a run. Without `runs_root`, it is never kept. Raises `UsageError` for an invalid plan."""
     # The user's session imports this module for `Executed`, and needs none of these.
+    from splitbrain.harness.contracts.cluster import SupervisedCluster
     from splitbrain.harness.running._launch.run import explain, launch
     from splitbrain.harness.running.planning._resolving.experiment import resolve
     from splitbrain.harness.running.planning.plan import Plan
@@ -42,7 +51,8 @@ def execute(fields: Mapping[str, Any], runs_root: Path, keeps_all: bool) -> Exec
         folder = run.folder
         outcome = run.attempt()
         result = _result_in(folder.path)
-        if keeps_all or not _is_expected(outcome.verdict, result):
+        is_expected = _is_expected(outcome.verdict, result)
+        if runs_root and (keeps_all or not is_expected):
             outcome = run.keep(outcome)
             explain(outcome)
         lines = [
@@ -55,11 +65,34 @@ def execute(fields: Mapping[str, Any], runs_root: Path, keeps_all: bool) -> Exec
         lines += [f"error: {outcome.problem}"] if outcome.problem else []
         lines += [f"note: {note}" for note in outcome.notes]
         lines += filter(None, [result.get("details"), _last_stack(folder.logs)])
-    ending = Ending(result["ending"]) if result else None
-    kept = folder.path if run.is_kept else None
-    return Executed(
-        outcome.verdict, "\n".join(lines), ending, result.get("reports", []), kept, result.get("observed", {})
-    )
+        return Executed(
+            outcome.verdict,
+            "\n".join(lines),
+            ending=Ending(result["ending"]) if result else None,
+            reports=result.get("reports", []),
+            folder=folder.path if run.is_kept else None,
+            observed=result.get("observed", {}),
+            warnings=_idle_faults(outcome.faults) if outcome.verdict is Verdict.PASS else [],
+            is_expected=is_expected,
+            is_simulated=issubclass(run.experiment.cluster_class, SupervisedCluster),
+        )
+
+
+def execute_with(fields: Mapping[str, Any], variables: Mapping[str, str]) -> Executed:
+    """Executes a run whose test gets further variables. Neither the run nor their values are stored."""
+    with NamedTemporaryFile("w", encoding="utf-8", prefix="splitbrain-") as file:
+        json.dump(variables, file)
+        file.flush()
+        extended = deepcopy(fields)
+        extended["target"]["options"]["scenario"]["env_file"] = file.name
+        return execute(extended, None, keeps_all=False)
+
+
+def _idle_faults(spans: Sequence[Mapping[str, Any]]) -> list[str]:
+    """Describes the test's own faults that are not known to have had an effect."""
+    planned = of_plan(spans)
+    idle = (span for span in spans if span["status"] != Status.APPLIED and span not in planned)
+    return [f"the test passed without its fault {span['id']}: {span['why']}" for span in idle]
 
 
 def _result_in(folder: Path) -> dict[str, Any]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import sys
 import sysconfig
@@ -87,6 +88,8 @@ def _enter(scenario: Mapping[str, Any], temporary: Path) -> None:
     kept["PATH"] = os.pathsep.join([sysconfig.get_path("scripts"), *os.get_exec_path()])
     os.environ.clear()
     os.environ.update({**kept, "HOME": str(temporary), "TMPDIR": str(temporary), **scenario["env"]})
+    if scenario["env_file"]:
+        os.environ.update(json.loads(Path(scenario["env_file"]).read_bytes()))
     os.chdir(scenario["folder"])
     sys.path[:0] = scenario["python_path"]
     sys.path.append(scenario["folder"])

@@ -91,8 +91,12 @@ class Session:
 
     @pytest.hookimpl(trylast=True)
     def pytest_collection_finish(self, session: pytest.Session) -> None:
-        if session.items and (change := parameters.change(session.items[0], self._scenario["parameters"])):
-            self._end(Ending.BROKEN, f"{differences.REFUSED}: {change}")
+        if not session.items:
+            return
+        self._observed["parameters"] = found = parameters.digests(session.items[0])
+        self._observed["collecting_reads"] = list(self._observed["reads"])
+        if changes := parameters.changes(found, self._scenario["parameters"]):
+            self._end(Ending.BROKEN, f"{differences.REFUSED}: {changes[0]}")
             session.items.clear()
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:

@@ -1,5 +1,5 @@
 """Finds out whether a test meant something else within its scenario than in the user's pytest session.
 
-Its `parameters` are compared before it runs. The `variables` that it read, its fixtures and its markers are known only
-afterwards, and the user's session compares them (`differences`).
+The scenario records its `parameters`, the `variables` that it read, its fixtures and its markers. The user's session
+looks for `differences`, and decides whether they put the result in doubt (`confirmation`).
 """

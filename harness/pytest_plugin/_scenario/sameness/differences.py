@@ -5,14 +5,14 @@ from __future__ import annotations
 import ast
 import linecache
 import os
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 import pytest
 
 from splitbrain.harness.pytest_plugin._marker import MARKER
 from splitbrain.harness.pytest_plugin._scenario.sameness.parameters import digest
-from splitbrain.harness.pytest_plugin._scenario.sameness.variables import Read
+from splitbrain.harness.pytest_plugin._scenario.sameness.variables import PLUGIN_VARIABLES, Read
 from splitbrain.harness.pytest_plugin._scenario.startup import Startup
 
 REFUSED = "the test is refused as a scenario"
@@ -24,23 +24,29 @@ def applied_to(item: pytest.Item) -> list[str]:
     return fixtures + [f"the marker {name}" for name in ("xfail", "filterwarnings") if item.get_closest_marker(name)]
 
 
-def between(item: pytest.Item, observed: Mapping[str, Any], startup: Startup) -> list[str]:
-    """Describes each difference, with its remedy. `item` is the test in the user's session."""
-    withheld = startup.variables.intersection(os.environ).difference(_marked(item, "unset"))
-    reads = (read for read in map(Read._make, observed.get("reads", ())) if read.name in withheld)
-    misled = {read.name: read for read in reads if _misleads(read, item)}
-    found = [
-        f"{os.path.relpath(read.file, item.config.rootpath)}:{read.line} reads the variable {name}, which is set but "
-        f'not passed on: add env=["{name}"] to the marker, or unset=["{name}"] to run without it'
-        for name, read in misled.items()
+def missing(item: pytest.Item, observed: Mapping[str, Any]) -> list[str]:
+    """Describes the fixtures and markers that `item`, the test in the user's session, lacked in its scenario."""
+    if "applied" not in observed or any(name.startswith("no:") for name in _marked(item, "plugins")):
+        return []
+    return [
+        f"{part} is missing in its process: provide it in the test's conftest.py, or in a module in `plugins`"
+        for part in applied_to(item)
+        if part not in observed["applied"]
     ]
-    if "applied" in observed and not any(name.startswith("no:") for name in _marked(item, "plugins")):
-        found += [
-            f"{missing} is missing in its process: provide it in the test's conftest.py, or in a module in `plugins`"
-            for missing in applied_to(item)
-            if missing not in observed["applied"]
-        ]
-    return found
+
+
+def withheld(item: pytest.Item, reads: Iterable[Sequence[Any]], startup: Startup) -> dict[str, str]:
+    """Returns the variables that the test read without getting the user's value, each with a description."""
+    declared = {*_marked(item, "env"), *_marked(item, "unset"), *PLUGIN_VARIABLES}
+    undeclared = startup.variables.intersection(os.environ) - declared
+    return {
+        read.name: (
+            f"{os.path.relpath(read.file, item.config.rootpath)}:{read.line} reads the variable {read.name}, which is "
+            f'set but not passed on: add env=["{read.name}"] to the marker, or unset=["{read.name}"] to run without it'
+        )
+        for read in map(Read._make, reads)
+        if read.name in undeclared and _misleads(read, item)
+    }
 
 
 def _marked(item: pytest.Item, field: str) -> list[str]:
@@ -66,6 +72,8 @@ def _harmless_parts(node: ast.AST, item: pytest.Item) -> list[ast.expr]:
             return [keyword.value for keyword in node.keywords if _is_passed_on(keyword.value)]
         case ast.Assert(test=ast.Compare(ops=[ast.NotIn()], comparators=[ast.Attribute(attr="environ")])):
             return [node.test]  # the test expects the empty environment
+        case ast.Assert(test=ast.Compare(left=left, ops=[ast.Is()], comparators=[ast.Constant(value=None)])):
+            return [left] if ast.unparse(left).startswith(("os.getenv(", "os.environ.get(")) else []
         case ast.FunctionDef() | ast.AsyncFunctionDef():
             is_other_test = node.name.startswith("test_") and node.name != getattr(item, "originalname", None)
             is_fixture = node.name in getattr(item, "fixturenames", ())

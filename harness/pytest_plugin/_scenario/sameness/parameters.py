@@ -28,15 +28,14 @@ def digests(item: pytest.Item) -> dict[str, int]:
     return {name: digest(described(value).replace(root, "")) for name, value in values.items()}
 
 
-def change(item: pytest.Item, expected: Mapping[str, int]) -> str | None:
-    """Says which parameter of a test lacks its expected digest, if any."""
-    found = digests(item)
-    if name := next((name for name in expected if found.get(name) != expected[name]), None):
-        return (
-            f"the parameter {name!r} has another value in its process than when pytest collected it. If it comes from "
-            "an environment variable, add that to `env` in the marker; compute random values and times in the test"
-        )
-    return None
+def changes(found: Mapping[str, int], expected: Mapping[str, int]) -> list[str]:
+    """Describes the parameters that lack their expected digest."""
+    return [
+        f"the parameter {name!r} has another value in its process than when pytest collected it. If it comes from "
+        "an environment variable, add that to `env` in the marker; compute random values and times in the test"
+        for name in expected
+        if found.get(name) != expected[name]
+    ]
 
 
 def digest(text: str) -> int:

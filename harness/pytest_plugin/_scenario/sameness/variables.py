@@ -9,12 +9,18 @@ from __future__ import annotations
 import os
 import sys
 import traceback
-from collections.abc import Iterator
-from types import FrameType
+from collections.abc import Collection, Iterator
+from types import CodeType, FrameType
 from typing import Any, NamedTuple
 
 from splitbrain.harness.pytest_plugin._scenario.sameness.parameters import digest
 from splitbrain.harness.pytest_plugin._scenario.sameness.project_code import is_of_project
+
+PLUGIN_VARIABLES = ("PYTEST_PLUGINS", "DJANGO_SETTINGS_MODULE", "DJANGO_CONFIGURATION")
+"""The variables that stand for options of pytest or its plugins. They hold the names of modules, and no secrets."""
+
+OWN_VARIABLES = ("HOME", "TMPDIR", "LANG", "TZ", "PATH")
+"""The variables for which a scenario has values of its own."""
 
 _MAPPING_MODULES = ("os", "collections.abc", "_collections_abc", __name__)
 
@@ -31,8 +37,11 @@ class Read(NamedTuple):
     line: int
 
 
-def watch(folder: str) -> list[Read]:
-    """Returns a list that receives the reads of the code in `folder`, for the rest of the process's life."""
+def watch(folder: str, withheld: Collection[str] = ()) -> list[Read]:
+    """Returns a list that receives the reads of the code in `folder`, for the rest of the process's life.
+
+    The variables in `withheld` are set in this process, but are recorded as if they were not.
+    """
     log = _Log(folder)
 
     class Watched(os._Environ[str]):
@@ -42,11 +51,11 @@ def watch(folder: str) -> list[Read]:
             except KeyError:
                 log.note(name, None)
                 raise
-            log.note(name, value)
+            log.note(name, None if name in withheld else value)
             return value
 
         def __iter__(self) -> Iterator[str]:
-            log.note_listing(set(super().__iter__()))
+            log.note_listing(set(super().__iter__()).difference(withheld))
             return super().__iter__()
 
     os.environ.__class__ = Watched  # other modules already hold this object
@@ -74,12 +83,15 @@ class _Log:
             self._add(name, value, own)
 
     def note_listing(self, present: set[str]) -> None:
-        """Notes the fields of a class of pydantic-settings, which looks them up in a copy of the environment."""
+        """Notes the variables that the project or pydantic-settings may look up in a copy of the environment."""
         libraries, own = self._callers()
         sources = (one for one in libraries if one.f_globals.get("__name__", "").startswith("pydantic_settings."))
         settings = next(filter(None, (frame.f_locals.get("settings_cls") for frame in sources)), None)
         if own and settings:
             for name in sorted(set(_variables_of(settings)) - present):
+                self._add(name, None, own)
+        elif own and _is_direct(libraries):
+            for name in sorted(set(_names_in(own.f_code)) - present):
                 self._add(name, None, own)
 
     def _callers(self) -> tuple[list[FrameType], FrameType | None]:
@@ -99,6 +111,15 @@ class _Log:
 
 def _is_direct(libraries: list[FrameType]) -> bool:
     return all(frame.f_globals.get("__name__") in _MAPPING_MODULES for frame in libraries)
+
+
+def _names_in(code: CodeType) -> Iterator[str]:
+    """Yields the strings that look like names of variables, including those in nested functions."""
+    for constant in code.co_consts:
+        if isinstance(constant, CodeType):
+            yield from _names_in(constant)
+        elif isinstance(constant, str) and constant.isidentifier() and constant.isupper():
+            yield constant
 
 
 def _variables_of(settings: Any) -> Iterator[str]:

@@ -28,9 +28,10 @@ class Scenario(BaseModel):
     - `limit`: the time that the test may take, not counting the time under the plan's faults.
     - `prepare`: the nemeses, written as in a plan, for which the cluster is prepared before it starts.
     - `env`, `plugins`, `python_path`: the environment variables, pytest plugins and module directories of the session.
+    - `env_file`: a JSON file with further variables, for a run that must not store them.
     - `installed`: the entry points of the other plugins of the user's session, in their order.
     - `warnings`: the warning filters of the user's interpreter.
-    - `parameters`: a digest of each parameter's value in the user's session.
+    - `parameters`: a digest of the value that each parameter must have, if a missing variable may change it.
     - `arguments`: further arguments for pytest. `options` are the values of the project's own command-line options.
     - `xfail`: whether each conditional `xfail` marker applied in the user's session.
     """
@@ -45,6 +46,7 @@ class Scenario(BaseModel):
     limit: Duration | None = None
     prepare: list[Any] = []
     env: dict[str, str] = {}
+    env_file: str | None = None
     plugins: list[str] = []
     installed: list[str] = []
     warnings: list[str] = []
