@@ -31,7 +31,7 @@ from splitbrain.checkers._liveness.heals import Stretch as Stretch
 from splitbrain.checkers._liveness.heals import measured_stretches
 from splitbrain.checkers._liveness.heals import stretches as stretches
 from splitbrain.checkers._liveness.interference import Interference
-from splitbrain.checkers._liveness.served_share import ServedShare, Untested
+from splitbrain.checkers._liveness.served_share import Overloaded, ServedShare, Untested
 from splitbrain.checkers._liveness.service_time import regular_answers
 from splitbrain.checkers.findings import at
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
@@ -89,16 +89,28 @@ class Recovery:
         """
         faults = [span for span in spans(history) if span.status is not Status.SKIPPED]
         answered = self._first_answers(history, faults)
-        if self.share is None:
-            return answered
+        return answered if self.share is None else self._with_share(history, faults, answered, self.share)
+
+    def _with_share(self, history: History, faults: Sequence[FaultSpan], answered: Result, share: float) -> Result:
+        """Returns the worse of the results for the first answers and for the share. The latter explains more."""
         answers = client_answers(history).of(self.of) if self.of else client_answers(history)
-        down = [anomaly for anomaly in answered.anomalies if anomaly.details.get("down")]
+        is_down = any(anomaly.details.get("down") for anomaly in answered.anomalies)
         try:
-            served = ServedShare(history, answers, faults, self.share, self.within_s).result()
+            served = ServedShare(history, answers, faults, share, self.within_s).result()
         except Untested as why:
-            return answered if down else Result(Verdict.INCONCLUSIVE, "recovers", (), answered.stats, str(why))
-        is_decided_by_nodes = down or (served.verdict is Verdict.PASS and answered.verdict is Verdict.FAIL)
-        return replace(answered if is_decided_by_nodes else served, stats={**answered.stats, "share": served.stats})
+            is_excused = isinstance(why, Overloaded) and not is_down and not _is_silent_after_load(history, answers)
+            if answered.verdict is Verdict.FAIL and not is_excused:
+                return answered
+            return Result(Verdict.INCONCLUSIVE, "recovers", (), answered.stats, str(why))
+        stats = {**answered.stats, "share": served.stats}
+        if is_down or (answered.verdict is Verdict.FAIL and served.verdict is not Verdict.FAIL):
+            return replace(answered, stats=stats)
+        if served.verdict is not Verdict.PASS:
+            return replace(served, stats=stats)
+        if answered.verdict is Verdict.INCONCLUSIVE and answers.nodes:
+            return replace(answered, stats=stats)
+        slower_kind = self._slower_kind(stats["worst_s_by_f"], served.stats["worst_s"] + 1)  # that time is rounded
+        return replace(served, stats=stats, why=served.why + slower_kind)
 
     def _first_answers(self, history: History, faults: Sequence[FaultSpan]) -> Result:
         every = regular_answers(history)
@@ -149,6 +161,12 @@ class Recovery:
         limit = "" if self.within_s is None else f"; required: within {self.within_s:g} s"
         message = f"after {', '.join(heal.stretch.faults)} was healed, node {heal.node} {answered}{limit}"
         return Anomaly(NO_RECOVERY, message, heal.ops, details=heal.to_json())
+
+
+def _is_silent_after_load(history: History, answers: Answers) -> bool:
+    """Returns whether a node served none of its final requests, which too high a load does not explain."""
+    rows = answers.between(load_end_ns(history) + 1, None)
+    return bool({answers.node[row] for row in rows} - {answers.node[row] for row in rows if answers.served[row]})
 
 
 def down_at_the_end(history: History, faults: Sequence[FaultSpan], answers: Answers) -> dict[str, Failure]:

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 from math import sqrt
 
-from splitbrain.harness.judging._overload.service import Interval, Service
+from splitbrain.harness.judging._overload.service import SECOND_NS, Interval, Service
 
 _DEVIATIONS = 3.5
 """The standard deviations by which a count must differ to rule out chance. A run compares some dozen windows."""
 
 _STILL_WAITING = 0.9
 """If the load falls while this share of the usual clients still waits, slow answers have lowered it."""
+
+_LAG_S = 2.0
+"""How much later than usual the answers of an interval may come. It is the default timeout of a request."""
 
 
 class Baseline:
@@ -22,11 +25,12 @@ class Baseline:
         self.rate = service.offered(interval) / interval.seconds
         self.served_share = service.served(interval) / service.offered(interval)
         self._share = share
+        self._lag_ns = round((service.waiting(interval) / self.rate + _LAG_S) * SECOND_NS)
 
     def level(self, later: Interval) -> float:
         """Returns the service in an interval, as a share of that before the fault."""
         expected = self.served_share * self.demand(later)
-        return self.service.served(later) / expected if expected else 0.0
+        return self._served(later) / expected if expected else 0.0
 
     def demand(self, later: Interval) -> float:
         """Returns the number of requests that count as offered.
@@ -39,7 +43,12 @@ class Baseline:
     def is_held_back(self, later: Interval) -> bool:
         """Returns whether the clients sent fewer requests than usual, because they were waiting for answers."""
         is_lower = self.service.offered(later) < self.rate * later.seconds - self._load_noise(later)
-        return is_lower and self.service.waiting(later) >= _STILL_WAITING * self.service.waiting(self.interval)
+        return is_lower and self._are_clients_waiting(later)
+
+    def may_be_held_back(self, later: Interval) -> bool:
+        """Returns whether waiting clients sent too few requests for the share, even if chance could explain that."""
+        is_lower = self.service.offered(later) < self._share * self.rate * later.seconds - self._rounding(later)
+        return is_lower and self._are_clients_waiting(later)
 
     def has_load(self, later: Interval) -> bool:
         """Returns whether the clients offered enough requests for the system to serve its share."""
@@ -47,15 +56,31 @@ class Baseline:
 
     def deficit(self, later: Interval) -> float:
         """Returns the number of served requests by which an interval misses the share."""
-        return round(self._share * self.served_share * self.demand(later) - self.service.served(later), 6)
+        return round(self._share * self.served_share * self.demand(later) - self._served(later), 6)
 
     def is_short(self, later: Interval) -> bool:
         """Returns whether an interval misses the share by more than the failures before the fault can explain."""
-        return self.deficit(later) > self._noise(later, self.served_share)
+        # A few requests without a failure do not show that none ever fails.
+        chance = self.service.served(self.interval) / (self.service.offered(self.interval) + 1)
+        return self.deficit(later) > self._noise(later, chance)
 
     def is_dip(self, window: Interval) -> bool:
         """Returns whether a window is worse than any of a system that serves just its share on average."""
         return self.is_short(window) and self.deficit(window) > self._noise(window, self._share * self.served_share)
+
+    def _served(self, later: Interval) -> int:
+        """Counts no more requests than were answered meanwhile. Otherwise, a long timeout would hide a stall."""
+        meanwhile = Interval(later.start_ns, later.end_ns + self._lag_ns)
+        return min(self.service.served(later), self.service.answered(meanwhile))
+
+    def _are_clients_waiting(self, later: Interval) -> bool:
+        """Even a single client must wait for half of the time to send only half of its requests."""
+        missing = 1 - self.service.offered(later) / (self.rate * later.seconds)
+        return self.service.waiting(later) >= _STILL_WAITING * max(self.service.waiting(self.interval), missing)
+
+    def _rounding(self, later: Interval) -> float:
+        """Returns the variation of fixed arrivals: one request at each end of both intervals."""
+        return 2 * (1 + later.seconds / self.interval.seconds)
 
     def _noise(self, later: Interval, chance: float) -> float:
         """Returns the variation of the served requests, if each is served with a given chance."""

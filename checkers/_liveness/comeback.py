@@ -46,10 +46,11 @@ def comeback(baseline: Baseline, faults: Sequence[str], after: Interval, deadlin
     """Judges the service after one heal. It must be back from `deadline_ns` on."""
     turn_ns = _turning_point_ns(baseline, after)
     back_ns = turn_ns if after.end_ns - turn_ns >= window_ns(baseline) else None
-    if outage := _outage(baseline, Interval(deadline_ns, after.end_ns), turn_ns):
+    due = Interval(deadline_ns, after.end_ns)
+    if outage := _outage(baseline, due, turn_ns):
         return Comeback(faults, after, back_ns, outage)
     held = Interval(min(turn_ns, deadline_ns), after.end_ns)
-    doubt = _doubt(baseline, held)
+    doubt = _doubt(baseline, held, due)
     return Comeback(faults, after, None if doubt else held.start_ns, doubt=doubt)
 
 
@@ -72,14 +73,17 @@ def _outage(baseline: Baseline, due: Interval, turn_ns: int) -> Interval | None:
     return due if baseline.is_short(due) else None
 
 
-def _doubt(baseline: Baseline, held: Interval) -> str:
+def _doubt(baseline: Baseline, held: Interval, due: Interval) -> str:
     windows = _windows(baseline, held)
     if not windows:
         return f"the service was not seen to hold for {window_ns(baseline) / SECOND_NS:.0f} s: raise --time"
     if idle := next((part for part in (held, *windows) if not baseline.has_load(part)), None):
         return f"the clients offered less than their usual load {idle}: set `arrivals: fixed`"
-    if baseline.deficit(held) > 0:
-        return f"the system served {100 * baseline.level(held):.0f} % {held}, which may be chance: raise --time"
+    if baseline.may_be_held_back(held):
+        return f"slow answers may have lowered the load {held}: set `arrivals: fixed`, or begin the faults later"
+    for part in (held, due) if baseline.demand(due) >= REQUESTS_MIN else (held,):
+        if baseline.deficit(part) > 0:
+            return f"the system served {100 * baseline.level(part):.0f} % {part}, which may be chance: raise --time"
     if growth := baseline.service.growth(held) or baseline.service.growth(held.parts(2)[1]):
         return f"{growth}, so a backlog is growing: raise --time"
     return ""

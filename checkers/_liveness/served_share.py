@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 from splitbrain.checkers._liveness.baseline import Baseline
 from splitbrain.checkers._liveness.comeback import Comeback, comeback, window_ns
 from splitbrain.checkers._liveness.heals import Stretch, measured_stretches
+from splitbrain.checkers._liveness.interference import next_active_ns
 from splitbrain.harness.contracts._load.arrivals import SPARE_PROCESS
 from splitbrain.harness.contracts.checker import Anomaly, Result
 from splitbrain.harness.contracts.faults import FaultSpan, load_end_ns
@@ -36,6 +37,10 @@ class Untested(Exception):
     """The time before the first fault gives nothing to compare with."""
 
 
+class Overloaded(Untested):
+    """The system did not cope before the first fault, so the load alone explains late answers."""
+
+
 class ServedShare:
     """The judgement of one history. `faults` are those that were not skipped. Raises `Untested`."""
 
@@ -53,11 +58,14 @@ class ServedShare:
     def result(self) -> Result:
         stretches = measured_stretches(self._faults, load_end_ns(self._history))
         heals = list(map(self._comeback, stretches))
-        worst_s = max((heal.seconds for heal in heals if heal.seconds is not None), default=None)
+        measured = [heal for heal in heals if heal.seconds is not None]
+        worst = max(measured, key=lambda heal: heal.seconds or 0.0, default=None)
+        worst_s = worst.seconds if worst else None
         stats = {
             "offered_per_s": round(self._baseline.rate, 1),
             "served_before": round(self._baseline.served_share, 4),
             "worst_s": worst_s,
+            "worst_cause": self._cause_of_delay(worst) if worst else "",
             "heals": [{"faults": list(heal.faults), "seconds": heal.seconds} for heal in heals],
         }
         if anomalies := [self._anomaly(heal, heal.outage) for heal in heals if heal.outage]:
@@ -65,6 +73,8 @@ class ServedShare:
         if missing := self._missing_evidence(heals):
             return Result(Verdict.INCONCLUSIVE, "recovers", (), stats, missing)
         why = f"{100 * self._share:g} % of the service was back after {worst_s:g} s and stayed, {self._conditions()}"
+        if len(measured) < len(heals):
+            why += f"; that was seen after {len(measured)} of {len(heals)} heals"
         return Result(Verdict.PASS, "recovers", (), stats, why + self._caveat())
 
     def _before_faults(self) -> Interval:
@@ -78,15 +88,20 @@ class ServedShare:
                 "for a comparison: begin the faults later, or raise --rate"
             )
         if sign := calm.overload(self._history, service, before, tolerated=_TOLERATED):
-            raise Untested(f"the system was overloaded before any fault ({sign}): lower --rate")
+            raise Overloaded(f"the system was overloaded before any fault ({sign}): lower --rate")
         return calm.warmed_up(service, before)
 
     def _comeback(self, stretch: Stretch) -> Comeback:
-        after, answers = Interval(stretch.healed_ns, stretch.end_ns), self._service.answers
-        if not stretch.last:
-            after = self._service.before_fault(after)
-        elif rows := answers.between(*after):  # the last requests may end long after the clients have stopped
-            after = after._replace(end_ns=answers.invoked_ns[rows[-1]] + 1)
+        """Judges a heal. Service during a mild fault counts for it, but an outage may be due to that fault."""
+        heal = self._judged(stretch)
+        quiet_until_ns = next_active_ns(self._faults, stretch.healed_ns)
+        if heal.outage and quiet_until_ns < stretch.end_ns:
+            return self._judged(replace(stretch, end_ns=quiet_until_ns, last=False))
+        return heal
+
+    def _judged(self, stretch: Stretch) -> Comeback:
+        after = Interval(stretch.healed_ns, stretch.end_ns)
+        after = self._service.before_end(after) if stretch.last else self._service.before_fault(after)
         if self._within_s is not None:
             return comeback(self._baseline, stretch.faults, after, after.start_ns + round(self._within_s * SECOND_NS))
         return self._without_limit(stretch, after)
@@ -140,6 +155,11 @@ class ServedShare:
         details |= {"from_s": outage.start_ns / SECOND_NS, "to_s": outage.end_ns / SECOND_NS, "loop": cause.text}
         kind = SLOW_RECOVERY if self._is_ending(heal, outage) else SUSTAINED_OUTAGE
         return Anomaly(kind, message, tuple(answers.index[row] for row in witnesses[:_WITNESSES_MAX]), None, details)
+
+    def _cause_of_delay(self, heal: Comeback) -> str:
+        healed_ns = heal.after.start_ns
+        delay = Interval(healed_ns, heal.back_ns or healed_ns)
+        return cause_of(self._history, self._baseline.interval, healed_ns, delay).text
 
     def _conditions(self) -> str:
         """States the load and the capacities, for which alone the verdict holds."""

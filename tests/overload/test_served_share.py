@@ -15,25 +15,35 @@ from tests.histories import FAIL, OK, Script
 Curve = Callable[[float], float]
 
 
-def judged(
+def scripted(
     chance: Curve = lambda at: 1,
     *,
     latency: Curve = lambda at: 0.01,
     rate: Curve = lambda at: 20,
     pauses: Sequence[float] = (10,),
     end: float = 50,
-    within: float | None = 10,
+    node: str | None = "n1",
     status: int = 503,
     seed: int = 0,
-) -> Result:
-    """Judges a load of which each request is served with a `chance`. Each pause lasts two seconds."""
+) -> Script:
+    """Returns a load of which each request is served with a `chance`. Each pause lasts two seconds."""
     script, random, at = Script().phase("load", 0).phase("heal", end), Random(seed), 0.0
     for number, start in enumerate(pauses, 1):
         script.fault(f"pause-{number}", start, start + 2, ["db"])
     while (at := at + 1 / rate(at)) < end:
         is_served = random.random() < chance(at)
-        script.op(at, type=OK if is_served else FAIL, error=None if is_served else {"status": status}, took=latency(at))
+        script.op(
+            at, node, OK if is_served else FAIL, error=None if is_served else {"status": status}, took=latency(at)
+        )
+    return script
+
+
+def checked(script: Script, within: float | None = 10) -> Result:
     return Recovery(within=within, share=0.9).check(script.history(), budget=Budget())
+
+
+def judged(chance: Curve = lambda at: 1, *, within: float | None = 10, **load: Any) -> Result:
+    return checked(scripted(chance, **load), within)
 
 
 def down(*spans: tuple[float, float], level: float = 0) -> Curve:
@@ -51,6 +61,10 @@ VIOLATIONS: dict[str, tuple[dict[str, Any], str]] = {
         {"chance": lambda at: 1 if at < 10 else 0.94 if at < 40 else 0.86, "pauses": (10, 40), "end": 100},
         "sustained-outage",
     ),
+    "silence after an early fault": ({"chance": down((0.5, 50)), "pauses": (0.5,)}, "no-recovery"),
+    "silence until just after the deadline": ({"chance": down((10, 50)), "end": 22.5}, "no-recovery"),
+    "a stall within the timeout": ({"latency": lambda at: 45 - at if 30 < at < 45 else 0.01}, "sustained-outage"),
+    "half the throughput within the timeout": ({"latency": lambda at: max(at - 10, 0.01)}, "sustained-outage"),
     "clients that wait": (
         {"rate": lambda at: 20 if at < 10 else 5, "latency": lambda at: 0.01 if at < 10 else 1},
         "sustained-outage",
@@ -66,6 +80,16 @@ DOUBTS: dict[str, tuple[dict[str, Any], str]] = {
     "a short load": ({"end": 14}, "leave more time"),
     "a load that ends before the deadline": ({"chance": down((10, 50)), "end": 20}, "raise --time"),
     "a load that falls": ({"rate": lambda at: 20 if at < 12 else 2}, "less than their usual load"),
+    "a load that falls while no client waits": (
+        {"rate": lambda at: 20 if at < 12 else 5, "latency": lambda at: 0.001 if at < 12 else 0.005},
+        "less than their usual load",
+    ),
+    "clients that wait a little": (
+        {"rate": lambda at: 20 if at < 10 else 14, "latency": lambda at: 0.25 if at < 10 else 0.36},
+        "slow answers may have lowered",
+    ),
+    "a few too few after the deadline": ({"chance": down((25, 25.6)), "end": 27}, "may be chance"),
+    "silence under too much load": ({"chance": down((8, 50))}, "overloaded before"),
     "an outage between later faults": ({"chance": down((30, 50)), "pauses": (10, 30, 36, 42, 48)}, "raise --time"),
 }
 
@@ -95,6 +119,40 @@ def test_the_time_of_a_recovery_is_measured_despite_stray_failures(seed: int) ->
 @pytest.mark.parametrize("seed", range(10))
 def test_a_steady_rate_of_conflicts_is_no_violation(seed: int) -> None:
     assert judged(lambda at: 0.7, status=409, seed=seed).verdict is not Verdict.FAIL
+
+
+def test_an_overload_does_not_excuse_silence_after_the_load() -> None:
+    assert checked(scripted(down((8, 50))).op(55, type=FAIL)).verdict is Verdict.FAIL
+    assert checked(scripted(down((8, 50))).op(55, type=OK)).verdict is Verdict.INCONCLUSIVE
+
+
+def test_a_pass_needs_an_answer_from_each_node_that_is_named() -> None:
+    assert checked(scripted().op(1, "n2")).verdict is Verdict.INCONCLUSIVE
+    assert judged(node=None).verdict is Verdict.PASS
+
+
+def test_a_pass_says_what_it_leaves_out() -> None:
+    assert "no write succeeded" in checked(scripted().op(13, type=FAIL, f="write")).why
+    assert "after 1 of 2 heals" in judged(down((10, 20)), pauses=(10, 20)).why
+
+
+@pytest.mark.parametrize(("start", "verdict"), [(30, Verdict.PASS), (25, Verdict.FAIL)])
+def test_a_mild_fault_answers_for_its_own_outage(start: float, verdict: Verdict) -> None:
+    assert checked(scripted(down((start, 34))).fault("clock-1", 30, 33, ["n1"])).verdict is verdict
+
+
+def test_requests_in_progress_at_the_end_of_a_history_are_no_outage() -> None:
+    def cut_off(at: float) -> Script:
+        script = Script().fault("pause-1", 10, 12, ["db"])
+        return script.steady(0, at, ["n1"], took=1.9).steady(at, 50, ["n1"], None)
+
+    assert checked(cut_off(48.2)).verdict is Verdict.PASS
+    assert checked(cut_off(40)).verdict is Verdict.FAIL
+
+
+def test_a_few_requests_without_a_failure_do_not_make_stray_failures_a_violation() -> None:
+    results = (judged(lambda at: 0.96, rate=lambda at: 5, end=27, seed=seed) for seed in range(30))
+    assert Verdict.FAIL not in {result.verdict for result in results}
 
 
 @pytest.mark.parametrize("share", [0, 90, -1, True, "most"])

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from array import array
-from itertools import accumulate, pairwise
+from bisect import bisect_left
+from itertools import accumulate, compress, pairwise
 from statistics import median
 from typing import NamedTuple
 
@@ -47,6 +48,7 @@ class Service:
         self._latencies_s = array("d", (max(end_ns - start_ns, 0) / SECOND_NS for start_ns, end_ns in times))
         self._waited_s = array("d", accumulate(self._latencies_s, initial=0.0))
         self._served = array("q", accumulate(answers.served, initial=0))
+        self._answered_ns = array("q", sorted(compress(answers.completed_ns, answers.served)))
 
     def offered(self, interval: Interval) -> int:
         return len(self.answers.between(*interval))
@@ -54,6 +56,11 @@ class Service:
     def served(self, interval: Interval) -> int:
         rows = self.answers.between(*interval)
         return self._served[rows.stop] - self._served[rows.start] if rows else 0
+
+    def answered(self, interval: Interval) -> int:
+        """Returns the number of served requests that ended in an interval, whenever they were sent."""
+        start, stop = (bisect_left(self._answered_ns, at_ns) for at_ns in interval)
+        return max(stop - start, 0)
 
     def waiting(self, interval: Interval) -> float:
         """Returns the mean number of clients that were waiting for an answer."""
@@ -66,6 +73,16 @@ class Service:
         rows = answers.between(*interval)
         hit = (row for row in rows if not answers.served[row] and answers.completed_ns[row] > interval.end_ns)
         return Interval(interval.start_ns, next((answers.invoked_ns[row] for row in hit), interval.end_ns))
+
+    def before_end(self, interval: Interval) -> Interval:
+        """Shortens the last interval of the load, so that it ends with a request that had time for its answer."""
+        answers = self.answers
+        slowest_s = max(compress(self._latencies_s, answers.served), default=0)
+        recent_ns = interval.end_ns - round(slowest_s * SECOND_NS)
+        for row in reversed(answers.between(*interval)):
+            if answers.completed_ns[row] != OPEN or answers.invoked_ns[row] < recent_ns:
+                return Interval(interval.start_ns, answers.invoked_ns[row] + 1)
+        return interval
 
     def growth(self, interval: Interval) -> str:
         """Describes the latency if it grew throughout an interval, as behind a growing backlog. Else returns ""."""
