@@ -83,6 +83,7 @@ def test_a_comparison_shows_both_loads(tmp_path: Path) -> None:
     answer = answer_of(tmp_path, "compare", "multi-leader", "--plan", "plan.yaml", "--markdown", "table.md")
     found = answer["targets"]["multi-leader"]["overload"]
     assert 14 < found["recovered"] < 18 < found["served"] < 20
+    assert "of its answers after the clients had given up" in found["slowest"]
     for file in "table.md", answer["report"]:
         assert f"{found['served']:g}/s" in (tmp_path / file).read_text()
 

@@ -25,11 +25,15 @@ class Reading:
         verdict: Whether the system recovered from the trigger or, without one, served the load.
         utilization: The share of the time for which the busiest node with a capacity was busy.
         start_s: The time that the system took to start.
+        recovery_s: The time after the trigger until the service was back.
+        cause: What was seen to delay it.
     """
 
     verdict: Verdict
     utilization: float = 0.0
     start_s: float = 0.0
+    recovery_s: float = 0.0
+    cause: str = ""
 
 
 @dataclass(slots=True)
@@ -43,7 +47,9 @@ class Gauge:
         if outcome.problem or history is None or epoch is None:
             return Reading(Verdict.ERROR)
         if self.experiment.nemeses:
-            return Reading(outcome.claims[0].verdict)
+            claim = outcome.claims[0]
+            share = claim.stats.get("share", {})
+            return Reading(claim.verdict, recovery_s=share.get("worst_s") or 0.0, cause=share.get("worst_cause", ""))
         service, traffic = Service(client_answers(history)), Traffic.of(history)
         load = Interval(phases(history)["load"].time, load_end_ns(history))
         warm = calm.warmed_up(service, load)

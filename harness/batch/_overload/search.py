@@ -62,6 +62,7 @@ class Search:
         self._execute = execute
         self._found = TippingPoint()
         self._start_s = 0.0
+        self._slowest_s = 0.0
 
     def tipping_point(self) -> TippingPoint:
         """Executes the search."""
@@ -124,10 +125,21 @@ class Search:
     def _try(self, trigger: Trigger, level: float) -> Verdict:
         rate = self._rate(level)
         plan = self._subject.triggered(rate, trigger, self._start_s)
-        verdict = self._run(Step(plan, trigger if level in _CLAIMED_LEVELS else None)).verdict
-        if verdict is Verdict.FAIL and rate < (self._found.tipped or inf):
+        is_claimed = level in _CLAIMED_LEVELS
+        reading = self._run(Step(plan, trigger if is_claimed else None))
+        if reading.verdict is Verdict.PASS and is_claimed:
+            self._note_delay(reading, trigger, rate)
+        if reading.verdict is Verdict.FAIL and rate < (self._found.tipped or inf):
             self._found.tipped, self._found.trigger = rate, trigger.words
-        return verdict
+        return reading.verdict
+
+    def _note_delay(self, reading: Reading, trigger: Trigger, rate: float) -> None:
+        """Keeps the slowest recovery that took longer than its trigger, as behind a queue of expired requests."""
+        if reading.recovery_s <= max(self._slowest_s, trigger.lasts_s):
+            return
+        self._slowest_s = reading.recovery_s
+        delay = f"needed {reading.recovery_s:g} s to recover from {trigger.words} for {trigger.lasts_s:g} s"
+        self._found.slowest = ": ".join(filter(None, (f"{delay} at {rate:g}/s", reading.cause)))
 
     def _rate(self, level: float) -> float:
         if self._found.served is None:

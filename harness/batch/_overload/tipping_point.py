@@ -14,6 +14,7 @@ class TippingPoint(BaseModel):
         recovered: The highest load at which it recovered from every trigger.
         tipped: The lowest load at which it did not recover from one, which is `trigger`.
         gap: What the search left open, if anything.
+        slowest: The slowest recovery that met the claim, and its cause, if it took longer than its trigger.
     """
 
     served: float | None = None
@@ -22,6 +23,7 @@ class TippingPoint(BaseModel):
     tipped: float | None = None
     trigger: str = ""
     gap: str = ""
+    slowest: str = ""
 
     @property
     def served_text(self) -> str:
@@ -41,5 +43,6 @@ class TippingPoint(BaseModel):
             self.recovered and f"recovered from every trigger at {self.recovered:g}/s",
             self.tipped and f"did not recover from {self.trigger} at {self.tipped:g}/s",
             self.gap,
+            self.slowest,
         ]
         return "; ".join(fact for fact in facts if isinstance(fact, str) and fact)
