@@ -42,14 +42,18 @@ class _Curve:
 def overload_charts(run: RunData, back: Backdrop) -> list[Figure]:
     """Returns the charts of a run with a capacity, or with a claim about the share that it serves."""
     traffic = Traffic.of(run.history)
-    if traffic is None and not any(_is_about_share(claim.expect) for claim in run.claims):
+    claims_share = any(_is_about_share(claim.expect) for claim in run.claims)
+    if traffic is None and not claims_share:
         return []
+    service = Service(client_answers(run.history))
     start_ns, end_ns = traffic.origin_ns % SECOND_NS if traffic else 0, load_end_ns(run.history)
+    if claims_share:  # the wait for the last answers would look like the end of an overload
+        end_ns = service.before_end(Interval(start_ns, end_ns)).end_ns
     step_ns = max(ceil(end_ns / SECOND_NS / _STEPS_MAX), 1) * SECOND_NS
     steps = [Interval(at_ns, at_ns + step_ns) for at_ns in range(start_ns, end_ns - step_ns + 1, step_ns)]
     if not steps:
         return []
-    charts = [_offered_and_served(run, steps, back)]
+    charts = [_offered_and_served(service, steps, back)]
     return [*charts, _dependencies(run, traffic, steps, back)] if traffic and traffic.dependencies else charts
 
 
@@ -60,8 +64,7 @@ def _is_about_share(expect: object) -> bool:
     return False
 
 
-def _offered_and_served(run: RunData, steps: Sequence[Interval], back: Backdrop) -> Figure:
-    service = Service(client_answers(run.history))
+def _offered_and_served(service: Service, steps: Sequence[Interval], back: Backdrop) -> Figure:
     curves = [
         _Curve("served", [service.served(step) / step.seconds for step in steps], "green"),
         _Curve("offered", [service.offered(step) / step.seconds for step in steps], "grey", "7 3"),

@@ -145,8 +145,8 @@ class ServedShare:
         late = "" if heal.seconds is None else f", and was back for good only after {heal.seconds:g} s"
         limit = "" if self._within_s is None else f" within {self._within_s:g} s"
         message = (
-            f"after {', '.join(heal.faults)} was healed, the system served {100 * level:.0f} % of what it had served "
-            f"before ({outage}){late}{cause.text and ': '}{cause.text}; "
+            f"after {', '.join(heal.faults)} was healed, the system served {100 * level:.0f} % as much {outage} "
+            f"as before{late}{cause.text and ': '}{cause.text}; "
             f"required: {100 * self._share:g} %{limit}, {self._conditions()}"
         )
         rows = answers.between(*outage)

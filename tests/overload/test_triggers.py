@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 from typing import Any
 
@@ -37,12 +38,13 @@ def test_a_kill_discards_the_backlog(tmp_path: Path) -> None:
 
 
 def test_a_backlog_that_is_still_draining_is_explained_and_drawn(tmp_path: Path) -> None:
-    outcome = run(tmp_path, **STORE, script=fault("surge", factor=8))
+    outcome = run(tmp_path, **STORE | {"timeout": "2s"}, script=fault("surge", factor=8))
     [anomaly] = outcome.claims[0].anomalies
     assert anomaly.type == "slow-recovery"
     assert "at 15 requests a second (capacity: n1 20)" in anomaly.message
     page = write_report(outcome.folder.path).read_text()
     assert "After the heal, n1 gave 100 % of its answers after the clients had given up" in page
+    assert re.search(r"offered: \d+ a second at first, 1[4-6] at the end", page)
     for words in ("still draining", "Offered and served requests", "clients → n1", "capacity of n1"):
         assert words in page
 
