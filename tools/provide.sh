@@ -64,6 +64,7 @@ curl curl
 patroni patroni
 /usr/lib/python3/dist-packages/etcd python3-etcd"
     CONDA_PACKAGES="$CONDA_PACKAGES
+docker-buildx docker-buildx
 minio minio-server
 temporal temporalio-cli
 valkey-cli valkey-server

@@ -24,8 +24,8 @@ if TYPE_CHECKING:
     from docker import APIClient
 
 _INSTALL = (
-    "a Linux container needs Docker Desktop, OrbStack or Colima (`brew install colima docker && colima start`), "
-    "or Docker Engine on Linux; see docs/platforms.md"
+    "a Linux container needs Docker Desktop, OrbStack or Colima "
+    "(`brew install colima docker docker-buildx && colima start`), or Docker Engine on Linux; see docs/platforms.md"
 )
 
 

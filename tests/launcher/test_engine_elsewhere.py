@@ -5,8 +5,10 @@ To test an installed wheel instead of the checkout, set SPLITBRAIN_TEST_PYTHON t
 
 from __future__ import annotations
 
+import json
 import os
 import pty
+import shutil
 import signal
 import subprocess
 import sys
@@ -30,6 +32,7 @@ ROOT = Path(__file__).parents[2]
 README = pages.read(ROOT / "README.md")
 SPLITBRAIN = Path(os.environ.get("SPLITBRAIN_TEST_PYTHON", sys.executable)).with_name("splitbrain")
 USER = 1234
+CLONE_NEWUSER = 0x10000000
 
 COMPOSE = """\
 services:
@@ -83,6 +86,22 @@ class Laptop:
     def become_a_mac(self) -> None:
         self.variables["PYTHONPATH"] = str(ROOT / "tests" / "like_macos")
 
+    def forbid_user_namespaces(self) -> None:
+        """Gives containers a seccomp profile that refuses them, because the engine shares the machine's kernel."""
+        flag = {"index": 0, "op": "SCMP_CMP_MASKED_EQ", "value": CLONE_NEWUSER, "valueTwo": CLONE_NEWUSER}
+        rule = {"names": ["clone", "unshare"], "args": [flag], "action": "SCMP_ACT_ERRNO"}
+        (folder := self.project.parent / "bin").mkdir()
+        (folder / "profile").write_text(json.dumps({"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [rule]}))
+        arguments = f'"${{@/seccomp=unconfined/seccomp={folder}/profile}}"'
+        (folder / "docker").write_text(f"#!/bin/bash\nexec {shutil.which('docker')} {arguments}\n")
+        (folder / "docker").chmod(0o755)
+        self.variables["PATH"] = f"{folder}:{self.variables['PATH']}"
+
+    def add_compose_project(self, cluster: str) -> None:
+        (self.project / "compose.yaml").write_text(COMPOSE)
+        (self.project / "plan.yaml").write_text(f"{{target: compose.yaml, cluster: {cluster}, time: 2s, settle: 1s}}")
+        self.sh('cp "$(command -v busybox)" . && mkdir ../outside && echo hello >../outside/page')
+
     def start(self, script: str, **streams: int) -> subprocess.Popen[str]:
         streams = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, **streams}
         return subprocess.Popen(["sh", "-ec", script], cwd=self.project, env=self.variables, text=True, **streams)
@@ -132,10 +151,15 @@ def test_the_readmes_own_system_and_scenario_on_a_mac(laptop: Laptop) -> None:
 @pytest.mark.parametrize("cluster", ["sim", "docker"])
 def test_a_compose_file_with_a_build_a_variable_and_a_mount_outside(laptop: Laptop, cluster: str) -> None:
     laptop.become_a_mac()
-    (laptop.project / "compose.yaml").write_text(COMPOSE)
-    (laptop.project / "plan.yaml").write_text(f"{{target: compose.yaml, cluster: {cluster}, time: 2s, settle: 1s}}")
-    laptop.sh('cp "$(command -v busybox)" . && mkdir ../outside && echo hello >../outside/page')
+    laptop.add_compose_project(cluster)
     assert f" · {cluster} · " in laptop.sh("PAGE=page splitbrain run --plan plan.yaml --seed 1")
+
+
+def test_the_simulator_runs_as_root_where_user_namespaces_are_forbidden(laptop: Laptop) -> None:
+    laptop.become_a_mac()
+    laptop.forbid_user_namespaces()
+    laptop.add_compose_project("sim")
+    assert "runs as root with SYS_ADMIN" in laptop.sh("PAGE=page splitbrain run --plan plan.yaml --seed 1")
 
 
 def test_a_command_has_its_streams_and_status_and_no_privileges(laptop: Laptop) -> None:

@@ -10,15 +10,17 @@ import shutil
 import signal
 import subprocess
 import sys
+import threading
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import pytest
 from waiting import until
 
 from splitbrain.harness.contracts.errors import HarnessError, UsageError
-from splitbrain.harness.images import archives, cache, sources
+from splitbrain.harness.images import _engines, archives, cache, sources
 from splitbrain.harness.images.image import Account, Image
 from splitbrain.harness.images.unpacking import Tree
 from tests import images
@@ -264,6 +266,56 @@ def pushed(tmp_path: Path) -> Iterator[tuple[str, str, subprocess.Popen[bytes]]]
             yield name, images.digest(configuration(LAYERS, **config)), server
         finally:
             server.kill()
+
+
+@pytest.fixture
+def public(pushed: tuple[str, str, subprocess.Popen[bytes]]) -> Iterator[str]:
+    """The pushed image, behind a demand for a token that anybody gets. Only then does Docker look for a login."""
+    registry, _, name = pushed[0].partition("/")
+
+    class Front(BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            if self.path.startswith("/token"):
+                self.wfile.write(b'HTTP/1.0 200 OK\r\n\r\n{"token": "anybody"}')
+                return
+            self.send_response(307 if "Authorization" in self.headers else 401)
+            self.send_header("WWW-Authenticate", f'Bearer realm="http://{address}/token",service="test"')
+            self.send_header("Location", f"http://{registry}{self.path}")
+            self.end_headers()
+
+        def do_HEAD(self) -> None:
+            self.do_GET()
+
+        def handle(self) -> None:
+            if self.rfile.peek(1)[:1].isalpha():
+                super().handle()
+            else:  # Docker tries TLS first
+                self.wfile.write(b"HTTP/1.0 400 Bad Request\r\n\r\n")
+
+    with ThreadingHTTPServer(("127.0.0.1", 0), Front) as server:
+        address = f"127.0.0.1:{server.server_port}"
+        threading.Thread(target=server.serve_forever).start()
+        yield f"{address}/{name}"
+        server.shutdown()
+
+
+@needs("docker-registry", "skopeo", "docker-buildx")
+@pytest.mark.docker
+def test_buildkit_builds_on_a_public_image_despite_a_stale_credential_program(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, public: str
+) -> None:
+    built = f"{public}-built"
+    settings = {"credsStore": "absent", "cliPluginsExtraDirs": [str(Path(shutil.which("docker-buildx")).parent)]}
+    (tmp_path / "config.json").write_text(json.dumps(settings))
+    (tmp_path / "Dockerfile").write_text(f"FROM {public}\nCOPY --chmod=700 Dockerfile /\n")
+    monkeypatch.setenv("DOCKER_CONFIG", str(tmp_path))
+    arguments = [f"--tag={built}", str(tmp_path)]
+    try:
+        assert subprocess.run(["docker", "build", *arguments], capture_output=True).returncode != 0
+        _engines.build(arguments)
+        assert _engines.image_id("docker", built)
+    finally:
+        subprocess.run(["docker", "rmi", built, public], capture_output=True)
 
 
 @needs("docker-registry", "skopeo")
