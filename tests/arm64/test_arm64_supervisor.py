@@ -12,8 +12,8 @@ from tools.arm64 import builds, machine
 
 pytestmark = EMULATED
 
-QUICK = ("determinism", "kernel")
-"""The modules of quick tests that depend most on the architecture."""
+QUICK = ("determinism", "disks", "faults", "kernel", "network")
+"""The modules of quick tests that take long enough for a case of their own."""
 
 # Some tests mount overlays, which cannot write to the overlay that holds the checkout.
 PREPARATION = """
@@ -34,6 +34,10 @@ def assert_passes(suites: Path, command: str, cpu: str = machine.FAST_CPU) -> No
     assert re.search(r"test result: ok\. [1-9]", output), output
 
 
+def test_unit_tests(suites: Path) -> None:
+    assert_passes(suites, "lib")
+
+
 def test_the_features_of_a_newer_cpu_are_hidden(suites: Path) -> None:
     assert_passes(suites, "quick cpu::", machine.NEWEST_CPU)
 
@@ -43,6 +47,10 @@ def test_quick_tests(suites: Path, module: str) -> None:
     assert_passes(suites, f"quick {module}::")
 
 
-@pytest.mark.parametrize("program", ["etcd", "redis", "node", "java"])
+def test_all_other_quick_tests(suites: Path) -> None:
+    assert_passes(suites, "quick " + " ".join(f"--skip {module}::" for module in QUICK))
+
+
+@pytest.mark.parametrize("program", ["etcd", "redis", "postgresql", "node", "java"])
 def test_a_real_program_starts_and_replays(suites: Path, program: str) -> None:
     assert_passes(suites, f"system ::{program}")
