@@ -12,7 +12,7 @@ from tools.arm64 import builds, machine
 
 pytestmark = EMULATED
 
-QUICK = ("determinism", "disks", "faults", "kernel", "network")
+QUICK = ("determinism", "disks", "faults", "kernel", "network", "sanitizers")
 """The modules of quick tests that take long enough for a case of their own."""
 
 # Some tests mount overlays, which cannot write to the overlay that holds the checkout.

@@ -101,7 +101,8 @@ fn postgresql_recovers_what_was_committed() {
     if !is_possible() {
         return;
     }
-    // PostgreSQL refuses to run as root, so the script starts it as user 65534.
+    // PostgreSQL refuses to run as root, so the script starts it as user 65534. On a host without
+    // /etc/localtime, `initdb` would try every time zone unless `TZ` is set, which takes minutes under emulation.
     let script = HARNESS.to_string()
         + r#"
 server = """
@@ -111,7 +112,7 @@ if [ ! -d data ]; then
 fi
 exec postgres -D data -c listen_addresses=* -c unix_socket_directories= -c checkpoint_timeout=30s -c recovery_init_sync_method=syncfs
 """
-do("start", name="server", node="n1", user=65534, argv=["/bin/sh", "-c", server], env={"PATH": POSTGRESQL + ":/usr/bin:/bin"})
+do("start", name="server", node="n1", user=65534, argv=["/bin/sh", "-c", server], env={"PATH": POSTGRESQL + ":/usr/bin:/bin", "TZ": "UTC"})
 def ask(*commands):
     words = [word for command in commands for word in ("-c", command)]
     while True:
