@@ -34,6 +34,11 @@ from pathlib import Path
 from tests import images
 images.oci_archive(Path("redis.tar"), images.programs("redis-server", "redis-cli", "sh", "sleep", "grep"))
 """
+START_DOCKER = """
+dockerd --iptables=false --bridge=none --group=root >/tmp/dockerd.log 2>&1 &
+trap 'tail /tmp/dockerd.log' EXIT
+timeout 60 sh -c 'until grep -q "API listen" /tmp/dockerd.log; do sleep 1; done'
+"""
 
 
 @pytest.fixture(scope="session")
@@ -64,11 +69,17 @@ def test_a_compose_file_passes_and_replays(wheel: Path) -> None:
     assert "the history is identical" in output
 
 
+def clock_test(case: str) -> str:
+    """Returns a script that runs a test of clock faults. The project's conftest.py needs packages that are absent."""
+    options = "--noconftest -o addopts= -W ignore::pytest.PytestConfigWarning"
+    return f"""cd "$CHECKOUT" && pytest {options} 'tests/faults/test_clock_probe.py::{case}'"""
+
+
 def test_clock_faults_on_real_nodes_are_faithful(wheel: Path) -> None:
-    # The project's conftest.py needs packages that the machine lacks.
-    script = """
-        cd "$CHECKOUT"
-        pytest --noconftest -o addopts= -W ignore::pytest.PytestConfigWarning \\
-            'tests/faults/test_clock_probe.py::test_the_probe_sees_a_machine_with_that_clock[process]'
-    """
+    script = clock_test("test_the_probe_sees_a_machine_with_that_clock[process]")
+    assert "1 passed" in machine.run(script, software=wheel)
+
+
+def test_a_container_restarts_on_its_clock(wheel: Path) -> None:
+    script = START_DOCKER + clock_test("test_a_users_image_restarts_on_its_clock")
     assert "1 passed" in machine.run(script, software=wheel)

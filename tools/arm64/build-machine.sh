@@ -10,12 +10,12 @@ cd "$1"
 
 PACKAGES='base-files base-passwd bash dash coreutils grep sed findutils util-linux mount libc-bin busybox-static procps
     iproute2 nftables e2fsprogs libasan8 python3 redis-server etcd-server etcd-client postgresql-15 nodejs
-    openjdk-17-jre-headless'
+    openjdk-17-jre-headless docker.io'
 # Debian 12 has Linux 6.1, which cannot trap the CPU's counter. Debian 13 has Linux 6.12, like Docker Desktop.
 SUITE=bookworm
 KERNEL_SUITE=trixie
 MODULES='virtio_mmio virtio_blk crc32c_generic ext4 9pnet_virtio 9p overlay loop veth bridge nf_tables nft_reject_inet
-    nft_ct sch_netem'
+    nft_ct sch_netem br_netfilter xfrm_user nf_conntrack_netlink'
 
 mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | head -n 1)
 [ -n "$mirror" ] || { echo "the arm64 machine can be built only on Debian, after apt-get update" >&2; exit 1; }

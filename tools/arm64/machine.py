@@ -8,7 +8,7 @@ import os
 import shutil
 import subprocess
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -67,9 +67,12 @@ def run(
         for name, text in (files or {}).items():
             (job / "files" / name).write_text(text)
         status, console = job / "status", job / "console"
-        subprocess.run(_qemu(job, console, software, cpu), stdin=subprocess.DEVNULL, timeout=TIMEOUT_S, check=True)
+        with suppress(subprocess.TimeoutExpired):
+            subprocess.run(_qemu(job, console, software, cpu), stdin=subprocess.DEVNULL, timeout=TIMEOUT_S, check=True)
         output = console.read_text(errors="replace")
-        if not status.exists() or int(status.read_text()):
+        if not status.exists():
+            raise RuntimeError(f"the arm64 machine crashed, or did not finish within {TIMEOUT_S} s:\n{output}")
+        if int(status.read_text()):
             raise RuntimeError(f"the script failed on the arm64 machine:\n{output}")
         return output
 
