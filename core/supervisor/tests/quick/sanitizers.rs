@@ -22,7 +22,9 @@ fn a_sanitized_program_exits_and_fails_only_if_it_leaks() {
     if !built.is_ok_and(|status| status.success()) {
         return skip("the C compiler has no AddressSanitizer");
     }
-    let (report, text) = Simulation::of(&folder, 1, &[&program]).run_twice();
+    // On arm64, GCC 12's leak check runs for billions of instructions without a system call. Under emulation, that
+    // exceeds the default limit for a computation.
+    let (report, text) = Simulation::of(&folder, 1, &[&program]).with("compute_ms", 10_000.into()).run_twice();
     assert_eq!((text.as_str(), report["status"].as_i64()), ("", Some(0)), "{report}");
     assert_eq!(chance(&report), "{}");
     let leaking = ["/usr/bin/env", "ASAN_OPTIONS=symbolize=0", &program, "leak"];
