@@ -75,3 +75,18 @@ jobs:
       - uses: actions/checkout@v6
       - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: make wheel try-wheel
+
+  # The emulated machine can be built only on Debian 12.
+  arm64-emulated:
+    runs-on: ubuntu-24.04
+    container: rust:1-bookworm
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v6
+      # The checkout belongs to the runner's user, and the container runs as root.
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: apt-get update && apt-get install -y python3-venv
+      - run: make test-arm64
+      - uses: actions/upload-artifact@v7
+        if: always()
+        with: {name: long-arm64, path: .test-results/, include-hidden-files: true}
