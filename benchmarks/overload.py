@@ -22,6 +22,7 @@ from typing import Any
 from benchmarks.common import MB, SPLITBRAIN, Parser, in_subprocess, one_of, positive
 from splitbrain import Budget, History, Verdict
 from splitbrain.checkers.recovery import Recovery
+from splitbrain.harness.batch._comparing.conditions import NO_CLAIM
 from splitbrain.harness.batch._workers.spending import process_cpu_s
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.judging._overload.service import SECOND_NS, Interval, Service
@@ -91,19 +92,19 @@ def cost(seconds: int, backlog: int) -> None:
         print(f"backlog {requests:,}: {cpu_s:.1f} s, {peak_bytes / MB:.0f} MB", flush=True)
 
 
-def under_real_limit(variant: str, rate: float, script: list[Any], time: float, **fields: Any) -> History:
+def under_real_limit(name: str, variant: str, rate: float, script: list[Any], time: float, **fields: Any) -> History:
     """Returns a history without the events of the limit, which is the machine's size here and not a fault."""
     limit = {"at": 0, "lasts": time, "limits": {"targets": ["db"], "kinds": "cpu", "cpus": CPUS}}
     options = {"variant": variant, "environment": {"LOOPS": str(LOOPS)}}
     fields |= {"cluster": "process", "capacity": {}, "script": [limit, *script], "time": time}
-    history, _ = run("retry-storm", rate, options, **fields)
+    history, _ = run(name, rate, options, **fields)
     return history.select(row for row, op in enumerate(history) if not op.f.endswith("-limits"))
 
 
 def real_capacity() -> float:
-    """Returns the throughput of three clients that never pause."""
-    history = under_real_limit("budget", 1000, [], 10, arrivals="adaptive", concurrency=3)
-    measured = Interval(2 * SECOND_NS, 10 * SECOND_NS)
+    """Returns the throughput of clients that never pause. This service loses no answer to a timeout."""
+    history = under_real_limit("scaling", "single", 1000, [], 20, concurrency=8, expect=[NO_CLAIM])
+    measured = Interval(2 * SECOND_NS, 20 * SECOND_NS)
     return round(Service(client_answers(history)).served(measured) / measured.seconds, 1)
 
 
@@ -113,7 +114,7 @@ def tipping_point(cluster: str, variant: str, capacity: float) -> None:
     def tips(level: float) -> bool:
         rate = round(level * capacity, 1)
         if cluster == "process":
-            history = under_real_limit(variant, rate, [PAUSE], 36)
+            history = under_real_limit("retry-storm", variant, rate, [PAUSE], 36)
         else:
             history, _ = run(
                 "retry-storm", rate, {"variant": variant}, capacity={"db": capacity}, script=[PAUSE], time=36
@@ -132,9 +133,11 @@ def real() -> None:
         print(f"skipping real: {why}")
         return
     capacity = real_capacity()
-    for cluster in "process", "sim":
-        for variant in "eager", "budget":
-            tipping_point(cluster, variant, capacity)
+    for variant in "eager", "budget":
+        tipping_point("process", variant, capacity)
+        print(f"the capacity is now {real_capacity():g}/s", flush=True)
+    for variant in "eager", "budget":
+        tipping_point("sim", variant, capacity)
 
 
 def main() -> None:
