@@ -6,20 +6,26 @@ from pathlib import Path
 
 import splitbrain
 from splitbrain import Verdict
+from splitbrain.harness.batch._known_failures import objections
 from splitbrain.harness.running._launch.assessment import assess
+from splitbrain.harness.running.results.outcome import Outcome
 
 
-def test_a_violation_stands_if_it_precedes_the_first_flaw(tmp_path: Path) -> None:
-    run = splitbrain.run(
+def partitioned(tmp_path: Path, claim: str) -> Outcome:
+    return splitbrain.run(
         "multi-leader",
         workload={"name": "read-write", "rate": 20, "keys": 1},
         script=[{"at": 0, "lasts": 3, "partition": {}}],
-        expect=["linearizable"],
+        expect=[claim],
         time=4,
         settle=1,
         seed=1,
         runs=tmp_path,
     )
+
+
+def test_a_violation_stands_if_it_precedes_the_first_flaw(tmp_path: Path) -> None:
+    run = partitioned(tmp_path, "linearizable")
     assert run.verdict is Verdict.FAIL
     for since_s, verdict in ((-1, Verdict.INCONCLUSIVE), (0.001, Verdict.INCONCLUSIVE), (3, Verdict.FAIL)):
         run.folder.write_clock_flaws({"the last flaw": 10**12, "the first flaw": round(since_s * 1e9)})
@@ -31,3 +37,11 @@ def test_a_violation_stands_if_it_precedes_the_first_flaw(tmp_path: Path) -> Non
 
     (run.folder.path / "clock-flaws.json").write_text("[")
     assert assess(run.experiment, run.folder).verdict is Verdict.INCONCLUSIVE
+
+
+def test_a_doubtful_violation_of_another_claim_neither_refutes_nor_confirms_a_fix(tmp_path: Path) -> None:
+    run = partitioned(tmp_path, "no-crash")
+    assert run.verdict is Verdict.PASS
+    assert objections.added_to(run, [""], ["linearizable"]).verdict is Verdict.FAIL
+    run.folder.write_clock_flaws({"a flaw": 0})
+    assert objections.added_to(run, [""], ["linearizable"]).verdict is Verdict.INCONCLUSIVE

@@ -21,7 +21,7 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule import measuring
 from splitbrain.harness.judging._pass_rule.planned import Planned
 from splitbrain.harness.judging.judge import ClaimVerdict
-from splitbrain.harness.running._launch import default_claims
+from splitbrain.harness.running._launch import clock_flaws, default_claims
 from splitbrain.harness.running.planning._resolving.claims import claims_of, exceeds_claims
 from splitbrain.harness.running.results.outcome import Outcome
 
@@ -65,6 +65,8 @@ def _of_other_claims(outcome: Outcome, expectations: Sequence[Any]) -> list[Clai
     verdicts, _ = default_claims.judge(widened, outcome.history, outcome.folder.logs)
     defaults = [verdict for verdict in verdicts[len(others) :] if verdict.id in set(DEFAULT_CLAIMS) - replaced]
     violated = [verdict for verdict in (*verdicts[: len(others)], *defaults) if verdict.verdict is Verdict.FAIL]
+    violated = clock_flaws.doubted(violated, widened, outcome.history, outcome.folder)
+    violated.sort(key=lambda verdict: verdict.verdict is not Verdict.FAIL)
     return violated + [verdict for verdict in defaults if verdict.verdict not in (Verdict.PASS, Verdict.FAIL)]
 
 

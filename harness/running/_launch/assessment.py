@@ -49,7 +49,7 @@ def assess(
     notes += [caveat] if simulated and (caveat := simulated.caveat()) else []
     if flaws := folder.clock_flaws():
         notes.append(f"the cluster could not imitate a wrong clock completely: {'; '.join(flaws)}")
-        claims = clock_flaws.doubted(claims, experiment, history, folder.logs, since_ns=min(flaws.values()))
+        claims = clock_flaws.doubted(claims, experiment, history, folder)
     counts: Mapping[str, Any] = {}
     with explaining("the run has no statistics", notes.append):
         counts = plugins.load("checkers", "stats")().check(history, budget=experiment.budget).stats

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 from itertools import takewhile
-from pathlib import Path
 
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.history import History
@@ -14,17 +13,21 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running._launch import default_claims
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
+from splitbrain.harness.running.run_directory import RunFolder
 
 
 def doubted(
-    claims: Sequence[ClaimVerdict], experiment: Experiment, history: History, logs: Path, *, since_ns: int
+    claims: Sequence[ClaimVerdict], experiment: Experiment, history: History, folder: RunFolder
 ) -> list[ClaimVerdict]:
-    """Keeps only the violations that the events before the first flaw, at `since_ns`, prove by themselves."""
-    if not any(map(_is_violated, claims)):
+    """Keeps only the violations that the events before the run's first flaw prove by themselves."""
+    flaws = folder.clock_flaws()
+    if not flaws or not any(map(_is_violated, claims)):
         return list(claims)
+    since_ns = min(flaws.values())
     times = history.column("time")
     before = history.select(takewhile(lambda row: times[row] < since_ns, range(len(history))))
-    early = {claim.id: claim for claim in default_claims.judge(experiment, before, logs)[0]} if len(before) else {}
+    judged = default_claims.judge(experiment, before, folder.logs)[0] if len(before) else []
+    early = {claim.id: claim for claim in judged}
     return [_doubted(claim, early.get(claim.id)) if _is_violated(claim) else claim for claim in claims]
 
 
