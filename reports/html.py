@@ -14,12 +14,16 @@ import yaml
 from markupsafe import escape
 
 from splitbrain.harness.contracts.checker import Anomaly
+from splitbrain.harness.contracts.observations import command_requests, commands
+from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.answers import client_answers
 from splitbrain.harness.running._timeline.diagnosis.selection import Diagnosis
+from splitbrain.harness.running._timeline.story.telling import Stories
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.reports import figures, lanes
 from splitbrain.reports._overload import overload_charts
+from splitbrain.reports._sequence import lifelines
 from splitbrain.reports.affected_nodes import whom
 from splitbrain.reports.backdrop import OUTCOME_LOOKS, Backdrop
 from splitbrain.reports.clocks import clock_offsets
@@ -29,7 +33,7 @@ from splitbrain.reports.observed import observed
 from splitbrain.reports.operations import OPS_MAX, Violation, operations
 from splitbrain.reports.page import REPORT, render, write
 from splitbrain.reports.series import Series, series
-from splitbrain.reports.text import clean, count, duration, flatten, number, percent, show
+from splitbrain.reports.text import clean, count, duration, flatten, number, percent, share, show
 
 ANOMALIES_DRAWN_MAX = 8
 FAULTS_MAX = 2000
@@ -87,6 +91,9 @@ def report(run: RunData, *, embed_ops_max: int = OPS_MAX, embed_lines_max: int |
         for _, one in anomalies[len(shown) :]
     ]
     diagnosis = Diagnosis(run.folder, run.history)
+    teller = Stories(run.folder, run.history)
+    stories = {example.id: teller.of(example.anomaly) for _, example in shown}
+    told = (example for claim, example in shown if claim.verdict is Verdict.FAIL and stories[example.id])
     is_undecided = run.verdict in (Verdict.INCONCLUSIVE, Verdict.ERROR)
     return render(
         "report.html.j2",
@@ -101,6 +108,9 @@ def report(run: RunData, *, embed_ops_max: int = OPS_MAX, embed_lines_max: int |
         back=back,
         figures=charts,
         violations=shown,
+        stories=stories,
+        opening=next(told, None),
+        lifelines=lifelines,
         diagrams={example.id: diagram(run, example, back) for _, example in shown},
         facts={example.id: diagnosis.of_violation(example.anomaly, _FACTS_MAX) for _, example in shown},
         run_facts=diagnosis.of_undecided_run(_FACTS_MAX) if is_undecided else [],
@@ -160,13 +170,24 @@ class Tile:
 
 
 def tiles(run: RunData, counted: Series) -> list[Tile]:
-    ok, refused, _, info = counted.total
     families = Counter(fault.family for fault in run.faults if fault.applied)
     applied = sum(families.values())
     held = sum(claim.verdict is Verdict.PASS for claim in run.claims)
-    p50, p99 = (counted.overall.p50, counted.overall.p99) if counted.overall else (None, None)
     return [
         Tile("claims satisfied", f"{held} of {len(run.claims)}"),
+        *(_command_tiles(run, counted) or _operation_tiles(counted)),
+        Tile(
+            "faults applied",
+            f"{applied} of {len(run.faults)}" if run.faults else "none",
+            ", ".join(f"{number} {show(family, 40)}" for family, number in families.most_common()),
+        ),
+    ]
+
+
+def _operation_tiles(counted: Series) -> list[Tile]:
+    ok, refused, _, info = counted.total
+    p50, p99 = (counted.overall.p50, counted.overall.p99) if counted.overall else (None, None)
+    return [
         Tile(
             "operations",
             f"{counted.ops:,}",
@@ -182,11 +203,23 @@ def tiles(run: RunData, counted: Series) -> list[Tile]:
             duration(p50),
             f"p99 {duration(p99)}",
         ),
-        Tile(
-            "faults applied",
-            f"{applied} of {len(run.faults)}" if run.faults else "none",
-            ", ".join(f"{number} {show(family, 40)}" for family, number in families.most_common()),
-        ),
+    ]
+
+
+def _command_tiles(run: RunData, counted: Series) -> list[Tile]:
+    """Counts the requests of a run whose only operations are test commands. Returns nothing for any other run."""
+    executed = list(commands(run.history))
+    if not executed or counted.ops > sum((invoked.process or 0) >= 0 for invoked, _ in executed):
+        return []
+    succeeded = sum(end is not None and end.type is Type.OK for _, end in executed)
+    tests = Tile("test commands", f"{len(executed):,}", f"{succeeded:,} succeeded")
+    if not (periods := command_requests(run.history)):
+        return [Tile("requests", "–", "not counted in this run"), Tile("not served", "–"), tests]
+    sent, served = (sum(period[column] for period in periods) for column in (1, 2))
+    return [
+        Tile("requests", f"{sent:,}", f"{share(served, sent)} served"),
+        Tile("not served", f"{max(sent - served, 0):,}", "failed or unanswered"),
+        tests,
     ]
 
 

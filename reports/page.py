@@ -104,7 +104,7 @@ FILE = Shell()
 """The style sheets and scripts of a standalone page, which makes no network requests."""
 
 REPORT = Shell(
-    styles=(*STYLES, "timeline.css", "events.css"),
+    styles=(*STYLES, "timeline.css", "events.css", "story.css"),
     scripts=(SCRIPT, *(f"timeline/{noun}.js" for noun in _TIMELINE), *(f"events/{noun}.js" for noun in _EVENTS)),
 )
 """The style sheets and scripts of a run's report, including those of the timeline."""

@@ -45,6 +45,7 @@ def require_run(path: Path, given: dict[str, Any]) -> None:
 
 def check_run(path: Path, as_json: bool) -> int:
     """Rechecks the claims in a saved run's plan, and returns the exit code."""
+    from splitbrain.harness.cli._stories import show_story
     from splitbrain.harness.running._launch.run import conclude  # slow to import, and needed only for runs
 
     folder = RunFolder.find(path)
@@ -53,6 +54,7 @@ def check_run(path: Path, as_json: bool) -> int:
         echo(json.dumps(outcome.to_json()))
     else:
         show.outcome(outcome)
+        show_story(outcome)
     return outcome.verdict.exit_code
 
 

@@ -123,6 +123,7 @@ def _import(file: Path, runs_root: Path) -> RunFolder:
 
 def _replay(folder: RunFolder, runs_root: Path, message_log: Path, as_json: bool) -> int:
     from splitbrain.harness.cli import show
+    from splitbrain.harness.cli._stories import show_story
     from splitbrain.harness.cli.live import Live, replay_for_messages
     from splitbrain.harness.contracts.history import History
     from splitbrain.harness.contracts.verdict import Verdict
@@ -153,6 +154,8 @@ def _replay(folder: RunFolder, runs_root: Path, message_log: Path, as_json: bool
         for line in difference.lines() if difference and simulated else ():
             echo(f"  {line}")
     replay_for_messages(outcome)
+    if not as_json:
+        show_story(outcome)
     return verdict.exit_code
 
 

@@ -45,6 +45,7 @@ def command(target: str | None, plan_file: Path | None, runs_root: Path, as_json
     """
     from splitbrain.harness.cli import show
     from splitbrain.harness.cli._options.plan_from_options import plan_from
+    from splitbrain.harness.cli._stories import show_story
     from splitbrain.harness.cli.live import Live, replay_for_messages
     from splitbrain.harness.running import advice
     from splitbrain.harness.running._launch.run import decide
@@ -62,4 +63,6 @@ def command(target: str | None, plan_file: Path | None, runs_root: Path, as_json
         if stopped := outcome.stats.get("stopped"):
             echo(f"  the load was stopped after {stopped['event']:,} events: {stopped['claim']} was violated")
     replay_for_messages(outcome)
+    if not as_json:
+        show_story(outcome)
     return outcome.verdict.exit_code

@@ -16,7 +16,7 @@ from rich.table import Table
 from splitbrain.harness.cli.output import saving
 from splitbrain.harness.contracts._draws import requests
 from splitbrain.harness.contracts.foreign_text import printable
-from splitbrain.harness.contracts.observations import NO_CRASH, Property
+from splitbrain.harness.contracts.observations import NO_CRASH, Property, command_requests
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._failures.crashes import crashes
 from splitbrain.harness.judging.witness import quoted_log
@@ -121,10 +121,18 @@ def _outcome(result: Outcome) -> None:
         out.print(f"  [bold yellow]crash:[/] {plain(crash)}")
     stats = result.stats
     if "ops" in stats:
-        out.print(f"  {stats['ops']} ops: {counts(stats)}; {stats.get('wall_s', 0):.1f} s of real time")
+        out.print(f"  {_load(result)}; {stats.get('wall_s', 0):.1f} s of real time")
     for note in result.notes:
         out.print(f"  [bold yellow]note:[/] {plain(note)}")
     out.print(f"  {plain(result.folder.report if result.folder.report.exists() else result.folder.path)}", style="dim")
+
+
+def _load(result: Outcome) -> str:
+    """Counts the requests of the test commands if they are the load, and otherwise the operations."""
+    if result.history and not result.experiment.load.has_clients and (periods := command_requests(result.history)):
+        sent, served = (sum(period[column] for period in periods) for column in (1, 2))
+        return f"{served} of {sent} requests served"
+    return f"{result.stats['ops']} ops: {counts(result.stats)}"
 
 
 def _facts(result: Outcome) -> dict[str, list[str]]:

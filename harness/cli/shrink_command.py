@@ -71,6 +71,7 @@ def command(
     from splitbrain.harness.batch._shrink.tries import SHRUNK, first_failing, keep_shrunk
     from splitbrain.harness.cli import show
     from splitbrain.harness.cli._linux.stored_runs import announce_needs
+    from splitbrain.harness.cli._stories import show_story
     from splitbrain.harness.cli.live import replay_for_messages
     from splitbrain.harness.cli.shrink_progress import ShrinkProgress
     from splitbrain.harness.contracts.errors import HarnessError, UsageError
@@ -122,6 +123,8 @@ def command(
             first = show.bare(errors[0].partition("\n")[0])
             echo(f"  {len(errors)} of the tries ended with an error, so a smaller run may exist; the first: {first}")
     replay_for_messages(outcome)
+    if not as_json:
+        show_story(outcome)
     return outcome.verdict.exit_code
 
 

@@ -29,6 +29,7 @@ from splitbrain.harness.judging._pass_rule.tally import RunResult, result_of
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.judging.witness import witness
 from splitbrain.harness.running._launch.run import Launch, Outcome, explain, launch, needs_replay
+from splitbrain.harness.running._timeline.story.telling import Stories
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan
 
@@ -214,6 +215,7 @@ def run_and_judge(
         unexpected = [Judged("", False, Verdict.FAIL, "", others)] if others else []
         if not is_abandoned and keeping.wants(outcome, [*judged, *unexpected]):
             outcome = _saved(run, outcome, replays=study is None)
+            judged = _with_stories(judged, outcome)
     return JudgedRun(
         seed=plan.seed,
         judged=judged,
@@ -269,6 +271,23 @@ def _saved(run: Launch, outcome: Outcome, *, replays: bool) -> Outcome:
     if replays:
         explain(outcome)
     return outcome
+
+
+def _with_stories(judged: tuple[Judged, ...], outcome: Outcome) -> tuple[Judged, ...]:
+    """Adds its story to the witness of each violation. Only a run that was saved and replayed has stories."""
+    if outcome.history is None:
+        return judged
+    stories = Stories(outcome.folder, outcome.history)
+    anomalies = {anomaly.message: anomaly for claim in outcome.claims for anomaly in claim.anomalies[:ANOMALIES_MAX]}
+
+    def told(violation: Violation) -> Violation:
+        lines = list(violation.witness)
+        if anomaly := anomalies.get(violation.message):
+            with explaining("the exchanges cannot be listed", lines.append):
+                lines += stories.lines(anomaly)
+        return replace(violation, witness=tuple(lines))
+
+    return tuple(replace(claim, sightings=tuple(map(told, claim.sightings))) for claim in judged)
 
 
 def _judged(claim: ClaimVerdict, negated: bool, outcome: Outcome) -> Judged:

@@ -13,15 +13,18 @@ from splitbrain.harness.batch.campaign._recording.record import FOLDER
 from splitbrain.harness.cli.output import saving
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.checker import Anomaly
+from splitbrain.harness.contracts.errors import SplitbrainError
+from splitbrain.harness.contracts.history import History
 from splitbrain.harness.judging.witness import quoted_log
+from splitbrain.harness.running._timeline.story.telling import Stories
 from splitbrain.harness.running.run_directory import RunFolder
 
 FILE = "campaign.html"
 
 
 def with_page(found: Mapping[str, Any], runs_root: Path) -> dict[str, Any]:
-    """Writes the page beside the record. Returns the answer with `page`, and with the `evidence` of each failure."""
-    failures = [failure | {"evidence": _evidence(failure, runs_root)} for failure in found["failures"]]
+    """Writes the page beside the record. Returns the answer with `page`, and each failure's `evidence` and `story`."""
+    failures = [failure | _evidence(failure, runs_root) for failure in found["failures"]]
     answer = {**found, "failures": failures, "page": None}
     with saving():
         write = plugins.load("outputs", "campaign")
@@ -29,14 +32,17 @@ def with_page(found: Mapping[str, Any], runs_root: Path) -> dict[str, Any]:
     return answer
 
 
-def _evidence(failure: Mapping[str, Any], runs_root: Path) -> list[str]:
-    """Returns the lines that the smallest run quotes for a failure. The run may have been deleted since."""
+def _evidence(failure: Mapping[str, Any], runs_root: Path) -> dict[str, list[str]]:
+    """Returns the lines that the smallest run quotes for a failure, and its story. The run may have been deleted."""
     identity = Identity.of(failure["anomaly"], failure["subject"], failure["cause"])
     folder = RunFolder(runs_root / failure["run"])
-    with suppress(OSError, ValueError, LookupError, TypeError, AttributeError):
+    found: dict[str, list[str]] = {"evidence": [], "story": []}
+    with suppress(SplitbrainError, OSError, ValueError, LookupError, TypeError, AttributeError):
         if failure["run"] and folder.path.resolve().is_relative_to(runs_root.resolve()):
             claims = {claim["id"]: claim for claim in json.loads(folder.verdict.read_bytes())["claims"]}
             stored = claims[failure["claim"]]["anomalies"]
             anomalies = [Anomaly(raw["type"], raw["message"], details=raw["details"]) for raw in stored]
-            return next((quoted_log(anomaly) for anomaly in anomalies if identity.matches(anomaly)), [])
-    return []
+            if anomaly := next(filter(identity.matches, anomalies), None):
+                found["evidence"] = quoted_log(anomaly)
+                found["story"] = Stories(folder, History.read(folder.history)).lines(anomaly)
+    return found

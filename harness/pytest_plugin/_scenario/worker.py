@@ -43,6 +43,7 @@ def execute(fields: Mapping[str, Any], runs_root: Path | None, keeps_all: bool) 
     # The user's session imports this module for `Executed`, and needs none of these.
     from splitbrain.harness.contracts.cluster import SupervisedCluster
     from splitbrain.harness.running._launch.run import explain, launch
+    from splitbrain.harness.running._timeline.story.telling import first_story
     from splitbrain.harness.running.planning._resolving.experiment import resolve
     from splitbrain.harness.running.planning.plan import Plan
 
@@ -62,6 +63,7 @@ def execute(fields: Mapping[str, Any], runs_root: Path | None, keeps_all: bool) 
         ]
         if result.get("ending") == Ending.UNDECIDED and outcome.verdict is Verdict.INCONCLUSIVE:
             lines = [f"inconclusive: {result['text']}"]
+        lines += first_story(folder, outcome.history, outcome.claims)
         lines += [f"error: {outcome.problem}"] if outcome.problem else []
         lines += [f"note: {note}" for note in outcome.notes]
         lines += filter(None, [result.get("details"), _last_stack(folder.logs)])

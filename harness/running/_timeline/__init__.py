@@ -7,6 +7,8 @@ log_lines.py        log lines, and the starts and exits of programs
 search.py           the search syntax, and the recognition of errors
 packets.py          reads the traffic of a replay, and masks its secrets
 exchanges.py        pairs requests with replies, and stores them
+unframing/          what a message says, without the framing of its protocol
 pcapng.py           writes the traffic as a capture
 diagnosis/          lost data and long waits, in sentences
+story/              the few exchanges that concern the ID in a failure
 """

@@ -16,6 +16,8 @@ EXCHANGE = "exchange"
 LOG = "log"
 KINDS = (VIOLATION, PHASE, FAULT, PROGRAM, ASSERTION, OPERATION, EXCHANGE, LOG, "wait")
 
+_TEXT_FIELDS = ("kind", "node", "source", "text", "peer", "reply", "outcome", "plain_text", "plain_reply")
+
 _INTEGER = re.compile(rb"\x00\x00\x00(?:\x02([\x00-\x1f].)|\x04(\x00...)|\x08(\x00{5}...))", re.DOTALL)
 _LINE_BREAKS = re.compile(r"(?:\r?\n)+(?![\x00-\x08])")
 _BINARY = re.compile(r"[\x00-\x1f\x7f-\x9f\ufffd]+↵?")
@@ -27,6 +29,8 @@ class Entry(NamedTuple):
     `time_ns` counts from the start of the load, and is None for a log line whose time is unknown. `source` is the name
     of a log, the ID of a fault or claim, the process of an operation, or the port and number of a connection. An
     exchange goes from `node` to `peer`. `is_error` marks a failed operation or exchange, or an abnormal exit.
+    `plain_text` and `plain_reply` are those of an exchange without the framing of its protocol. `arrived_ns` and
+    `answered_ns` are the times at which its request and its reply arrived, if they did.
     """
 
     time_ns: int | None
@@ -38,12 +42,17 @@ class Entry(NamedTuple):
     reply: str = ""
     outcome: str = ""
     is_error: bool = False
+    plain_text: str = ""
+    plain_reply: str = ""
+    arrived_ns: int | None = None
+    answered_ns: int | None = None
 
     @classmethod
     def of(cls, raw: Mapping[str, Any]) -> Entry:
         """Parses the result of `to_json`. Raises KeyError, TypeError or ValueError if it is malformed."""
-        kind, node, source, text, peer, reply, outcome = (str(raw.get(name, "")) for name in cls._fields[1:-1])
-        return cls(int(raw["time_ns"]), kind, node, source, text, peer, reply, outcome, bool(raw.get("is_error")))
+        fields: dict[str, Any] = {name: str(raw.get(name, "")) for name in _TEXT_FIELDS}
+        fields |= {name: int(raw[name]) for name in ("arrived_ns", "answered_ns") if name in raw}
+        return cls(time_ns=int(raw["time_ns"]), is_error=bool(raw.get("is_error")), **fields)
 
     def to_json(self) -> dict[str, Any]:
         """Returns the entry without its empty optional fields."""

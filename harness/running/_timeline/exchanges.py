@@ -1,6 +1,6 @@
 """Pairs requests with their replies, and stores them in exchanges.jsonl.
 
-No protocol is interpreted. A request is what the caller writes without a pause, and its reply is what the callee writes
+Pairing knows no protocol. A request is what the caller writes without a pause, and its reply is what the callee writes
 next. In a protocol that pipelines requests, a reply may therefore belong to an earlier request.
 
 The first line of the file is `{"format": 1, "notes": [...]}`. Each further line is an `Entry`.
@@ -9,12 +9,14 @@ The first line of the file is `{"format": 1, "notes": [...]}`. Each further line
 from __future__ import annotations
 
 import json
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import TYPE_CHECKING
 
 from splitbrain.harness.running._timeline.entries import EXCHANGE, Entry, duration, printable_text, seconds
+from splitbrain.harness.running._timeline.unframing.reader import Reader
 from splitbrain.harness.running.run_directory import RunFolder
 
 if TYPE_CHECKING:
@@ -87,6 +89,7 @@ def _paired(packets: Sequence[Packet], end_ns: int) -> Iterator[Entry]:
                 current.ending = packet
         elif packet.fate == "forged" and packet.kind == "reset" and packet.side == 1:
             found.append(_Exchange([packet]))
+    readers: defaultdict[Connection, Reader] = defaultdict(Reader)
     for one in found:
         first = one.request[0]
         outcome, is_error = _outcome(one, end_ns)
@@ -96,7 +99,23 @@ def _paired(packets: Sequence[Packet], end_ns: int) -> Iterator[Entry]:
         port = first.connection.addresses[1].rpartition(":")[2]
         source = "" if port == "0" else f"port {port} #{first.connection.number}"
         text = {"open": "(connect)", "reset": "(idle)"}.get(first.kind) or _text(one.request)
-        yield Entry(first.sent_ns, EXCHANGE, node, source, text, peer, _text(one.reply), outcome, is_error)
+        entry = Entry(first.sent_ns, EXCHANGE, node, source, text, peer, _text(one.reply), outcome, is_error)
+        plain_text, plain_reply = readers[first.connection].read(_data(one.request), _data(one.reply))
+        yield entry._replace(
+            plain_text=plain_text,
+            plain_reply=plain_reply,
+            arrived_ns=_arrival_ns(one.request),
+            answered_ns=_arrival_ns(one.reply),
+        )
+
+
+def _data(packets: Sequence[Packet]) -> bytes:
+    """Returns the start of a message. Its masks have the lengths of their secrets, so its framing is intact."""
+    return b"".join(packet.data for packet in packets)[:TEXT_BYTES_MAX]
+
+
+def _arrival_ns(packets: Sequence[Packet]) -> int | None:
+    return packets[-1].arrived_ns if packets and not packets[-1].is_refused else None
 
 
 def _took_ns(one: _Exchange) -> int:

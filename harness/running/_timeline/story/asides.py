@@ -1,0 +1,62 @@
+"""The steps of a story that are not calls: faults of whole nodes or links, and logged errors."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+
+from splitbrain.harness.contracts.faults import Effect, FaultSpan
+from splitbrain.harness.running._timeline.affected_nodes import affected
+from splitbrain.harness.running._timeline.entries import LOG, Entry, seconds
+from splitbrain.harness.running._timeline.history_entries import fault_words
+from splitbrain.harness.running._timeline.search import looks_like_error, shape
+from splitbrain.harness.running._timeline.story.steps import Step, shortened
+
+_FAULTS_MAX = 2
+_CHARS_MAX = 130
+
+_LASTING_TIMES_MIN, _LASTING_GAP_NS = 5, 5_000_000_000
+"""An error has lasted if it was logged this often, and at most this long before the failure."""
+
+_REACH_NS = 2_000_000_000
+"""A fault is shown if a step on one of its nodes is at most this far from it."""
+
+
+def lasting_error(lines: Iterable[Entry], since_ns: int, moment_ns: int) -> Iterator[Step]:
+    """Yields the most frequent error that began after `since_ns`, and that a node kept logging until the failure."""
+    groups: defaultdict[tuple[str, bytes], list[Step]] = defaultdict(list)
+    for line in lines:
+        if line.kind == LOG and line.time_ns is not None and line.time_ns <= moment_ns and looks_like_error(line):
+            groups[line.node, shape(line.text)].append(Step(line.time_ns, line.node, text=line.text))
+    lasting = [
+        group
+        for group in groups.values()
+        if since_ns <= group[0].time_ns < moment_ns - _LASTING_GAP_NS <= group[-1].time_ns
+    ]
+    group = max(lasting, key=len, default=[])
+    if len(group) >= _LASTING_TIMES_MIN:
+        first = group[0]
+        text = f"logs: {shortened(first.text, _CHARS_MAX)}"
+        repeat = f"{len(group):,} times, until {seconds(group[-1].time_ns)}"
+        yield Step(first.time_ns, first.node, text=text, repeat=repeat)
+
+
+def nearest_faults(faults: Iterable[FaultSpan], steps: Sequence[Step]) -> Iterator[Step]:
+    """Yields the faults that are nearest to the steps on their nodes, above all to steps with trouble."""
+    near = [(distance, fault) for fault in faults if (distance := _distance(fault, steps)) is not None]
+    for _, fault in sorted(near, key=lambda pair: pair[0])[:_FAULTS_MAX]:
+        words = fault_words(fault.resolved, fault.nodes, fault.family, fault.description.action)
+        undo = f"; {fault.description.undo} at {seconds(fault.end_ns)}" if fault.description.undo else ""
+        yield Step(fault.start_ns, trouble=f"{fault.id}: {shortened(words, _CHARS_MAX)}{undo}")
+
+
+def _distance(fault: FaultSpan, steps: Iterable[Step]) -> tuple[bool, int] | None:
+    if "request" in fault.resolved and not fault.has(Effect.RESTARTS):  # it affects only the call that it hits
+        return None
+    nodes = set(affected(fault.resolved, fault.nodes))
+    distances = [
+        (not step.trouble, max(fault.start_ns - step.time_ns, step.time_ns - fault.end_ns, 0))
+        for step in steps
+        if nodes & {step.node, step.peer}
+    ]
+    return min((distance for distance in distances if distance[1] <= _REACH_NS), default=None)

@@ -1,0 +1,111 @@
+"""The exchanges of a run as a story needs them: without framing, and with the faults that hit them."""
+
+from __future__ import annotations
+
+import re
+from bisect import bisect_left, bisect_right
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from operator import attrgetter
+
+from splitbrain.harness.contracts.dependencies import CLIENTS
+from splitbrain.harness.contracts.faults import Effect, FaultSpan
+from splitbrain.harness.judging._failures.log_text import generalized
+from splitbrain.harness.running._timeline.entries import Entry
+from splitbrain.harness.running._timeline.packets import CLIENT
+from splitbrain.harness.running._timeline.story.clues import stem, values_in, words_in
+from splitbrain.harness.running._timeline.unframing.reader import words_of
+
+LATE_NS = 100_000_000
+"""The delay from which the arrival of a message is an event of its own."""
+
+_HIT_NS = 1_000_000_000
+"""The longest time from the start of a request to the record of the fault that hit it."""
+
+_TABLE = re.compile(r'\b(?:FROM|INTO|UPDATE) ["`]?(\w+)', re.IGNORECASE)
+_RESOURCE = re.compile(r"^\w+ (?:/api)?(?:/v\d+)?\W*([A-Za-z_]+)")
+_ERROR = re.compile(r"5\d\d [A-Z]|ERR")
+_TIME = attrgetter("time_ns")
+
+
+@dataclass(eq=False)
+class Call:
+    """An exchange. `hit` is the fault that was aimed at it."""
+
+    time_ns: int
+    entry: Entry
+    text: str
+    reply: str
+    hit: FaultSpan | None = None
+
+    @cached_property
+    def values(self) -> frozenset[str]:
+        return values_in(f"{self.text} {self.reply}") - {self.entry.node, self.entry.peer}
+
+    @cached_property
+    def words(self) -> frozenset[str]:
+        return words_in(f"{self.text} {self.reply}")
+
+    @cached_property
+    def request(self) -> tuple[str, str]:
+        """A key that is equal for a request and its repeats, even those to another replica."""
+        return self.entry.peer.rstrip("0123456789"), self.text
+
+    @cached_property
+    def kind(self) -> tuple[str, str]:
+        """A key that is equal for requests that differ only in their values."""
+        return self.request[0], generalized(self.text[:120])
+
+    @cached_property
+    def subject(self) -> str:
+        """The table, resource or kind of key that the request addresses."""
+        found = _TABLE.search(self.text) or _RESOURCE.match(self.text)
+        return stem(found[1]) if found else ""
+
+    @property
+    def is_late(self) -> bool:
+        return (self.entry.arrived_ns or 0) - self.time_ns > LATE_NS
+
+    @property
+    def is_stalled(self) -> bool:
+        return self.hit is not None and self.hit.has(Effect.PAUSES)
+
+    @cached_property
+    def is_disturbed(self) -> bool:
+        return bool(self.hit or self.entry.is_error or self.is_late or _ERROR.match(self.reply))
+
+    @property
+    def end_ns(self) -> int:
+        """The time of the call's last effect."""
+        resumed_ns = self.hit.end_ns if self.hit and self.is_stalled else 0
+        return max(self.time_ns, self.entry.arrived_ns or 0, self.entry.answered_ns or 0, resumed_ns)
+
+
+def calls_of(entries: Iterable[Entry], faults: Iterable[FaultSpan]) -> list[Call]:
+    """Returns the calls since the start of the load, in order. Older runs have no plain texts."""
+    calls = [
+        Call(one.time_ns, one, one.plain_text or words_of(one.text), one.plain_reply or words_of(one.reply))
+        for one in entries
+        if one.time_ns is not None and one.time_ns >= 0
+    ]
+    calls.sort(key=_TIME)
+    for fault in faults:
+        if call := _hit_by(fault, calls):
+            call.hit = fault
+    return calls
+
+
+def between(calls: Sequence[Call], start_ns: int, end_ns: int) -> Sequence[Call]:
+    return calls[bisect_left(calls, start_ns, key=_TIME) : bisect_right(calls, end_ns, key=_TIME)]
+
+
+def _hit_by(fault: FaultSpan, calls: Sequence[Call]) -> Call | None:
+    """Returns the call that a fault was aimed at. Only a sweep records the time of the request."""
+    if "request" not in fault.resolved:
+        return None
+    at_ns = round(fault.draw["at_s"] * 1e9) if "at_s" in fault.draw else fault.injected_at_ns
+    caller, callee = fault.resolved.get("caller"), fault.resolved.get("callee")
+    link = CLIENT if caller == CLIENTS else caller, callee
+    near = between(calls, at_ns - _HIT_NS, at_ns + 1)
+    return next((call for call in reversed(near) if (call.entry.node, call.entry.peer) == link), None)

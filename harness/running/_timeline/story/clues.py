@@ -1,0 +1,79 @@
+"""Reads the IDs, the other values and the words in the failure of a test command, a scenario or an assertion."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from splitbrain.harness.contracts.checker import Anomaly
+from splitbrain.harness.judging._failures.causes import failed_checks
+
+_CHARS_MAX = 1000
+_IDS_MAX = 4
+_SERIAL_DIGITS_MAX = 5
+
+_TOKEN = re.compile(r"\w+(?:-\w+|(?<=\d)[.:]\d\w*)*")
+_MEASURE = re.compile(r"\d+[.:]\d|\d+ ?(?:m?s|seconds|times|bytes)\b|\d{4}-\d\d-\d\d")
+_NOUN = re.compile(r"([A-Za-z_]+)['\"]?[ :=#/]{1,2}$")
+_WORD = re.compile(r"[a-z]{3,}")
+_FILLERS = frozenset({"the", "and", "are", "not", "for", "but", "from", "with", "failed", "assert", "error"})
+
+
+@dataclass(frozen=True, slots=True)
+class Clue:
+    """A possible ID, with the other `values` and the `words` of its failure.
+
+    A number in a sentence counts as an ID only where the traffic calls it by the same `noun`, as in "order 17".
+    """
+
+    id: str
+    noun: str
+    values: frozenset[str]
+    words: frozenset[str]
+
+    @property
+    def is_serial(self) -> bool:
+        """Whether the ID is a small number, which may also be a quantity or the ID of something else."""
+        return self.id.isdecimal() and len(self.id) <= _SERIAL_DIGITS_MAX
+
+
+def clues_of(anomaly: Anomaly) -> list[Clue]:
+    """Returns the possible IDs, the most likely first. Other kinds of anomaly are proven by operations instead."""
+    details = anomaly.details
+    if "command" in details:
+        lines = [anomaly.message.partition(" s: ")[2], *failed_checks(map(str, details.get("log") or ()))]
+    elif "message" in details:
+        lines = [f"{details['message']} {details.get('details', '')}"]
+    else:
+        return []
+    return [clue for line in dict.fromkeys(lines) for clue in _clues_in(line[:_CHARS_MAX])][:_IDS_MAX]
+
+
+def _clues_in(line: str) -> Iterator[Clue]:
+    for token in _TOKEN.finditer(line):
+        before, after = line[: token.start()], line[token.end() :]
+        is_quoted = before.endswith(("'", '"')) and after.startswith(before[-1]) and after[1:2] != ":"
+        if not (is_quoted or values_in(token[0])) or _MEASURE.match(line, token.start()):
+            continue
+        record = re.split(r"[)}]", after)[0]  # the rest of a list concerns other things
+        values = frozenset(value for value in values_in(record) if len(value) > 2 and value != token[0])
+        clue = Clue(token[0], "", values, words_in(line) - _FILLERS)
+        if not clue.is_serial or is_quoted or before.endswith(("[", "(", "{")):
+            yield clue
+        elif noun := _NOUN.search(before):
+            yield Clue(clue.id, stem(noun[1]), values, clue.words)
+
+
+def values_in(text: str) -> frozenset[str]:
+    """Returns the tokens that contain a digit."""
+    return frozenset(token for token in _TOKEN.findall(text) if not token.isalpha() and any(map(str.isdigit, token)))
+
+
+def words_in(text: str) -> frozenset[str]:
+    return frozenset(map(stem, _WORD.findall(text.lower())))
+
+
+def stem(name: str) -> str:
+    """Returns `order` for `orders`, `order_id` and `orderId`. Returns nothing for `id`."""
+    return re.sub(r"(?:^id|^ID|_id|Id|ID)s?$", "", name).lower().removesuffix("s")

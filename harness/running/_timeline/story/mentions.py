@@ -1,0 +1,73 @@
+"""Finds the calls that mention an ID.
+
+The number 17 may be an order, a customer and a quantity in one run. Each occurrence therefore gets a *meaning*, from
+the name of its field or else from the subject of its call. The meaning that fits the failure best is kept.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
+
+from splitbrain.harness.running._timeline.story.calls import Call
+from splitbrain.harness.running._timeline.story.clues import Clue, stem, values_in
+
+_CONSTANT_SHARE, _CONSTANT_CALLS_MIN = 0.8, 5
+"""A number that nearly all calls of a kind contain is a constant, as in `LIMIT 100`."""
+
+_FIELD = re.compile(r"""([A-Za-z_]+)["'`]? ?[-=:/ ] ?["']?$""")
+_COLUMNS = re.compile(r"\(([^()]*)\) VALUES \(([^()]*)$", re.IGNORECASE)
+
+
+def mentions(calls: Sequence[Call], clue: Clue) -> list[Call]:
+    """Returns the calls that mention the ID of a clue, in order."""
+    pattern = re.compile(rf"(?<!\w)(?<!\d[-.:]){re.escape(clue.id)}(?!\w|[-.:]\d)")
+    found = [call for call in calls if _contains(call, clue.id, pattern)]
+    if not (clue.is_serial and found):
+        return found
+    found = _without_constants(found, calls)
+    by_meaning: defaultdict[str, list[Call]] = defaultdict(list)
+    for call in found:
+        for meaning in dict.fromkeys(_meanings(call, pattern)):
+            by_meaning[meaning].append(call)
+    best = clue.noun or max(by_meaning, key=lambda meaning: _fit(meaning, by_meaning[meaning], clue), default="")
+    meant = set(by_meaning[best])
+    return [call for call in found if call in meant or call.values & clue.values] if meant else []
+
+
+def _contains(call: Call, id: str, pattern: re.Pattern[str]) -> bool:
+    return any(id in text and pattern.search(text) for text in (call.text, call.reply))
+
+
+def _without_constants(found: Sequence[Call], calls: Sequence[Call]) -> list[Call]:
+    having, total = Counter(call.kind for call in found), Counter(call.kind for call in calls)
+    return [call for call in found if having[call.kind] < max(_CONSTANT_CALLS_MIN, _CONSTANT_SHARE * total[call.kind])]
+
+
+def _meanings(call: Call, pattern: re.Pattern[str]) -> Iterator[str]:
+    for text in (call.text, call.reply):
+        for occurrence in pattern.finditer(text):
+            is_node = text.endswith((call.entry.node, call.entry.peer), 0, occurrence.end())
+            if not is_node and (name := _field_after(text[: occurrence.start()])):
+                yield stem(name) or call.subject
+
+
+def _field_after(text: str) -> str:
+    """Returns the name of the field whose value follows a text."""
+    if listed := _COLUMNS.search(text):
+        columns, position = listed[1].split(","), listed[2].count(",")
+        return columns[position].strip(' "`') if position < len(columns) else ""
+    field = _FIELD.search(text[-60:])
+    return field[1] if field else ""
+
+
+def _fit(meaning: str, calls: Sequence[Call], clue: Clue) -> tuple[bool, int, int]:
+    """Rates a meaning: first by whether the failure names it, then by what else its calls share with the failure."""
+    signs = (
+        2 * any(call.words & clue.words for call in calls),
+        2 * any(call.values & clue.values for call in calls),
+        any(call.is_disturbed for call in calls),
+        clue.id not in values_in(calls[0].text),  # the system has issued the ID in a reply
+    )
+    return meaning in clue.words, sum(signs), len({call.kind for call in calls})

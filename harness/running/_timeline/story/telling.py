@@ -1,0 +1,129 @@
+"""Puts the story of a failure together from a run directory."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from functools import cached_property
+
+from splitbrain.harness.contracts.checker import Anomaly
+from splitbrain.harness.contracts.faults import FaultSpan, phases, spans
+from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging.judge import ClaimVerdict, violations
+from splitbrain.harness.running._timeline import exchanges
+from splitbrain.harness.running._timeline.entries import Entry, duration, seconds
+from splitbrain.harness.running._timeline.history_entries import moment_ns
+from splitbrain.harness.running._timeline.log_lines import LogLines
+from splitbrain.harness.running._timeline.story.asides import lasting_error, nearest_faults
+from splitbrain.harness.running._timeline.story.calls import LATE_NS, Call, between, calls_of
+from splitbrain.harness.running._timeline.story.clues import Clue, clues_of
+from splitbrain.harness.running._timeline.story.mentions import mentions
+from splitbrain.harness.running._timeline.story.selection import Selection
+from splitbrain.harness.running._timeline.story.steps import Step, Story, shortened
+from splitbrain.harness.running.run_directory import RunFolder
+
+STEPS_MAX = 14
+"""This many steps fit the first screen of a report, and a campaign's summary."""
+
+_TEXT_CHARS_MAX, _REPLY_CHARS_MAX = 120, 50
+_ANOMALIES_MAX = 8
+_LOG_BYTES_MAX = 8 << 20
+
+_HITS = {
+    "lose-request": "the request is lost",
+    "lose-reply": "the reply is lost",
+    "hold-request": "the request is held",
+    "hold-reply": "the reply is held",
+    "stall-thread": "the caller's thread stalls",
+    "kill-caller": "the caller is killed before it has the reply",
+    "kill-callee": "the callee is killed after its reply",
+}
+
+
+class Stories:
+    """The stories of one run. Its files are read only if a failure names an ID."""
+
+    def __init__(self, run: RunFolder | None, history: History) -> None:
+        self._run = run
+        self._history = history
+
+    def of(self, anomaly: Anomaly) -> Story | None:
+        """Returns the story of a failure, or None if no recorded exchange mentions an ID of it."""
+        for clue in clues_of(anomaly):
+            end_ns = moment_ns(self._history, anomaly)
+            calls = self._calls_before(anomaly, end_ns)
+            if found := mentions(calls, clue):
+                return self._story(Selection(calls, found, clue), found, clue, end_ns)
+        return None
+
+    def lines(self, anomaly: Anomaly) -> list[str]:
+        story = self.of(anomaly)
+        return story.lines() if story else []
+
+    @cached_property
+    def _faults(self) -> list[FaultSpan]:
+        return [fault for fault in spans(self._history) if fault.applied]
+
+    @cached_property
+    def _calls(self) -> list[Call]:
+        return calls_of(exchanges.read(self._run)[0], self._faults) if self._run else []
+
+    @cached_property
+    def _log(self) -> list[Entry]:
+        return LogLines(self._run, _LOG_BYTES_MAX).entries if self._run else []
+
+    def _calls_before(self, anomaly: Anomaly, end_ns: int) -> Sequence[Call]:
+        """Leaves out the calls of a final check, which only observes the damage."""
+        calls, final = between(self._calls, 0, end_ns), phases(self._history).get("final")
+        if final is None or "command" not in anomaly.details:
+            return calls
+        return [call for call in calls if call.time_ns < final.time or call.entry.node != anomaly.details.get("node")]
+
+    def _story(self, selection: Selection, found: Sequence[Call], clue: Clue, end_ns: int) -> Story:
+        first_fault_ns = min((fault.injected_at_ns for fault in self._faults), default=0)
+        errors = list(lasting_error(self._log, first_fault_ns, end_ns))
+        calls = selection.ranked(STEPS_MAX)
+        while True:
+            steps = [step for call in calls for step in _steps(call, selection.repeats.get(call), clue.id)]
+            marked = {call.hit.id for call in calls if call.hit}
+            others = (fault for fault in self._faults if fault.id not in marked and fault.start_ns <= end_ns)
+            steps += [*errors, *nearest_faults(others, steps)]
+            if len(steps) <= STEPS_MAX:
+                return Story(clue.id, sorted(steps, key=lambda step: step.time_ns), len(set(found) - set(calls)))
+            calls.pop()
+
+
+def first_story(run: RunFolder, history: History | None, claims: Sequence[ClaimVerdict]) -> list[str]:
+    """Returns the lines of the story with which a run's report opens, if it has one."""
+    if history is None:
+        return []
+    failed = [anomaly for claim, anomaly in violations(claims) if claim.verdict is Verdict.FAIL]
+    return next(filter(None, map(Stories(run, history).lines, failed[:_ANOMALIES_MAX])), [])
+
+
+def _steps(call: Call, repeated: Call | None, id: str) -> Iterator[Step]:
+    """Yields the step of a call, and another for its end if that was delayed."""
+    node, peer, sent = call.entry.node, call.entry.peer, seconds(call.time_ns)
+    text, reply = shortened(call.text, _TEXT_CHARS_MAX, id), shortened(call.reply, _REPLY_CHARS_MAX, id)
+    repeat = f"repeats {seconds(repeated.time_ns)}" if repeated else ""
+    if call.is_late and (arrived_ns := call.entry.arrived_ns):
+        yield Step(call.time_ns, node, peer, text, "", _trouble(call), repeat)
+        yield Step(arrived_ns, node, peer, text, reply, f"the request of {sent} arrives only now")
+        return
+    if not call.is_disturbed and call.end_ns - call.time_ns > LATE_NS:  # a long poll takes effect when it returns
+        yield Step(call.end_ns, node, peer, text, f"{reply} (asked at {sent})", repeat=repeat)
+        return
+    yield Step(call.time_ns, node, peer, text, "" if reply == text else reply, _trouble(call), repeat)
+    if call.is_stalled:
+        resumed_ns = call.end_ns
+        yield Step(resumed_ns, node, trouble=f"the thread resumes after {duration(resumed_ns - call.time_ns)}")
+    elif call.hit and call.end_ns - call.time_ns > LATE_NS:
+        yield Step(call.end_ns, peer, node, reply, trouble=f"the reply to the request of {sent} arrives only now")
+
+
+def _trouble(call: Call) -> str:
+    if call.hit:
+        return f"{call.hit.id}: {_HITS.get(call.hit.resolved.get('behaviour', ''), call.entry.outcome)}"
+    if call.entry.is_error:
+        return call.entry.outcome
+    return "the request is delayed" if call.is_late else ""

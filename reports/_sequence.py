@@ -1,0 +1,31 @@
+"""Lays out the lifelines on which a report draws the steps of a story."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from splitbrain.harness.running._timeline.story.steps import Story
+from splitbrain.reports.text import brief
+
+_NAME_CHARS_MAX = 14
+_CHAR_PX, _GAP_PX = 6, 12
+
+
+@dataclass(frozen=True, slots=True)
+class Lifelines:
+    """The label and the horizontal position of each node, in the order of their first steps."""
+
+    labels: Mapping[str, str]
+    x: Mapping[str, int]
+    width: int
+
+
+def lifelines(story: Story) -> Lifelines:
+    labels = {node: brief(node, _NAME_CHARS_MAX) for step in story.steps for node in (step.node, step.peer) if node}
+    x, width = {}, 0
+    for node, label in labels.items():
+        column = len(label) * _CHAR_PX + _GAP_PX
+        x[node] = width + column // 2
+        width += column
+    return Lifelines(labels, x, width)

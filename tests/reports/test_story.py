@@ -1,0 +1,111 @@
+"""The story of an application's failure: which exchanges it has, and how a report opens with it."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from splitbrain.checkers.exit_codes import ExitCodes
+from splitbrain.harness.contracts.checker import Budget
+from splitbrain.harness.contracts.operation import Type
+from splitbrain.harness.running._timeline import exchanges
+from splitbrain.harness.running._timeline.entries import Entry
+from splitbrain.harness.running._timeline.story.telling import STEPS_MAX, Stories
+from splitbrain.harness.running.run_directory import Epoch, RunFolder
+from splitbrain.reports.data import ClaimRecord, RunData
+from splitbrain.reports.html import report
+from tests.observations import Script
+from tests.reports.markup import parse
+from tests.reports.synthetic import SECOND, failing
+
+
+def call(at_s: float, route: str, text: str, reply: str = "ok", **fields: Any) -> Entry:
+    (node, peer), time_ns = route.split(), round(at_s * SECOND)
+    usual = {"plain_text": text, "plain_reply": reply, "arrived_ns": time_ns + 1000, "answered_ns": time_ns + 2000}
+    return Entry(time_ns, "exchange", node, "", text, peer, reply)._replace(**usual | fields)
+
+
+LOST: dict[str, Any] = {"outcome": "the reply never arrived", "is_error": True, "answered_ns": None}
+BOOKINGS = [
+    call(1, "web db", "INSERT INTO tickets (seat) VALUES (7) RETURNING id", "id=3"),
+    call(2, "web db", "INSERT INTO tickets (seat) VALUES (5) RETURNING id", "id=7"),
+    call(3, "web bank", "POST /pay?ticket=7", **LOST),
+    call(4, "web bank", "POST /pay?ticket=7"),
+    call(5, "web bank", "POST /pay?ticket=77", **LOST),
+    call(6, "web db", "GET guest:ann order-3f2a"),
+]
+
+
+def failed(path: Path, text: str, calls: list[Entry], script: Script | None = None) -> RunData:
+    script = (script or Script()).mark(19, "requests", {"at_ms": [0, 100], "sent": [150, 50], "served": [150, 40]})
+    history = script.command(20, 21, "audit", Type.FAIL, {"status": 1, "text": text, "log": [text]}).history()
+    result = ExitCodes().check(history, budget=Budget())
+    exchanges.write(RunFolder(path), calls, [])
+    claim = ClaimRecord("exit-codes", "exit-codes", result.verdict, anomalies=tuple(result.anomalies))
+    return replace(failing(), history=history, claims=[claim], faults=[], folder=RunFolder(path))
+
+
+def told(run: RunData) -> list[str]:
+    return [" ".join(line.split()) for line in Stories(run.folder, run.history).lines(run.anomalies[0][1])]
+
+
+@pytest.mark.parametrize("text", ["FAILED tickets add up: 1, e.g. [7]", "ticket 7 was paid 2 times", "twice: [7]"])
+def test_the_id_is_told_from_other_things_with_its_number(tmp_path: Path, text: str) -> None:
+    assert told(failed(tmp_path, text, BOOKINGS)) == [
+        "What happened to 7:",
+        "2.000 s web → db INSERT INTO tickets (seat) VALUES (5) RETURNING id ⇒ id=7",
+        "3.000 s web → bank POST /pay?ticket=7 ⇒ ok ✗ the reply never arrived",
+        "4.000 s web → bank POST /pay?ticket=7 ⇒ ok ↻ repeats 3.000 s",
+    ]
+
+
+@pytest.mark.parametrize(("text", "id"), [("lost order-3f2a.", "order-3f2a"), ("no seat for 'ann'", "ann")])
+def test_an_id_need_not_be_a_number(tmp_path: Path, text: str, id: str) -> None:
+    assert told(failed(tmp_path, text, BOOKINGS))[0] == f"What happened to {id}:"
+
+
+@pytest.mark.parametrize("text", ["assert 7 == 3", "no ticket within 7 s", "7 tickets are lost", "lost: [9]", ""])
+def test_a_failure_without_a_known_id_has_no_story(tmp_path: Path, text: str) -> None:
+    assert told(failed(tmp_path, text, BOOKINGS)) == []
+
+
+def test_a_late_request_stands_out_among_many_and_arrives_in_its_turn(tmp_path: Path) -> None:
+    reads = [call(number / 20, "web cache", "GET user:u1") for number in range(300)]
+    writes = [call(1, "web cache", "SET user:u1 old", arrived_ns=9 * SECOND), call(5, "job cache", "DEL user:u1")]
+    title, *lines = told(failed(tmp_path, "u1 is stale", reads + writes))
+    assert len(lines) <= STEPS_MAX and "more in the timeline" in title
+    assert [line for line in lines if "GET" not in line] == [
+        "1.000 s web → cache SET user:u1 old ✗ the request is delayed",
+        "5.000 s job → cache DEL user:u1 ⇒ ok",
+        "9.000 s web → cache SET user:u1 old ⇒ ok ✗ the request of 1.000 s arrives only now",
+    ]
+
+
+def test_a_fault_on_its_nodes_and_an_error_that_lasts_are_steps(tmp_path: Path) -> None:
+    script = Script().fault("kill", 2.5, 3, ["db"]).fault("kill", 2.5, 3, ["mail"]).fault("kill", 15, 16, ["db"])
+    folder = RunFolder(tmp_path)
+    folder.write_epoch(Epoch(0, 0))
+    folder.output.write_text("".join(f"{at_s * SECOND}\tweb\tweb.log\tERROR closed\n" for at_s in range(3, 21)))
+    lines = told(failed(tmp_path, "ticket 7", BOOKINGS, script))
+    [fault] = [line for line in lines if "kill-" in line]
+    assert fault.startswith("2.500 s ✗ kill-1: Kill db")
+    assert "3.000 s web logs: ERROR closed ↻ 18 times, until 20.000 s" in lines
+
+
+def test_an_older_run_has_a_story_too(tmp_path: Path) -> None:
+    stored = Entry(SECOND, "exchange", "web", "", "Q·DELETE order-17·S", "db")
+    assert told(failed(tmp_path, "lost order-17", [stored]))[1] == "1.000 s web → db DELETE order-17"
+
+
+def test_the_report_opens_with_the_story_and_counts_requests(tmp_path: Path) -> None:
+    run = failed(tmp_path, "ticket 7", [*BOOKINGS, call(8, "<b> db", "ticket=7 <img src=x> \x1b[2J")])
+    html = report(run)
+    banner = parse(html).one("section", id="verdict")
+    assert len(banner.all("tr")) == len(told(run))
+    assert "<img src=x>" in banner.text and not banner.all("img")
+    assert "\x1b" not in html + "".join(told(run))
+    assert "200 95.0 % served" in banner.text and "latency" not in banner.text
+    assert "The operations to scale" not in html
