@@ -92,25 +92,19 @@ class Recovery:
         return answered if self.share is None else self._with_share(history, faults, answered, self.share)
 
     def _with_share(self, history: History, faults: Sequence[FaultSpan], answered: Result, share: float) -> Result:
-        """Returns the worse of the results for the first answers and for the share. The latter explains more."""
+        """Judges the share, and combines that result with `answered`, the result for the first answers."""
         answers = client_answers(history).of(self.of) if self.of else client_answers(history)
-        is_down = any(anomaly.details.get("down") for anomaly in answered.anomalies)
         try:
             served = ServedShare(history, answers, faults, share, self.within_s).result()
         except Untested as why:
-            is_excused = isinstance(why, Overloaded) and not is_down and not _is_silent_after_load(history, answers)
-            if answered.verdict is Verdict.FAIL and not is_excused:
+            if _fails_anyway(answered, why, history, answers):
                 return answered
             return Result(Verdict.INCONCLUSIVE, "recovers", (), answered.stats, str(why))
-        stats = {**answered.stats, "share": served.stats}
-        if is_down or (answered.verdict is Verdict.FAIL and served.verdict is not Verdict.FAIL):
-            return replace(answered, stats=stats)
-        if served.verdict is not Verdict.PASS:
-            return replace(served, stats=stats)
-        if answered.verdict is Verdict.INCONCLUSIVE and answers.nodes:
-            return replace(answered, stats=stats)
-        slower_kind = self._slower_kind(stats["worst_s_by_f"], served.stats["worst_s"] + 1)  # that time is rounded
-        return replace(served, stats=stats, why=served.why + slower_kind)
+        result = replace(_decisive(answered, served, answers), stats={**answered.stats, "share": served.stats})
+        if result.verdict is not Verdict.PASS:
+            return result
+        back_s = served.stats["worst_s"] + 1  # that time is rounded
+        return replace(result, why=result.why + self._slower_kind(answered.stats["worst_s_by_f"], back_s))
 
     def _first_answers(self, history: History, faults: Sequence[FaultSpan]) -> Result:
         every = regular_answers(history)
@@ -161,6 +155,26 @@ class Recovery:
         limit = "" if self.within_s is None else f"; required: within {self.within_s:g} s"
         message = f"after {', '.join(heal.stretch.faults)} was healed, node {heal.node} {answered}{limit}"
         return Anomaly(NO_RECOVERY, message, heal.ops, details=heal.to_json())
+
+
+def _decisive(answered: Result, served: Result, answers: Answers) -> Result:
+    """Returns the worse result. Of two that are equally bad, the share explains more, unless a node is down."""
+    if _has_node_down(answered):
+        return answered
+    if not answers.nodes:  # there are no first answers to measure
+        return served
+    return served if served.verdict is Verdict.worst([answered.verdict, served.verdict]) else answered
+
+
+def _fails_anyway(answered: Result, why: Untested, history: History, answers: Answers) -> bool:
+    """Returns whether the first answers refute the claim, although the share could not be tested."""
+    if answered.verdict is not Verdict.FAIL:
+        return False
+    return not isinstance(why, Overloaded) or _has_node_down(answered) or _is_silent_after_load(history, answers)
+
+
+def _has_node_down(answered: Result) -> bool:
+    return any(anomaly.details.get("down") for anomaly in answered.anomalies)
 
 
 def _is_silent_after_load(history: History, answers: Answers) -> bool:

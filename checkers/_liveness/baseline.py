@@ -4,16 +4,13 @@ from __future__ import annotations
 
 from math import sqrt
 
-from splitbrain.harness.judging._overload.service import SECOND_NS, Interval, Service
+from splitbrain.harness.judging._overload.service import LAG_S, SECOND_NS, Interval, Service
 
 _DEVIATIONS = 3.5
 """The standard deviations by which a count must differ to rule out chance. A run compares some dozen windows."""
 
 _STILL_WAITING = 0.9
 """If the load falls while this share of the usual clients still waits, slow answers have lowered it."""
-
-_LAG_S = 2.0
-"""How much later than usual the answers of an interval may come. It is the default timeout of a request."""
 
 
 class Baseline:
@@ -25,7 +22,7 @@ class Baseline:
         self.rate = service.offered(interval) / interval.seconds
         self.served_share = service.served(interval) / service.offered(interval)
         self._share = share
-        self._lag_ns = round((service.waiting(interval) / self.rate + _LAG_S) * SECOND_NS)
+        self._lag_ns = round((service.waiting(interval) / self.rate + LAG_S) * SECOND_NS)
 
     def level(self, later: Interval) -> float:
         """Returns the service in an interval, as a share of that before the fault."""

@@ -25,6 +25,7 @@ class Comeback:
         back_ns: The time from which the share was served until the end, for at least a window.
         outage: An interval after the deadline in which the share was not served.
         doubt: Why the heal is no evidence for a pass, if it is not.
+        is_suspect: Whether the doubt is about an outage, so that other heals cannot make up for it.
     """
 
     faults: Sequence[str]
@@ -32,6 +33,11 @@ class Comeback:
     back_ns: int | None
     outage: Interval | None = None
     doubt: str = ""
+    is_suspect: bool = False
+
+    def suspected(self, doubt: str) -> Comeback:
+        """Returns the result for an outage that prevents a pass, but does not refute the claim."""
+        return Comeback(self.faults, self.after, None, doubt=doubt, is_suspect=True)
 
     @property
     def seconds(self) -> float | None:

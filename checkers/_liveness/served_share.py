@@ -95,23 +95,38 @@ class ServedShare:
         """Judges a heal. Service during a mild fault counts for it, but an outage may be due to that fault."""
         heal = self._judged(stretch)
         quiet_until_ns = next_active_ns(self._faults, stretch.healed_ns)
-        if heal.outage and quiet_until_ns < stretch.end_ns:
-            return self._judged(replace(stretch, end_ns=quiet_until_ns, last=False))
-        return heal
+        if quiet_until_ns >= stretch.end_ns or not (heal.outage or heal.is_suspect):
+            return heal
+        quiet = self._judged(replace(stretch, end_ns=quiet_until_ns, last=False))
+        if quiet.doubt:
+            return quiet.suspected("another fault may have caused the outage that followed: test the faults separately")
+        return quiet
 
     def _judged(self, stretch: Stretch) -> Comeback:
         after = Interval(stretch.healed_ns, stretch.end_ns)
         after = self._service.before_end(after) if stretch.last else self._service.before_fault(after)
-        if self._within_s is not None:
-            return comeback(self._baseline, stretch.faults, after, after.start_ns + round(self._within_s * SECOND_NS))
-        return self._without_limit(stretch, after)
+        if self._within_s is None:
+            heal = self._without_limit(stretch, after)
+        else:
+            heal = comeback(self._baseline, stretch.faults, after, after.start_ns + round(self._within_s * SECOND_NS))
+        if not heal.outage and self._ends_in_silence(stretch, after):
+            silence = Interval(after.end_ns, stretch.end_ns)
+            return heal.suspected(f"requests hung, and no more were sent {silence}: shorten the timeout")
+        return heal
+
+    def _ends_in_silence(self, stretch: Stretch, after: Interval) -> bool:
+        """Returns whether the load may have ended early, because all clients were waiting."""
+        is_early = stretch.last and stretch.end_ns - after.end_ns >= window_ns(self._baseline)
+        return is_early and self._service.ends_in_hang(after)
 
     def _without_limit(self, stretch: Stretch, after: Interval) -> Comeback:
         """Judges the last third of the time. Only an outage that outlasts the load, and is not ending, is a failure."""
         deadline_ns = max(after.parts(3)[-1].start_ns, after.start_ns + window_ns(self._baseline))
         heal = comeback(self._baseline, stretch.faults, after, deadline_ns)
         if heal.outage and (not stretch.last or self._is_ending(heal, heal.outage)):
-            return replace(heal, outage=None, back_ns=None, doubt="the system was still recovering: raise --time")
+            return heal.suspected(
+                f"the system was still recovering: raise {'--time' if stretch.last else '--interval'}"
+            )
         return heal
 
     def _is_ending(self, heal: Comeback, outage: Interval) -> bool:
@@ -122,7 +137,9 @@ class ServedShare:
         return is_over or cause_of(self._history, self._baseline.interval, heal.after.start_ns, outage).is_draining
 
     def _missing_evidence(self, heals: Sequence[Comeback]) -> str:
-        """A pass needs a confirmed heal of each family, and no sign of an outage after the last such heal."""
+        """A pass needs a confirmed heal of each family, no sign of an outage after the last, and no suspect heal."""
+        if suspect := next((heal for heal in heals if heal.is_suspect), None):
+            return f"after {', '.join(suspect.faults)} was healed, {suspect.doubt}"
         for heal in reversed(heals):
             if not heal.doubt:
                 break

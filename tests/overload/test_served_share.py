@@ -10,6 +10,7 @@ import pytest
 
 from splitbrain import Budget, Result, UsageError, Verdict
 from splitbrain.checkers.recovery import Recovery
+from splitbrain.harness.contracts.operation import Type
 from tests.histories import FAIL, OK, Script
 
 Curve = Callable[[float], float]
@@ -65,6 +66,15 @@ VIOLATIONS: dict[str, tuple[dict[str, Any], str]] = {
     "silence until just after the deadline": ({"chance": down((10, 50)), "end": 22.5}, "no-recovery"),
     "a stall within the timeout": ({"latency": lambda at: 45 - at if 30 < at < 45 else 0.01}, "sustained-outage"),
     "half the throughput within the timeout": ({"latency": lambda at: max(at - 10, 0.01)}, "sustained-outage"),
+    "a hang until the next fault": (
+        {
+            "chance": down((25, 42)),
+            "latency": lambda at: 20 if 25 <= at < 42 else 0.01,
+            "pauses": (10, 40),
+            "end": 70,
+        },
+        "sustained-outage",
+    ),
     "clients that wait": (
         {"rate": lambda at: 20 if at < 10 else 5, "latency": lambda at: 0.01 if at < 10 else 1},
         "sustained-outage",
@@ -89,6 +99,10 @@ DOUBTS: dict[str, tuple[dict[str, Any], str]] = {
         "slow answers may have lowered",
     ),
     "a few too few after the deadline": ({"chance": down((25, 25.6)), "end": 27}, "may be chance"),
+    "an outage that only the next fault ends": (
+        {"chance": down((10, 40), level=0.1), "pauses": (10, 40), "end": 60, "within": None},
+        "raise --interval",
+    ),
     "silence under too much load": ({"chance": down((8, 50))}, "overloaded before"),
     "an outage between later faults": ({"chance": down((30, 50)), "pauses": (10, 30, 36, 42, 48)}, "raise --time"),
 }
@@ -148,6 +162,38 @@ def test_requests_in_progress_at_the_end_of_a_history_are_no_outage() -> None:
 
     assert checked(cut_off(48.2)).verdict is Verdict.PASS
     assert checked(cut_off(40)).verdict is Verdict.FAIL
+
+
+def test_a_mild_fault_does_not_turn_a_late_recovery_into_a_pass() -> None:
+    script = scripted(down((30, 60), level=0.1), pauses=(10, 30), end=80).fault("clock-1", 33, 55, ["n1"])
+    result = checked(script)
+    assert result.verdict is Verdict.INCONCLUSIVE
+    assert "test the faults separately" in result.why
+
+
+def test_a_slow_answer_during_the_fault_does_not_excuse_a_hang_at_the_end() -> None:
+    script = Script().fault("pause-1", 10, 30, ["db"]).op(10, took=20)
+    script.steady(0, 10, ["n1"]).steady(30, 45, ["n1"]).steady(45, 60, ["n1"], None)
+    assert checked(script).verdict is Verdict.FAIL
+
+
+def test_one_hung_request_does_not_hide_the_outage_after_it() -> None:
+    script = scripted(down((25, 40)), pauses=(10, 40), end=60).op(20, type=FAIL, took=30)
+    assert checked(script).verdict is Verdict.FAIL
+
+
+@pytest.mark.parametrize("ending", [OK, FAIL, None])
+@pytest.mark.parametrize(("hung_at", "verdict"), [(30, Verdict.INCONCLUSIVE), (29, Verdict.PASS)])
+def test_a_load_that_ends_with_all_clients_waiting(ending: Type | None, hung_at: float, verdict: Verdict) -> None:
+    script = Script().phase("heal", 61).fault("pause-1", 10, 12, ["db"]).steady(0, 30, ["n1"])
+    assert checked(script.steady(hung_at, hung_at + 0.3, ["n1"], ending, took=30)).verdict is verdict
+
+
+@pytest.mark.parametrize("ending", [FAIL, None])
+def test_slow_requests_that_the_next_fault_cuts_off_are_no_outage(ending: Type | None) -> None:
+    script = Script().fault("pause-1", 10, 12, ["db"]).fault("pause-2", 40, 42, ["db"])
+    script.steady(0, 36.1, ["n1"], took=4).steady(36.1, 42, ["n1"], ending, took=4).steady(42, 60, ["n1"], took=4)
+    assert checked(script).verdict is Verdict.PASS
 
 
 def test_a_few_requests_without_a_failure_do_not_make_stray_failures_a_violation() -> None:

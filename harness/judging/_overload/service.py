@@ -4,13 +4,19 @@ from __future__ import annotations
 
 from array import array
 from bisect import bisect_left
-from itertools import accumulate, compress, pairwise
+from itertools import accumulate, compress, islice, pairwise
 from statistics import median
 from typing import NamedTuple
 
 from splitbrain.harness.judging.answers import OPEN, Answers
 
 SECOND_NS = 1_000_000_000
+
+LAG_S = 2.0
+"""How much later than usual the answers of an interval may come. It is the default timeout of a request."""
+
+_RECENT_ANSWERS = 20
+"""The number of answers that show the current latency. They should include one to each common kind of request."""
 
 _GROWTH_MIN = 0.01
 """The growth of the latency, in seconds a second, of a queue that gets 1 % more than it can serve."""
@@ -70,19 +76,22 @@ class Service:
     def before_fault(self, interval: Interval) -> Interval:
         """Shortens an interval that ends with a fault, so that it has no request which that fault made fail."""
         answers = self.answers
-        rows = answers.between(*interval)
-        hit = (row for row in rows if not answers.served[row] and answers.completed_ns[row] > interval.end_ns)
+        recent = answers.between(self._overdue_before_ns(interval), interval.end_ns)
+        hit = (row for row in recent if not answers.served[row] and self._is_pending(row, interval.end_ns))
         return Interval(interval.start_ns, next((answers.invoked_ns[row] for row in hit), interval.end_ns))
 
     def before_end(self, interval: Interval) -> Interval:
         """Shortens the last interval of the load, so that it ends with a request that had time for its answer."""
-        answers = self.answers
-        slowest_s = max(compress(self._latencies_s, answers.served), default=0)
-        recent_ns = interval.end_ns - round(slowest_s * SECOND_NS)
+        answers, overdue_ns = self.answers, self._overdue_before_ns(interval)
         for row in reversed(answers.between(*interval)):
-            if answers.completed_ns[row] != OPEN or answers.invoked_ns[row] < recent_ns:
+            if answers.completed_ns[row] != OPEN or answers.invoked_ns[row] < overdue_ns:
                 return Interval(interval.start_ns, answers.invoked_ns[row] + 1)
         return interval
+
+    def ends_in_hang(self, interval: Interval) -> bool:
+        """Returns whether the last request of an interval was still waiting when its answer was overdue."""
+        rows = self.answers.between(*interval)
+        return bool(rows) and self._is_pending(rows[-1], interval.end_ns + self._patience_ns(interval))
 
     def growth(self, interval: Interval) -> str:
         """Describes the latency if it grew throughout an interval, as behind a growing backlog. Else returns ""."""
@@ -95,3 +104,17 @@ class Service:
         if any(later - earlier < _GROWTH_MIN * interval.seconds / 4 for earlier, later in pairwise(medians_s)):
             return ""
         return f"the median latency grew steadily from {medians_s[0] * 1000:,.0f} ms to {medians_s[-1] * 1000:,.0f} ms"
+
+    def _is_pending(self, row: int, at_ns: int) -> bool:
+        return self.answers.completed_ns[row] == OPEN or self.answers.completed_ns[row] > at_ns
+
+    def _overdue_before_ns(self, interval: Interval) -> int:
+        """Returns the time before which the requests of an interval should have been answered by its end."""
+        return max(interval.start_ns, interval.end_ns - self._patience_ns(interval))
+
+    def _patience_ns(self, interval: Interval) -> int:
+        """Returns how long an answer may take at the end of an interval, judging by the last that came within it."""
+        rows = reversed(self.answers.between(*interval))
+        answered = (row for row in rows if self.answers.served[row] and not self._is_pending(row, interval.end_ns))
+        slowest_s = max((self._latencies_s[row] for row in islice(answered, _RECENT_ANSWERS)), default=0)
+        return round((slowest_s + LAG_S) * SECOND_NS)
