@@ -18,6 +18,8 @@ from splitbrain.harness.running.run_directory import Epoch, RunFolder
 from splitbrain.reports.data import ClaimRecord, RunData
 from splitbrain.reports.html import report
 from tests.observations import Script
+from tests.reports.axe import judge
+from tests.reports.chromium import Chromium
 from tests.reports.markup import parse
 from tests.reports.synthetic import SECOND, failing
 
@@ -84,6 +86,36 @@ def test_a_late_request_stands_out_among_many_and_arrives_in_its_turn(tmp_path: 
     ]
 
 
+def test_a_long_poll_follows_the_message_that_it_returns(tmp_path: Path) -> None:
+    poll = call(1, "job queue", "BLPOP jobs", "order-17", answered_ns=round(1.06 * SECOND))
+    assert told(failed(tmp_path, "lost order-17", [poll, call(1.05, "web queue", "RPUSH jobs order-17")]))[1:] == [
+        "1.050 s web → queue RPUSH jobs order-17 ⇒ ok",
+        "1.060 s job → queue BLPOP jobs ⇒ order-17 (asked at 1.000 s)",
+    ]
+
+
+def test_a_delayed_task_that_another_overtook_is_shown_without_naming_the_id(tmp_path: Path) -> None:
+    calls = [
+        call(1, "a bank", "GET /rates", arrived_ns=5 * SECOND, answered_ns=5 * SECOND),
+        call(3, "b db", "INSERT INTO bills (sum) VALUES (40)", "id=7"),
+        call(5.01, "a db", "INSERT INTO bills (sum) VALUES (30)", "id=8"),
+    ]
+    steps = told(failed(tmp_path, "bill 7 is wrong", calls))[1:]
+    assert [step.split()[0] for step in steps] == ["1.000", "3.000", "5.000", "5.010"]
+
+
+def test_an_id_and_an_error_are_followed_through_a_service(tmp_path: Path) -> None:
+    calls = [
+        call(1, "user web", "DELETE /trips/7", "500 Error", answered_ns=2 * SECOND),
+        call(1.01, "user web", "GET /news"),
+        call(1.50, "web db", "DELETE FROM seats WHERE ticket = 7"),
+        call(1.51, "web db", "COMMIT"),
+        call(1.52, "web bank", "POST /credit", **LOST),
+    ]
+    steps = told(failed(tmp_path, "trip 7 was not paid back", calls))[1:]
+    assert [step.split()[0] for step in steps] == ["1.000", "1.500", "1.510", "1.520"]
+
+
 def test_a_fault_on_its_nodes_and_an_error_that_lasts_are_steps(tmp_path: Path) -> None:
     script = Script().fault("kill", 2.5, 3, ["db"]).fault("kill", 2.5, 3, ["mail"]).fault("kill", 15, 16, ["db"])
     folder = RunFolder(tmp_path)
@@ -109,3 +141,18 @@ def test_the_report_opens_with_the_story_and_counts_requests(tmp_path: Path) -> 
     assert "\x1b" not in html + "".join(told(run))
     assert "200 95.0 % served" in banner.text and "latency" not in banner.text
     assert "The operations to scale" not in html
+
+
+@pytest.mark.browser
+def test_the_story_is_on_the_first_screen_and_accessible(tmp_path: Path) -> None:
+    markup = call(8, "<b> db", "ticket=7 <img src=x onerror=document.title=1>")
+    page = tmp_path / "report.html"
+    page.write_text(report(failed(tmp_path, "ticket 7", [*BOOKINGS, markup])), encoding="utf-8")
+    with Chromium() as browser:
+        for width, dark in ((1280, False), (360, True)):
+            browser.open(page, width=width, height=800, dark=dark)
+            assert browser.evaluate("document.querySelector('.story').getBoundingClientRect().bottom") <= 800
+            assert browser.evaluate("document.documentElement.scrollWidth") <= width
+            assert markup.text in browser.evaluate("document.querySelector('.story').innerText")
+            assert judge(browser) == []
+        assert browser.messages == []

@@ -10,6 +10,7 @@ from tests.supervised import needs_namespaces
 def test_pytest_and_the_terminal_print_the_same_story(project: Project) -> None:
     project.write_tests(
         """
+        @pytest.mark.splitbrain(target="kv.yaml", settle=0, nemeses=["clock"])
         def test_retry(system):
             web(system).write("order-16", 1)
             with system.intercept("web", "db", containing="PUT", action="lose-reply"), pytest.raises(OSError):
@@ -25,4 +26,4 @@ def test_pytest_and_the_terminal_print_the_same_story(project: Project) -> None:
     lost, repeated = (step for step in steps if "web → db" in step and "PUT /kv/order-17 1" in step)
     assert lost.endswith("✗ sweep-1: the reply is lost") and "↻ repeats" in repeated
     assert "sweep-1: the reply is lost" in (project.folder / report.strip()).read_text()
-    assert "requests served" in checked
+    assert "2 of 3 requests served" in checked

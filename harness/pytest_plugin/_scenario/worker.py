@@ -13,6 +13,7 @@ from tempfile import NamedTemporaryFile
 from typing import Any
 
 from splitbrain.harness.contracts._load.own_faults import of_plan
+from splitbrain.harness.contracts.explaining import explaining
 from splitbrain.harness.contracts.faults import Status
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.execution._loads.scenario.protocol import RESULT_FILE, STACK_FILE, Ending
@@ -63,7 +64,8 @@ def execute(fields: Mapping[str, Any], runs_root: Path | None, keeps_all: bool) 
         ]
         if result.get("ending") == Ending.UNDECIDED and outcome.verdict is Verdict.INCONCLUSIVE:
             lines = [f"inconclusive: {result['text']}"]
-        lines += first_story(folder, outcome.history, outcome.claims)
+        with explaining("the exchanges cannot be listed", lines.append):
+            lines += first_story(folder, outcome.history, outcome.claims)
         lines += [f"error: {outcome.problem}"] if outcome.problem else []
         lines += [f"note: {note}" for note in outcome.notes]
         lines += filter(None, [result.get("details"), _last_stack(folder.logs)])

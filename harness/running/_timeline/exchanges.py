@@ -66,7 +66,9 @@ def paired(traffic: Traffic) -> Iterator[Entry]:
     """Yields the exchanges in the order in which they began, with the connection attempts that failed or were slow."""
     packets = traffic.packets
     for start, stop in pairwise([0, *traffic.gaps, len(packets)]):
-        yield from _paired(packets[start:stop], traffic.end_ns if stop == len(packets) else packets[stop - 1].sent_ns)
+        # The harness stops the nodes at the very end. That must not look as if the callers had given up.
+        period = [packet for packet in packets[start:stop] if packet.data or packet.sent_ns < traffic.end_ns]
+        yield from _paired(period, traffic.end_ns if stop == len(packets) else packets[stop - 1].sent_ns)
 
 
 def _paired(packets: Sequence[Packet], end_ns: int) -> Iterator[Entry]:

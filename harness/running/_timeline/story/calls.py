@@ -25,6 +25,7 @@ _HIT_NS = 1_000_000_000
 
 _TABLE = re.compile(r'\b(?:FROM|INTO|UPDATE) ["`]?(\w+)', re.IGNORECASE)
 _RESOURCE = re.compile(r"^\w+ (?:/api)?(?:/v\d+)?\W*([A-Za-z_]+)")
+_READ = re.compile(r"(?:GET|HEAD|SELECT) ", re.IGNORECASE)
 _ERROR = re.compile(r"5\d\d [A-Z]|ERR")
 _TIME = attrgetter("time_ns")
 
@@ -64,6 +65,14 @@ class Call:
         return stem(found[1]) if found else ""
 
     @property
+    def is_read(self) -> bool:
+        return bool(_READ.match(self.text))
+
+    @property
+    def is_delayed(self) -> bool:
+        return self.end_ns - self.time_ns > LATE_NS
+
+    @property
     def is_late(self) -> bool:
         return (self.entry.arrived_ns or 0) - self.time_ns > LATE_NS
 
@@ -98,6 +107,12 @@ def calls_of(entries: Iterable[Entry], faults: Iterable[FaultSpan]) -> list[Call
 
 def between(calls: Sequence[Call], start_ns: int, end_ns: int) -> Sequence[Call]:
     return calls[bisect_left(calls, start_ns, key=_TIME) : bisect_right(calls, end_ns, key=_TIME)]
+
+
+def nested_in(outer: Call, calls: Sequence[Call]) -> list[Call]:
+    """Returns the calls that the callee of `outer` made before its reply arrived."""
+    during = between(calls, outer.time_ns + 1, outer.entry.answered_ns or outer.time_ns)
+    return [call for call in during if call.entry.node == outer.entry.peer]
 
 
 def _hit_by(fault: FaultSpan, calls: Sequence[Call]) -> Call | None:

@@ -10,7 +10,7 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 
-from splitbrain.harness.running._timeline.story.calls import Call
+from splitbrain.harness.running._timeline.story.calls import Call, nested_in
 from splitbrain.harness.running._timeline.story.clues import Clue, stem, values_in
 
 _CONSTANT_SHARE, _CONSTANT_CALLS_MIN = 0.8, 5
@@ -33,6 +33,9 @@ def mentions(calls: Sequence[Call], clue: Clue) -> list[Call]:
             by_meaning[meaning].append(call)
     best = clue.noun or max(by_meaning, key=lambda meaning: _fit(meaning, by_meaning[meaning], clue), default="")
     meant = set(by_meaning[best])
+    for call in found:  # a callee may pass the ID on under another name
+        if call in meant and pattern.search(call.text):
+            meant.update(nested_in(call, found))
     return [call for call in found if call in meant or call.values & clue.values] if meant else []
 
 

@@ -12,15 +12,18 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice
 
 from splitbrain.harness.judging._failures.log_text import generalized
-from splitbrain.harness.running._timeline.story.calls import LATE_NS, Call, between
+from splitbrain.harness.running._timeline.story.calls import Call, between, nested_in
 from splitbrain.harness.running._timeline.story.clues import Clue
 
 _NEAR_NS = 50_000_000
 """Calls of one node within this time are taken for steps of one task."""
 
+_RECORDING_NS = 1_000_000
+"""A stalled thread resumes up to this long before the end of its fault is recorded."""
+
 _STEPS_MAX = 3
 _REPEATS_MAX = 3
-"""A request that is sent more often is a poll or a popular read, unless it follows a failure."""
+"""A request that is sent more often is a poll, unless it follows a failure."""
 
 _RARE_CALLS_MAX, _HANDLE_CHARS_MIN = 10, 8
 """A *handle*, such as the ID of a message in a queue, is a long value that few calls share."""
@@ -41,7 +44,7 @@ class Selection:
         self._mentions = {call: self._weight(call) for call in mentions}
         self._handles = self._handles_of(mentions)
         self._ties = {call: tie for call in calls if call.is_disturbed and (tie := self._tie(call))}
-        self.incident = max(self._ties, key=self._ties.__getitem__, default=None)
+        self.incident = self._incident()
 
     def ranked(self, limit: int) -> list[Call]:
         """Returns the best candidates, the best first. Each choice lowers the points of the calls that resemble it."""
@@ -55,7 +58,16 @@ class Selection:
                 is_pair = self.repeats.get(call) is best or self.repeats.get(best) is call
                 points[call] -= 3 * (call.kind[1] == best.kind[1] and not is_pair)
                 points[call] -= 3 * (call.text == best.text and not is_pair)  # such as the other hop through a proxy
-        return chosen
+        rest = [call for call in self._mentions if call not in chosen]
+        return chosen + rest if len(chosen) + len(rest) <= limit else chosen
+
+    def _incident(self) -> Call | None:
+        """Returns the call with the closest tie. If that only passed an error on, returns the origin of the error."""
+        incident, candidates = None, list(self._ties)
+        while candidates:
+            incident = max(candidates, key=self._ties.__getitem__)
+            candidates = [] if incident.hit else nested_in(incident, list(self._ties))
+        return incident
 
     def _points(self) -> Counter[Call]:
         points = Counter(self._mentions)
@@ -70,7 +82,7 @@ class Selection:
             points.update(dict.fromkeys([*before, *after], 5))
             points.update(dict.fromkeys(self._rivals(incident, [incident]), 5))
             if incident not in self._mentions:  # it only held up the steps that touch the data
-                points.update(dict.fromkeys(self._rivals(incident, [*before, *after]), 2))
+                points.update(dict.fromkeys(self._rivals(incident, [*before, *after]), 4))
             points[incident] = max(points.values()) + 1
         return points
 
@@ -84,7 +96,14 @@ class Selection:
         before, after = self._steps_around(disturbed)
         tie = max(self._mentions.get(call, 0) for call in (disturbed, *before, *after))
         tie += 4 * (disturbed in self._mentions or bool(disturbed.values & self._handles))
+        tie += self._is_overtaken(disturbed, after)
         return tie + 2 * bool(tie and disturbed.hit)
+
+    def _is_overtaken(self, disturbed: Call, after: Iterable[Call]) -> bool:
+        """Returns whether, during a delay, a mention made the kind of change that the delayed caller made next."""
+        changes = {call.kind for call in after if not call.is_read}
+        during = between(self._calls, disturbed.time_ns, disturbed.end_ns) if disturbed.is_delayed else ()
+        return any(call in self._mentions and call.kind in changes for call in during)
 
     def _handles_of(self, calls: Iterable[Call]) -> set[str]:
         values = (value for call in calls for value in call.values if len(value) >= _HANDLE_CHARS_MIN)
@@ -100,18 +119,20 @@ class Selection:
         before = steps(reversed(between(self._calls, call.time_ns - _NEAR_NS, call.time_ns)))
         if call.entry.answered_ns is None:
             return before, []
-        return before, steps(between(self._calls, call.end_ns - _NEAR_NS * call.is_stalled, call.end_ns + _NEAR_NS))
+        resumed_ns = call.end_ns - _RECORDING_NS if call.is_stalled else call.end_ns
+        return before, steps(between(self._calls, resumed_ns, call.end_ns + _NEAR_NS))
 
     def _rivals(self, incident: Call, own: Iterable[Call]) -> Iterator[Call]:
         """Yields what others did to the subjects of `own` while the incident lasted: the last call of each sort."""
-        if incident.end_ns - incident.time_ns < LATE_NS:
+        if not incident.is_delayed:
             return
         subjects = {(call.entry.peer, call.subject) for call in own if call.subject}
         during = between(self._calls, incident.time_ns + 1, incident.end_ns - _NEAR_NS)
         rivals = [call for call in during if (call.entry.peer, call.subject) in subjects]
-        rivals = [call for call in rivals if call in self._mentions] or rivals
+        with_id = {call.subject for call in rivals if call in self._mentions}
+        rivals = [call for call in rivals if call in self._mentions or call.subject not in with_id]
         sorts = {(call.kind, generalized(call.reply)[:2]): call for call in rivals if not self._is_routine(call)}
-        yield from sorts.values()
+        yield from sorted(sorts.values(), key=lambda call: -call.time_ns)  # of equal candidates, the first is chosen
 
     def _is_routine(self, call: Call) -> bool:
         """Returns whether a call is a preamble or an idle poll. A single word, such as COMMIT, ends a task."""
@@ -125,7 +146,8 @@ def _repeats(calls: Sequence[Call]) -> dict[Call, Call]:
     repeats = {}
     for call in calls:
         earlier = latest.get(call.request)
-        if earlier and (earlier.entry.is_error or times[call.request] <= _REPEATS_MAX):
+        is_habit = call.is_read or times[call.request] > _REPEATS_MAX
+        if earlier and (earlier.entry.is_error or not is_habit):
             repeats[call] = earlier
         latest[call.request] = call
     return repeats

@@ -15,8 +15,8 @@ from splitbrain.harness.running._timeline.entries import Entry, duration, second
 from splitbrain.harness.running._timeline.history_entries import moment_ns
 from splitbrain.harness.running._timeline.log_lines import LogLines
 from splitbrain.harness.running._timeline.story.asides import lasting_error, nearest_faults
-from splitbrain.harness.running._timeline.story.calls import LATE_NS, Call, between, calls_of
-from splitbrain.harness.running._timeline.story.clues import Clue, clues_of
+from splitbrain.harness.running._timeline.story.calls import Call, between, calls_of
+from splitbrain.harness.running._timeline.story.clues import Clue, clues_of, values_in
 from splitbrain.harness.running._timeline.story.mentions import mentions
 from splitbrain.harness.running._timeline.story.selection import Selection
 from splitbrain.harness.running._timeline.story.steps import Step, Story, shortened
@@ -84,7 +84,9 @@ class Stories:
         errors = list(lasting_error(self._log, first_fault_ns, end_ns))
         calls = selection.ranked(STEPS_MAX)
         while True:
-            steps = [step for call in calls for step in _steps(call, selection.repeats.get(call), clue.id)]
+            steps: list[Step] = []
+            for call in sorted(calls, key=lambda call: call.time_ns):  # a reply precedes a call of the same instant
+                steps += _steps(call, selection.repeats.get(call), clue.id, is_long_poll=_is_long_poll(call, calls))
             marked = {call.hit.id for call in calls if call.hit}
             others = (fault for fault in self._faults if fault.id not in marked and fault.start_ns <= end_ns)
             steps += [*errors, *nearest_faults(others, steps)]
@@ -101,7 +103,15 @@ def first_story(run: RunFolder, history: History | None, claims: Sequence[ClaimV
     return next(filter(None, map(Stories(run, history).lines, failed[:_ANOMALIES_MAX])), [])
 
 
-def _steps(call: Call, repeated: Call | None, id: str) -> Iterator[Step]:
+def _is_long_poll(call: Call, calls: Iterable[Call]) -> bool:
+    """Returns whether a call was answered with a value that another call brought to its callee in the meantime."""
+    news = values_in(call.reply) - values_in(call.text)
+    meanwhile = (other for other in calls if call.time_ns < other.time_ns < call.end_ns)
+    brought = (values_in(other.text) for other in meanwhile if other.entry.peer == call.entry.peer)
+    return not call.is_disturbed and any(news & values for values in brought)
+
+
+def _steps(call: Call, repeated: Call | None, id: str, *, is_long_poll: bool) -> Iterator[Step]:
     """Yields the step of a call, and another for its end if that was delayed."""
     node, peer, sent = call.entry.node, call.entry.peer, seconds(call.time_ns)
     text, reply = shortened(call.text, _TEXT_CHARS_MAX, id), shortened(call.reply, _REPLY_CHARS_MAX, id)
@@ -110,14 +120,14 @@ def _steps(call: Call, repeated: Call | None, id: str) -> Iterator[Step]:
         yield Step(call.time_ns, node, peer, text, "", _trouble(call), repeat)
         yield Step(arrived_ns, node, peer, text, reply, f"the request of {sent} arrives only now")
         return
-    if not call.is_disturbed and call.end_ns - call.time_ns > LATE_NS:  # a long poll takes effect when it returns
+    if is_long_poll:  # it takes effect when it returns
         yield Step(call.end_ns, node, peer, text, f"{reply} (asked at {sent})", repeat=repeat)
         return
     yield Step(call.time_ns, node, peer, text, "" if reply == text else reply, _trouble(call), repeat)
     if call.is_stalled:
         resumed_ns = call.end_ns
         yield Step(resumed_ns, node, trouble=f"the thread resumes after {duration(resumed_ns - call.time_ns)}")
-    elif call.hit and call.end_ns - call.time_ns > LATE_NS:
+    elif call.hit and call.is_delayed:
         yield Step(call.end_ns, peer, node, reply, trouble=f"the reply to the request of {sent} arrives only now")
 
 

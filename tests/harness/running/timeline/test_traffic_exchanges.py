@@ -83,6 +83,7 @@ def test_a_request_is_paired_with_its_reply_even_if_either_takes_several_writes(
         (1, [], "no reply in the remaining 59.990 s", True),
         (None, [], "never arrived; no reply in the remaining 59.990 s", True),
         (1, [(3010, 0, b"", "data")], "closed by api after 3.000 s; no reply", True),
+        (1, [(60_000, 0, b"", "data")], "no reply in the remaining 59.990 s", True),
         (1, [(510, 1, b"", "reset")], "reset by db after 500.0 ms; no reply", True),
         (1, [(10, 0, b"", "data")], "sent, then closed", False),
         (
