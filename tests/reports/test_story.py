@@ -127,6 +127,16 @@ def test_a_fault_on_its_nodes_and_an_error_that_lasts_are_steps(tmp_path: Path) 
     assert "3.000 s web logs: ERROR closed ↻ 18 times, until 20.000 s" in lines
 
 
+def test_a_service_that_answers_with_an_error_shows_its_last_steps_and_its_log(tmp_path: Path) -> None:
+    folder = RunFolder(tmp_path)
+    folder.write_epoch(Epoch(0, 0))
+    folder.output.write_text(f"{3 * SECOND}\tweb\tweb.log\tERROR cannot resolve bank\n")
+    calls = [call(1, "user web", "DELETE /trips/7", "500 Error", answered_ns=4 * SECOND), call(2, "web db", "COMMIT")]
+    *_, commit, fault, error = told(failed(tmp_path, "trip 7", calls, Script().fault("kill", 2.5, 5, ["bank"])))
+    assert "COMMIT" in commit and "Kill bank" in fault
+    assert error == "3.000 s web logs: ERROR cannot resolve bank"
+
+
 def test_an_older_run_has_a_story_too(tmp_path: Path) -> None:
     stored = Entry(SECOND, "exchange", "web", "", "Q·DELETE order-17·S", "db")
     assert told(failed(tmp_path, "lost order-17", [stored]))[1] == "1.000 s web → db DELETE order-17"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 
@@ -10,6 +11,7 @@ from splitbrain.harness.running._timeline.affected_nodes import affected
 from splitbrain.harness.running._timeline.entries import LOG, Entry, seconds
 from splitbrain.harness.running._timeline.history_entries import fault_words
 from splitbrain.harness.running._timeline.search import looks_like_error, shape
+from splitbrain.harness.running._timeline.story.calls import Call
 from splitbrain.harness.running._timeline.story.steps import Step, shortened
 
 _FAULTS_MAX = 2
@@ -41,6 +43,17 @@ def lasting_error(lines: Iterable[Entry], since_ns: int, moment_ns: int) -> Iter
         yield Step(first.time_ns, first.node, text=text, repeat=repeat)
 
 
+def logged_reason(lines: Iterable[Entry], call: Call | None) -> Iterator[Step]:
+    """Yields the first error that the callee logged while it handled a call, if it answered with an error."""
+    if call is None or not call.is_rejected:
+        return
+    for line in lines:
+        is_callees = line.kind == LOG and line.node == call.entry.peer
+        if is_callees and line.time_ns and call.time_ns <= line.time_ns <= call.end_ns and looks_like_error(line):
+            yield Step(line.time_ns, line.node, text=f"logs: {shortened(line.text, _CHARS_MAX)}")
+            return
+
+
 def nearest_faults(faults: Iterable[FaultSpan], steps: Sequence[Step]) -> Iterator[Step]:
     """Yields the faults that are nearest to the steps on their nodes, above all to steps with trouble."""
     near = [(distance, fault) for fault in faults if (distance := _distance(fault, steps)) is not None]
@@ -57,6 +70,11 @@ def _distance(fault: FaultSpan, steps: Iterable[Step]) -> tuple[bool, int] | Non
     distances = [
         (not step.trouble, max(fault.start_ns - step.time_ns, step.time_ns - fault.end_ns, 0))
         for step in steps
-        if nodes & {step.node, step.peer}
+        if nodes & _nodes_of(step)
     ]
     return min((distance for distance in distances if distance[1] <= _REACH_NS), default=None)
+
+
+def _nodes_of(step: Step) -> set[str]:
+    """Returns the ends of a call. A logged error may concern any node that it names."""
+    return {step.node, step.peer} if step.peer else {step.node, *re.findall(r"[\w-]+", step.text)}

@@ -80,9 +80,14 @@ class Call:
     def is_stalled(self) -> bool:
         return self.hit is not None and self.hit.has(Effect.PAUSES)
 
+    @property
+    def is_rejected(self) -> bool:
+        """Whether the callee itself answered with an error."""
+        return not self.hit and bool(_ERROR.match(self.reply))
+
     @cached_property
     def is_disturbed(self) -> bool:
-        return bool(self.hit or self.entry.is_error or self.is_late or _ERROR.match(self.reply))
+        return bool(self.hit or self.entry.is_error or self.is_late or self.is_rejected)
 
     @property
     def end_ns(self) -> int:

@@ -110,12 +110,17 @@ class Selection:
         return {value for value in values if self._frequency[value] <= _RARE_CALLS_MAX}
 
     def _steps_around(self, call: Call) -> tuple[list[Call], list[Call]]:
-        """Returns what the caller did just before a call, and just after it had the reply."""
+        """Returns what the caller did just before a call, and just after it had the reply.
 
-        def steps(near: Iterable[Call]) -> list[Call]:
-            own = (other for other in near if other.entry.node == call.entry.node and other is not call)
+        If the callee failed after calls of its own, returns the last of those instead.
+        """
+
+        def steps(near: Iterable[Call], node: str = call.entry.node) -> list[Call]:
+            own = (other for other in near if other.entry.node == node and other is not call)
             return list(islice((other for other in own if not self._is_routine(other)), _STEPS_MAX))
 
+        if call.is_rejected and (nested := nested_in(call, self._calls)):
+            return steps(reversed(nested), call.entry.peer), []
         before = steps(reversed(between(self._calls, call.time_ns - _NEAR_NS, call.time_ns)))
         if call.entry.answered_ns is None:
             return before, []

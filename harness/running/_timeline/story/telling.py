@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
 
 from splitbrain.harness.contracts.checker import Anomaly
@@ -14,7 +14,7 @@ from splitbrain.harness.running._timeline import exchanges
 from splitbrain.harness.running._timeline.entries import Entry, duration, seconds
 from splitbrain.harness.running._timeline.history_entries import moment_ns
 from splitbrain.harness.running._timeline.log_lines import LogLines
-from splitbrain.harness.running._timeline.story.asides import lasting_error, nearest_faults
+from splitbrain.harness.running._timeline.story.asides import lasting_error, logged_reason, nearest_faults
 from splitbrain.harness.running._timeline.story.calls import Call, between, calls_of
 from splitbrain.harness.running._timeline.story.clues import Clue, clues_of, values_in
 from splitbrain.harness.running._timeline.story.mentions import mentions
@@ -81,15 +81,15 @@ class Stories:
 
     def _story(self, selection: Selection, found: Sequence[Call], clue: Clue, end_ns: int) -> Story:
         first_fault_ns = min((fault.injected_at_ns for fault in self._faults), default=0)
-        errors = list(lasting_error(self._log, first_fault_ns, end_ns))
+        errors = [*logged_reason(self._log, selection.incident), *lasting_error(self._log, first_fault_ns, end_ns)]
         calls = selection.ranked(STEPS_MAX)
         while True:
-            steps: list[Step] = []
+            steps = list(errors)
             for call in sorted(calls, key=lambda call: call.time_ns):  # a reply precedes a call of the same instant
                 steps += _steps(call, selection.repeats.get(call), clue.id, is_long_poll=_is_long_poll(call, calls))
             marked = {call.hit.id for call in calls if call.hit}
             others = (fault for fault in self._faults if fault.id not in marked and fault.start_ns <= end_ns)
-            steps += [*errors, *nearest_faults(others, steps)]
+            steps += list(nearest_faults(others, steps))
             if len(steps) <= STEPS_MAX:
                 return Story(clue.id, sorted(steps, key=lambda step: step.time_ns), len(set(found) - set(calls)))
             calls.pop()
