@@ -35,7 +35,7 @@ async function answer(request, response) {
   }
   let value = "";
   for await (const part of request) value += part;
-  fs.writeSync(log, `\n${key} ${value} .`);
+  fs.appendFileSync(log, `\n${key} ${value} .`);
   fs.fsyncSync(log);
   values.set(key, value);
   response.writeHead(200).end();

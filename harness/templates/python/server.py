@@ -43,7 +43,10 @@ class Server(BaseHTTPRequestHandler):
             return
         key = self.path.removeprefix("/kv/")
         with lock:
-            os.write(log, f"\n{key} {value.decode()} .".encode())
+            record = f"\n{key} {value.decode()} .".encode()
+            written = os.write(log, record)
+            if written < len(record):
+                raise OSError("the disk is full")
             os.fsync(log)
             values[key] = value.decode()
         self.reply(200, b"")
