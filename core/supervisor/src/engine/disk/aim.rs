@@ -1,9 +1,11 @@
 //! Faults that are triggered by an event, such as a sync or a rename. The node is paused when the event occurs, and
 //! stays paused until the harness kills it, cuts its power or resumes it.
-use super::Disk;
+use super::pages::pages_of;
+use super::{Disk, FileId, Scope};
 use crate::engine::Engine;
 use serde_json::{json, Value};
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::path::Path;
 
 /// The maximum number of sites to track for each kind of event. See `Aiming::visits`.
@@ -23,9 +25,13 @@ pub enum Moment {
     UnsyncedSend,
     /// The node had unsynced data on its disk when it sent a message to a client.
     UnsyncedReply,
+    /// `DuringSync`, if the sync writes several pages.
+    SyncAcrossPages,
+    /// `DuringSync`, if several files have unsynced data.
+    SyncAcrossFiles,
 }
 
-const MOMENTS: [(&str, Moment); 7] = [
+const MOMENTS: [(&str, Moment); 9] = [
     ("before-sync", Moment::BeforeSync),
     ("during-sync", Moment::DuringSync),
     ("after-sync", Moment::AfterSync),
@@ -33,6 +39,8 @@ const MOMENTS: [(&str, Moment); 7] = [
     ("after-rename", Moment::AfterRename),
     ("unsynced-send", Moment::UnsyncedSend),
     ("unsynced-reply", Moment::UnsyncedReply),
+    ("sync-across-pages", Moment::SyncAcrossPages),
+    ("sync-across-files", Moment::SyncAcrossFiles),
 ];
 
 impl Moment {
@@ -56,6 +64,8 @@ pub struct Aim {
 #[derive(Default)]
 pub struct Aiming {
     pub aim: Option<Aim>,
+    /// The event that has last paused the node, unless it has lost power since.
+    pub met: Option<Moment>,
     /// Counts how often each event has occurred on each file. Such a pair of an event and a file is called a *site*.
     ///
     /// Digits in file names are ignored, so `1.log` and `2.log` count as one file.
@@ -84,6 +94,24 @@ impl Disk {
     pub fn aimed_delay(&self) -> u64 {
         self.aiming.waiting().map_or(0, |aim| aim.sync_delay)
     }
+
+    /// Returns whether a sync in progress at `path` writes several pages.
+    fn syncs_several_pages(&self, path: &Path) -> bool {
+        let pages = |scope: &Scope| match scope {
+            Scope::Everything => self.files.values().map(|file| file.pages.len()).sum(),
+            Scope::Directory(_) => 0,
+            Scope::File { id, bytes, .. } => {
+                self.files.get(id).map_or(0, |file| file.pages.range(pages_of(bytes.clone())).count())
+            }
+        };
+        self.syncs.iter().any(|sync| sync.path() == path && pages(&sync.scope) > 1)
+    }
+
+    /// Returns whether several files have unsynced data. `written` is a file that is about to have some.
+    fn has_several_dirty_files(&self, written: Option<FileId>) -> bool {
+        let others = self.files.iter().filter(|(id, file)| Some(**id) != written && !file.pages.is_empty());
+        others.count() + usize::from(written.is_some()) > 1
+    }
 }
 
 impl Engine {
@@ -105,6 +133,7 @@ impl Engine {
         let is_met = |aim: &&Aim| aim.moment == moment && (is_rare || aim.selective_until <= now);
         let Some(fault) = disk.aiming.waiting().filter(is_met).map(|aim| aim.fault.clone()) else { return false };
         let name = disk.short_name(path);
+        disk.aiming.met = Some(moment);
         for (other, disk) in &mut self.disks {
             if let Some(aim) = disk.aiming.aim.as_mut().filter(|aim| aim.fault == fault) {
                 // The fault will be injected soon, so its other nodes may now pause at any site.
@@ -114,6 +143,23 @@ impl Engine {
         }
         self.world.nodes[node].paused = true;
         true
+    }
+
+    /// Like `reach`, for a sync that is about to take effect. `write` is the data of a synchronous write, which the
+    /// disk has not recorded yet.
+    pub(crate) fn reach_end_of_sync(&mut self, node: usize, path: &Path, write: Option<(FileId, Range<u64>)>) -> bool {
+        if self.reach(node, Moment::DuringSync, path) {
+            return true;
+        }
+        let Some(disk) = self.disks.get(&node) else { return false };
+        let Some(awaited) = disk.aiming.waiting().map(|aim| aim.moment) else { return false };
+        let is_met = match (awaited, write) {
+            (Moment::SyncAcrossPages, Some((_, bytes))) => pages_of(bytes).count() > 1,
+            (Moment::SyncAcrossPages, None) => disk.syncs_several_pages(path),
+            (Moment::SyncAcrossFiles, write) => disk.has_several_dirty_files(write.map(|(id, _)| id)),
+            _ => false,
+        };
+        is_met && self.reach(node, awaited, path)
     }
 
     /// Reports that node `from` has sent data over the network to node `to`.

@@ -1,6 +1,7 @@
 //! The control commands that concern disks: `power`, `sync`, `impair`, `repair`, `aim`, `hits` and `disarm`.
 use super::aim::{Aim, Moment};
 use super::faults::Impairment;
+use super::power::Loses;
 use super::{Disk, Scope};
 use crate::engine::clock::MILLISECOND;
 use crate::engine::random::Random;
@@ -46,9 +47,14 @@ impl Engine {
     /// changes.
     fn cut_power(&mut self, command: &Value) -> Reply {
         let node = self.node(&command["node"])?;
-        let loses_all = match command["loses"].as_str() {
-            None | Some("some") => false,
-            Some("all") => true,
+        let met = self.disk_of(node)?.aiming.met.take().filter(|_| self.world.nodes[node].paused);
+        let loses = match command["loses"].as_str() {
+            None | Some("some") => match met {
+                Some(Moment::SyncAcrossPages) => Loses::PartOfEachFile,
+                Some(Moment::SyncAcrossFiles) => Loses::EveryOtherFile,
+                _ => Loses::Anything,
+            },
+            Some("all") => Loses::Everything,
             Some(other) => return Err(format!("loses: expected some or all, found {other:?}")),
         };
         self.start_waiting_writes(node);
@@ -62,7 +68,7 @@ impl Engine {
         disk.age(now);
         disk.power_losses += 1;
         let mut random = Random::stream(seed, POWER_STREAMS + ((node as u64) << 32) + disk.power_losses);
-        let loss = disk.lose_power(&root, &mut random, loses_all);
+        let loss = disk.lose_power(&root, &mut random, loses);
         self.files.after_power_loss(node, &loss.replaced);
         Ok(loss.describe(self.config.file_system))
     }

@@ -21,6 +21,8 @@ pub enum Progress {
     /// Each page reached the disk with this probability. Whether the new file size reached the disk is decided
     /// separately, also at random.
     Scattered(f64),
+    /// Half of the pages reached the disk, and a file that grew across page boundaries ends at one of them.
+    Interrupted,
 }
 
 pub struct Chooser<'a> {
@@ -41,12 +43,13 @@ impl Chooser<'_> {
     fn page(&mut self, changes: &[Change], written: Stamp) -> (usize, bool) {
         let possible = changes.iter().take_while(|one| !one.needs_journal || one.stamp < self.horizon).count();
         let (count, is_torn) = match self.progress {
+            Progress::Interrupted if self.random.bernoulli(0.5) => (possible, self.random.bernoulli(TEARING)),
             Progress::UpTo(stamp) => (changes[..possible].partition_point(|change| change.stamp <= stamp), false),
             Progress::Scattered(share) if possible > 0 && self.random.bernoulli(share) => {
                 let count = if self.random.bernoulli(0.5) { possible } else { 1 + self.below(possible) };
                 (count, self.random.bernoulli(TEARING))
             }
-            Progress::Scattered(_) => (0, false),
+            Progress::Scattered(_) | Progress::Interrupted => (0, false),
         };
         let required = changes.partition_point(|change| change.stamp <= written);
         let (count, is_torn) = (count.max(required), is_torn && required == 0);
@@ -70,6 +73,12 @@ impl Chooser<'_> {
                 }
                 _ => after(possible),
             },
+            Progress::Interrupted => {
+                // The growth up to the first boundary may be committed already.
+                let least = after(0).max(dirty.synced_size().unwrap_or(current) + 1);
+                let page = self.random.within((least.div_ceil(PAGE), after(possible).div_ceil(PAGE)));
+                after(possible).min(page * PAGE)
+            }
         }
     }
 }

@@ -1,11 +1,14 @@
-//! Disk faults. A disk can be full, read-only, slow, hung, or unable to sync.
-use super::Disk;
+//! Disk faults. A disk can be full, nearly full, read-only, slow, hung, or unable to sync.
+use super::{Disk, PAGE};
 use crate::engine::clock::MILLISECOND;
+use std::ops::Range;
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Impairment {
     /// An operation fails if it needs more space.
     Full,
+    /// Like `Full`, but a write gets the rest of its file's last block and this many free bytes, and may be short.
+    Filling(u64),
     ReadOnly,
     /// Every access blocks until the fault ends.
     Hang,
@@ -19,6 +22,7 @@ impl Impairment {
     pub fn read(kind: &str, delay_ms: f64, error: &str) -> Result<Impairment, String> {
         match kind {
             "full" => Ok(Impairment::Full),
+            "filling" => Ok(Impairment::Filling(PAGE)),
             "read-only" => Ok(Impairment::ReadOnly),
             "hang" => Ok(Impairment::Hang),
             "slow" => Ok(Impairment::Slow((delay_ms * MILLISECOND as f64) as u64)),
@@ -29,7 +33,9 @@ impl Impairment {
                 "EROFS" => Ok(Impairment::Error(libc::EROFS)),
                 other => Err(format!("unknown sync error {other:?}; expected EIO, ENOSPC, EDQUOT or EROFS")),
             },
-            other => Err(format!("unknown disk fault {other:?}; expected full, read-only, hang, slow or error")),
+            other => {
+                Err(format!("unknown disk fault {other:?}; expected full, filling, read-only, hang, slow or error"))
+            }
         }
     }
 }
@@ -77,13 +83,28 @@ impl Disk {
         let fault = self.fault.take_if(|fault| fault.name == name)?;
         Some((fault.hits, std::mem::take(&mut self.hung)))
     }
+    /// Returns the part of a write that fits on a disk that is filling up, if any. `size` is the size of the file.
+    pub fn fitting(&self, bytes: &Range<u64>, size: u64) -> Option<Range<u64>> {
+        let Impairment::Filling(free) = self.fault.as_ref()?.impairment else { return None };
+        let end = bytes.end.min(first_new_block(bytes, size) + free);
+        (end > bytes.start).then_some(bytes.start..end)
+    }
+    /// Takes the space for a write that `effect` has let pass. Returns the part that is written.
+    pub fn allocate(&mut self, bytes: Range<u64>, size: u64) -> Range<u64> {
+        let Some((part, fault)) = self.fitting(&bytes, size).zip(self.fault.as_mut()) else { return bytes };
+        if part.end > first_new_block(&bytes, size) {
+            fault.impairment = Impairment::Filling(0);
+        }
+        fault.hits += u64::from(part != bytes);
+        part
+    }
     /// Returns how the active fault affects thread `tid` when the thread accesses the disk. Also counts the affected
     /// accesses.
     pub fn effect(&mut self, access: Access, tid: i32) -> Effect {
         let Some(fault) = &mut self.fault else { return Effect::None };
         let effect = match (fault.impairment, access) {
             (Impairment::Hang, _) => Effect::Wait,
-            (Impairment::Full, Access::Grow) => Effect::Fail(libc::ENOSPC),
+            (Impairment::Full | Impairment::Filling(_), Access::Grow) => Effect::Fail(libc::ENOSPC),
             (Impairment::ReadOnly, Access::Grow | Access::Change) => Effect::Fail(libc::EROFS),
             (Impairment::Slow(delay), Access::Sync) => Effect::Delay(delay),
             (Impairment::Error(error), Access::Sync) => Effect::Fail(error),
@@ -95,4 +116,9 @@ impl Disk {
         }
         effect
     }
+}
+
+/// Returns the offset from which a write to a file of `size` bytes needs new blocks.
+fn first_new_block(bytes: &Range<u64>, size: u64) -> u64 {
+    size.next_multiple_of(PAGE).max(bytes.start - bytes.start % PAGE)
 }

@@ -22,15 +22,24 @@ const OVERTAKING: f64 = 0.05;
 /// The files that a power loss affects. Each has the path that it has while the journal is being reverted.
 type Affected = Vec<(FileId, PathBuf, FileLoss)>;
 
+/// Which unsynced changes a power loss discards. The other choices only select among the outcomes of `Anything`.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Loses {
+    Anything,
+    Everything,
+    PartOfEachFile,
+    EveryOtherFile,
+}
+
 impl Disk {
-    /// Discards a random subset of the unsynced changes, or all of them if `loses_all` is set. All processes of the
-    /// node must have exited.
-    pub fn lose_power(&mut self, root: &Root, random: &mut Random, loses_all: bool) -> Loss {
+    /// Discards unsynced changes. All processes of the node must have exited.
+    pub fn lose_power(&mut self, root: &Root, random: &mut Random, loses: Loses) -> Loss {
         self.check_mapped_files(|_| false);
-        let loses_all = loses_all || random.bernoulli(TOTAL_LOSS);
+        let loses = if loses == Loses::Anything && random.bernoulli(TOTAL_LOSS) { Loses::Everything } else { loses };
         let count = self.journal.entries.len();
         let surviving = match random.within((0, 4)) {
-            _ if loses_all => 0,
+            _ if loses == Loses::Everything => 0,
+            _ if loses != Loses::Anything => count,
             0 | 1 => count,
             _ => random.within((0, count as u64 + 1)) as usize,
         };
@@ -39,7 +48,7 @@ impl Disk {
         let horizon = self.journal.entries.get(surviving).map_or(Stamp::MAX, |entry| entry.stamp);
         self.commit_all(horizon - 1);
 
-        let mut affected = self.damage_files(root, random, horizon, loses_all);
+        let mut affected = self.damage_files(root, random, horizon, loses);
 
         let journal = std::mem::take(&mut self.journal);
         let mut reverter = Reverter::new(root);
@@ -69,14 +78,18 @@ impl Disk {
     }
 
     /// Reverts unsynced data in every dirty file. `horizon` is the stamp of the first journal entry that is lost.
-    fn damage_files(&mut self, root: &Root, random: &mut Random, horizon: Stamp, loses_all: bool) -> Affected {
+    fn damage_files(&mut self, root: &Root, random: &mut Random, horizon: Stamp, loses: Loses) -> Affected {
         let paths = self.find_dirty_files(root);
         let mut files: Vec<_> = self.files.iter().collect();
         files.sort_by_key(|(_, file)| std::cmp::Reverse(file.first_stamp));
         let mut affected = vec![];
+        let mut is_kept = loses == Loses::EveryOtherFile && random.bernoulli(0.5);
         for (&id, dirty) in files {
+            is_kept = !is_kept;
             let progress = match random.within((0, 8)) {
-                _ if loses_all => Progress::UpTo(0),
+                _ if loses == Loses::Everything => Progress::UpTo(0),
+                _ if loses == Loses::PartOfEachFile => Progress::Interrupted,
+                _ if loses == Loses::EveryOtherFile => Progress::UpTo(if is_kept { Stamp::MAX } else { 0 }),
                 0 => Progress::UpTo(0),
                 1 => Progress::UpTo(Stamp::MAX),
                 2 | 3 => Progress::UpTo(random.within((dirty.first_stamp, dirty.last_stamp + 1))),
@@ -85,7 +98,8 @@ impl Disk {
             let path = paths.get(&id).unwrap_or(&dirty.path);
             // A file that cannot be found or written keeps all its changes, which a power loss may also do.
             let Some(file) = self.open_dirty_file(root, id, path) else { continue };
-            let is_overtaken = !loses_all && self.sync_races_with_commit(id) && random.bernoulli(OVERTAKING);
+            let is_overtaken =
+                loses != Loses::Everything && self.sync_races_with_commit(id) && random.bernoulli(OVERTAKING);
             let writes_data_first = self.is_ext4() && !is_overtaken;
             if let Ok(data) = damage(&file, dirty, Chooser { random, progress, horizon, writes_data_first }) {
                 affected.push((id, path.clone(), FileLoss { data: Some(data), ..self.file_loss(id, path) }));

@@ -83,7 +83,7 @@ impl Scene {
     }
     fn lose_power(&mut self, seed: u64) -> loss::Loss {
         let root = Root::of(std::process::id() as i32).expect("the root directory");
-        self.disk.lose_power(&root, &mut Random::stream(seed, 0), false)
+        self.disk.lose_power(&root, &mut Random::stream(seed, 0), power::Loses::Anything)
     }
     fn read(&self, name: &str) -> Option<Vec<u8>> {
         fs::read(self.directory.join(name)).ok()

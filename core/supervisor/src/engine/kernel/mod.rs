@@ -4,4 +4,5 @@ pub mod listener;
 pub mod memory;
 pub mod procfs;
 pub mod root;
+pub mod size_limit;
 pub mod sys;

@@ -287,7 +287,7 @@ impl Engine {
                 let site = sync.path().to_owned();
                 // An aimed fault pauses the node in order to stop it at that moment, so its syncs have to wait too.
                 let is_stalled = self.world.nodes[c.node].paused || self.disks.get(&c.node).is_some_and(|d| d.hangs());
-                if is_stalled || self.reach(c.node, Moment::DuringSync, &site) {
+                if is_stalled || self.reach_end_of_sync(c.node, &site, None) {
                     let later = now + 10 * MILLISECOND;
                     self.files.aio.requests.insert((later, order), Request { sync: Some(sync), ..request });
                     self.world.events.add(later, Event::Disk);

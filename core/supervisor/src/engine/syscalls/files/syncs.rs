@@ -82,7 +82,7 @@ impl Engine {
             Some(Work::Syncs(syncs)) => syncs.first().map(|sync| sync.path().to_owned()).unwrap_or_default(),
             _ => PathBuf::new(),
         };
-        if self.reach(c.node, Moment::DuringSync, &site) {
+        if self.reach_end_of_sync(c.node, &site, None) {
             return retry_at(Some(self.clock.now()));
         }
         let work = self.files.waits.remove(&c.tid).map(|wait| wait.work);

@@ -4,6 +4,7 @@ use super::paths::{descriptor_link, read_path};
 use super::waits::{retry_at, Work};
 use crate::engine::disk::handles::{id_of, link_to, mount_of, path_of, pin, reopen};
 use crate::engine::disk::{Access, Moment, OpenFile, Scope};
+use crate::engine::kernel::size_limit::SizeLimit;
 use crate::engine::kernel::{memory, procfs, sys::errno};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::Engine;
@@ -104,12 +105,15 @@ impl Engine {
             if write.is_synchronous(file) && self.reach(c.node, Moment::BeforeSync, &file.path) {
                 return retry_at(Some(self.clock.now()));
             }
-            if let Err(answer) = self.disk_effect(c, access_for(&bytes, &now.data)) {
+            let has_room = self.disks.get(&c.node).is_some_and(|disk| disk.fitting(&bytes, now.data.len()).is_some());
+            let access = if has_room { Access::Change } else { access_for(&bytes, &now.data) };
+            if let Err(answer) = self.disk_effect(c, access) {
                 return answer;
             }
             if !write.is_synchronous(file) {
+                let (bytes, limit) = self.shorten(c, &now, bytes);
                 self.record_write(c.node, file, &now, bytes);
-                return Ok(Kernel);
+                return limit.map_or(Ok(Kernel), |limit| self.execute_then(move |_| drop(limit)));
             }
             // The kernel cannot be stopped after it has written, so a synchronous write waits first.
             return match self.disk_effect(c, Access::Sync) {
@@ -120,19 +124,28 @@ impl Engine {
         if let Some(answer) = self.go_on_waiting(c) {
             return answer;
         }
-        if self.reach(c.node, Moment::DuringSync, &file.path) {
+        if self.reach_end_of_sync(c.node, &file.path, Some((file.id, bytes.clone()))) {
             return retry_at(Some(self.clock.now()));
         }
         self.files.waits.remove(&c.tid);
+        let (bytes, limit) = self.shorten(c, &now, bytes);
         self.record_write(c.node, file, &now, bytes.clone());
         let file = file.clone();
         self.execute_then(move |engine| {
+            drop(limit);
             if let Some(disk) = engine.disks.get_mut(&c.node) {
                 let sync = disk.begin_sync(write.scope(&file, &now, bytes));
                 engine.finish_sync(c.node, sync);
             }
             engine.reach(c.node, Moment::AfterSync, &file.path);
         })
+    }
+    /// Returns the part of a write for which the disk has room. The limit makes the kernel stop there.
+    fn shorten(&mut self, c: Caller, now: &Snapshot, bytes: Range<u64>) -> (Range<u64>, Option<SizeLimit>) {
+        let Some(disk) = self.disks.get_mut(&c.node) else { return (bytes, None) };
+        let part = disk.allocate(bytes.clone(), now.data.len());
+        let limit = if part == bytes { None } else { SizeLimit::impose(c.tid, part.end) };
+        (if limit.is_some() { part } else { bytes }, limit)
     }
     fn record_write(&mut self, node: usize, file: &Rc<OpenFile>, now: &Snapshot, bytes: Range<u64>) {
         self.files.inodes.modified(file.id, self.file_time(node));

@@ -2,7 +2,7 @@
 //!
 //! Values that are words, such as the names of users, would make the kinds grow without end. The names on a dependency
 //! therefore form a tree of words with a limited number of branches. A name that finds no room ends with `…`.
-use super::Behaviour;
+use super::{words, Behaviour};
 use crate::engine::world::dependencies::exchanges::rounded;
 use serde_json::{json, Value};
 use std::collections::BTreeMap;
@@ -13,6 +13,8 @@ const BRANCHES_MAX: usize = 32;
 const KINDS_MAX: usize = 2000;
 /// A kind is rare if fewer than one in this many requests belong to it.
 const RARITY: u64 = 100;
+/// A small system has few rare kinds by that measure. A kind is outnumbered if another is this many times as frequent.
+const OUTNUMBERING: u64 = 10;
 
 /// The roles of a caller and of a callee.
 pub type Roles = (String, String);
@@ -22,6 +24,7 @@ pub struct Kind {
     pub name: String,
     pub seen: u64,
     pub is_answered: bool,
+    pub changes_data: bool,
     /// The behaviours that an order could apply to this kind, each with the number of times that it was chosen.
     pub tries: BTreeMap<Behaviour, u64>,
 }
@@ -38,6 +41,7 @@ pub struct Kinds {
     pub all: Vec<Kind>,
     trees: BTreeMap<Roles, Tree>,
     requests: u64,
+    most_seen: u64,
 }
 
 fn joined(beginning: &str, word: &str) -> String {
@@ -83,15 +87,22 @@ impl Kinds {
         };
         let index = *tree.kinds.entry(name.clone()).or_insert(self.all.len());
         if index == self.all.len() {
-            self.all.push(Kind { roles, name, seen: 0, is_answered: false, tries: BTreeMap::new() });
+            let changes_data = words::changes_data(&name);
+            self.all.push(Kind { roles, name, seen: 0, is_answered: false, changes_data, tries: BTreeMap::new() });
         }
         self.all[index].seen += 1;
         self.requests += 1;
+        self.most_seen = self.most_seen.max(self.all[index].seen);
         index
     }
 
     pub fn is_rare(&self, kind: usize) -> bool {
         self.all[kind].seen * RARITY < self.requests
+    }
+
+    /// Returns whether a kind is one for a sweep of rare requests.
+    pub fn is_rare_or_outnumbered(&self, kind: &Kind) -> bool {
+        kind.seen * RARITY < self.requests || kind.seen * OUTNUMBERING <= self.most_seen
     }
 
     /// Returns the field `request_kinds` of the report.
@@ -104,6 +115,8 @@ impl Kinds {
                 "callee": kind.roles.1,
                 "request": kind.name,
                 "seen": kind.seen,
+                "is_rare": self.is_rare_or_outnumbered(kind),
+                "changes_data": kind.changes_data,
                 "behaviours": possible.map(|behaviour| behaviour.name()).collect::<Vec<_>>(),
             })
         };

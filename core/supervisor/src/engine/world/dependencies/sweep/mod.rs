@@ -8,6 +8,7 @@ mod hits;
 mod kinds;
 mod offers;
 mod orders;
+mod rare;
 mod words;
 
 use super::Flow;

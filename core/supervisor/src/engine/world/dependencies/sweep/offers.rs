@@ -1,6 +1,9 @@
 //! Offers each write of a request to the orders, of which at most one takes it.
+use super::choice::Group;
 use super::hits::Choice;
-use super::orders::Order;
+use super::kinds::Kinds;
+use super::orders::{Order, Standing};
+use super::rare::{RareChooser, Turn};
 use super::{words, Behaviour, Request, Sweep, Write};
 use crate::engine::world::World;
 
@@ -40,6 +43,48 @@ impl Order {
     }
 }
 
+impl Standing {
+    /// Returns which of the `possible` behaviours to apply to a request of the kind `index`, if any.
+    fn choose(
+        &mut self,
+        kinds: &Kinds,
+        index: usize,
+        possible: &[Behaviour],
+        group: Group,
+        now: u64,
+    ) -> Option<Behaviour> {
+        let kind = &kinds.all[index];
+        let identity = (kind.roles.clone(), kind.name.clone());
+        let departure = self.departure.take_if(|departure| departure.kind == identity);
+        let departs = departure.is_some();
+        if let Some(departure) = departure {
+            self.tried = departure.tried;
+            self.rare = Some(RareChooser::new(self.interval));
+        }
+        let earlier = self.tried.get(&identity);
+        // The first request of a kind cannot have been answered yet.
+        let expects_reply = kind.is_answered || (self.rare.is_some() && kind.seen == 1 && earlier.is_none());
+        let with_tries = |behaviour: &Behaviour| {
+            let earlier = earlier.and_then(|tries| tries.get(behaviour));
+            let can_happen = expects_reply || earlier.is_some() || !behaviour.needs_reply();
+            can_happen.then(|| (*behaviour, kind.tries[behaviour].saturating_add(*earlier.unwrap_or(&0))))
+        };
+        let pairs: Vec<_> = possible.iter().filter_map(with_tries).collect();
+        let Some(rare) = &mut self.rare else {
+            // A name that contains a random word occurs only once.
+            let recurs = kind.seen > 1 || earlier.is_some();
+            return if recurs { self.chooser.choose(&pairs, group, now) } else { None };
+        };
+        let turns = pairs.into_iter().map(|(behaviour, tries)| Turn::of(behaviour, tries, kind.changes_data));
+        if departs {
+            return Some(rare.take(index, turns.min()?, now));
+        }
+        let is_handshake = group == Group::Opening && !kind.changes_data;
+        let is_wanted = kinds.is_rare_or_outnumbered(kind) && !is_handshake;
+        rare.choose(index, turns.filter(|turn| is_wanted && kind.tries[&turn.behaviour] == 0).min(), now)
+    }
+}
+
 impl Sweep {
     /// Returns whether an order must wait for an earlier choice. Single hits and kills do not overlap.
     fn is_busy(&self, order: &Order) -> bool {
@@ -66,24 +111,14 @@ impl Sweep {
         if !self.orders[place].period.contains(&now) || self.is_busy(&self.orders[place]) {
             return None;
         }
-        let (order, kind) = (&mut self.orders[place], &mut self.kinds.all[kind]);
+        let order = &mut self.orders[place];
         let possible = order.possible(write);
         let Some(standing) = &mut order.standing else {
             let behaviour = *possible.first()?;
             return Some(Claim { behaviour, number: None, lasts: order.behaviours[&behaviour].first().copied() });
         };
-        let earlier = standing.tried.get(&(kind.roles.clone(), kind.name.clone()));
-        // A name that contains a random word occurs only once.
-        if kind.seen < 2 && earlier.is_none() {
-            return None;
-        }
-        let with_tries = |behaviour: Behaviour| {
-            let earlier = earlier.and_then(|tries| tries.get(&behaviour));
-            let can_happen = kind.is_answered || earlier.is_some() || !behaviour.needs_reply();
-            can_happen.then(|| (behaviour, kind.tries[&behaviour].saturating_add(*earlier.unwrap_or(&0))))
-        };
-        let pairs: Vec<_> = possible.into_iter().filter_map(with_tries).collect();
-        let behaviour = standing.chooser.choose(&pairs, write.group, now)?;
+        let behaviour = standing.choose(&self.kinds, kind, &possible, write.group, now)?;
+        let kind = &mut self.kinds.all[kind];
         *kind.tries.entry(behaviour).or_default() += 1;
         let endured = self.endured.get(&kind.roles).filter(|_| behaviour == Behaviour::HoldRequest);
         let durations = worth_trying(&order.behaviours[&behaviour], *endured.unwrap_or(&0));

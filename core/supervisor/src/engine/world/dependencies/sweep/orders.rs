@@ -1,6 +1,7 @@
 //! The orders of the harness: which requests to disturb, when, and how.
 use super::choice::Chooser;
 use super::kinds::Roles;
+use super::rare::RareChooser;
 use super::Behaviour;
 use crate::engine::clock::MILLISECOND;
 use crate::engine::world::dependencies::commands::duration;
@@ -25,11 +26,22 @@ pub struct Order {
     pub standing: Option<Standing>,
 }
 
+/// The tries of earlier runs, by the roles and the name of a kind.
+type Tried = BTreeMap<(Roles, String), BTreeMap<Behaviour, u64>>;
+
+/// The kind of request at which a sweep departs from the run that it repeats, and the tries that it uses from then on.
+pub struct Departure {
+    pub kind: (Roles, String),
+    pub tried: Tried,
+}
+
 pub struct Standing {
     pub chooser: Chooser,
     pub interval: u64,
-    /// The tries of earlier runs, by the roles and the name of a kind.
-    pub tried: BTreeMap<(Roles, String), BTreeMap<Behaviour, u64>>,
+    /// Replaces `chooser` in a sweep of rare requests.
+    pub rare: Option<RareChooser>,
+    pub departure: Option<Departure>,
+    pub tried: Tried,
     /// The number of the next hit.
     pub number: u64,
     /// If not empty, the numbers of the only hits to apply.
@@ -45,17 +57,28 @@ fn by_behaviour<T>(fields: &Value, read: impl Fn(&Value) -> T) -> Result<BTreeMa
     fields.map(|(name, value)| Ok((Behaviour::named(name)?, read(value)))).collect()
 }
 
+fn kind_of(row: &Value) -> (Roles, String) {
+    let [caller, callee, name] = ["caller", "callee", "request"].map(|field| row[field].as_str().unwrap_or(""));
+    ((caller.into(), callee.into()), name.into())
+}
+
+fn tried(rows: &Value) -> Result<Tried, String> {
+    items(rows)
+        .map(|row| Ok((kind_of(row), by_behaviour(&row["hits"], |count| count.as_u64().unwrap_or(0))?)))
+        .collect()
+}
+
 fn standing(order: &Value, interval: u64, behaviours: usize) -> Result<Standing, String> {
-    let mut tried = BTreeMap::new();
-    for row in items(&order["tried"]) {
-        let [caller, callee, name] = ["caller", "callee", "request"].map(|field| row[field].as_str().unwrap_or(""));
-        let counts = by_behaviour(&row["hits"], |count| count.as_u64().unwrap_or(0))?;
-        tried.insert(((caller.into(), callee.into()), name.into()), counts);
-    }
+    let departure = match &order["then"] {
+        Value::Null => None,
+        then => Some(Departure { kind: kind_of(then), tried: tried(&then["tried"])? }),
+    };
     Ok(Standing {
         chooser: Chooser::new(order["seed"].as_u64().unwrap_or(0), interval * behaviours as u64),
         interval,
-        tried,
+        rare: (order["rare"] == true).then(|| RareChooser::new(interval)),
+        departure,
+        tried: tried(&order["tried"])?,
         number: order["first"].as_u64().unwrap_or(1),
         only: items(&order["only"]).filter_map(Value::as_u64).collect(),
     })

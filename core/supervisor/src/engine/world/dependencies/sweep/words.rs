@@ -17,6 +17,13 @@ const SECRET_PREFIX: usize = 32;
 /// A name ends with such a word, because a credential may follow that the harness does not know.
 const CREDENTIALS: [&str; 6] = ["auth", "bearer", "passwd", "password", "secret", "token"];
 
+/// The usual verbs of requests that change data. A wrong guess changes only the order in which kinds are hit.
+#[rustfmt::skip]
+const CHANGING: [&str; 26] = [
+    "ack", "add", "append", "commit", "create", "decr", "del", "enqueue", "eval", "exec", "incr", "insert", "merge",
+    "move", "patch", "pop", "post", "pub", "push", "put", "rem", "replace", "set", "update", "upsert", "write",
+];
+
 /// The texts of a connection's prepared statements, by their names. Later requests contain only the name.
 #[derive(Default)]
 pub struct Statements(BTreeMap<Vec<u8>, Vec<u8>>);
@@ -116,6 +123,13 @@ pub fn words_of(text: &[u8], secrets: &[Vec<u8>]) -> Vec<String> {
         }
     }
     words
+}
+
+/// Returns whether a name begins with a verb that changes data. One letter may precede the verb, as in `HSET`.
+pub fn changes_data(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    let forms = [name.as_str(), name.get(1..).unwrap_or_default()];
+    forms.iter().any(|form| CHANGING.iter().any(|verb| form.starts_with(verb)))
 }
 
 fn is_word(token: &[u8]) -> bool {
