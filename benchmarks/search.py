@@ -1,7 +1,9 @@
 """Measures which known bugs the default campaign finds, and how much CPU time it needs.
 
-A NAME is a bug, a control or a group: `shop`, `queues`, `ledger`, `clocks`, `mutants`, `held-out`, `defects` or
-`controls`. Each bug gets one campaign for each of `--repeat` first seeds. The campaign ends when a run shows that bug,
+A NAME is a bug, a control or a group: `shop`, `queues`, `ledger`, `clocks`, `disks`, `mutants`, `held-out`, `defects`,
+`stores`, `locks` or `controls`.
+
+Each bug gets one campaign for each of `--repeat` first seeds. The campaign ends when a run shows that bug,
 or when it has used its budget. A bug is found if most of its campaigns find it, and gets no further campaign once
 that is decided. A control has no known bug, and its campaign goes on after a failure.
 
@@ -23,7 +25,7 @@ from itertools import product
 from pathlib import Path
 
 from benchmarks.common import Parser, one_of, positive
-from benchmarks.searching import campaigns, defects, installation, mutants, rows, schedules, systems
+from benchmarks.searching import campaigns, defects, installation, mutants, rows, schedules, stores, systems
 from benchmarks.searching.case import Case, Workplace
 from benchmarks.searching.installation import Installation
 from benchmarks.searching.outcomes import Outcome
@@ -31,7 +33,7 @@ from benchmarks.searching.rows import CAMPAIGN
 from benchmarks.searching.summary import describe, summary
 from splitbrain.harness.batch._selftest.selftest import APART
 
-CASES = (*systems.cases(), *mutants.cases(), *defects.cases())
+CASES = (*systems.cases(), *mutants.cases(), *defects.cases(), *stores.cases())
 RESULTS = Path(__file__).parent / "results" / "search.csv"
 SMOKE_BUG = "hashicorp-raft/local-reads"
 
@@ -45,7 +47,7 @@ def parser() -> Parser:
     parser.add_argument("names", nargs="*", metavar="NAME", type=one_of(*known), help="by default, all")
     parser.add_argument("--seed", type=positive, default=FRESH_SEED, help="first seed of the first campaign")
     parser.add_argument("--repeat", type=positive, default=3, help=f"first seeds for each bug, {APART} apart")
-    parser.add_argument("--budget", type=positive, help="CPU seconds per campaign; 150, or 300 for a published defect")
+    parser.add_argument("--budget", type=positive, help="CPU seconds per campaign; by default, that of the group")
     parser.add_argument("--runs", type=positive, help="maximum number of runs per campaign, after the measuring runs")
     mode = parser.add_mutually_exclusive_group()
     mode.add_argument("--against", type=Path, metavar="PROGRAM", help="a `splitbrain` program to run in turn")
@@ -76,14 +78,12 @@ def measure_campaign(case: Case, version: Installation, first_seed: int, workpla
 
 
 def measure_schedules(case: Case, version: Installation, first_seed: int, workplace: Workplace, results: Path) -> None:
-    stored = rows.read(results)
     key = schedules.key_of(case, version.version, first_seed)
-    if any(row.key == key for row in stored):
+    if any(row.key == key for row in rows.read(results)):
         return
     subject = case.install(workplace)
     runs = workplace.folder / "schedules" / case.name / str(first_seed)
-    made = schedules.run_schedules(case, subject, version.version, first_seed, runs, stored)
-    rows.append(results, made)
+    made = schedules.run_schedules(case, subject, version.version, first_seed, runs, results)
     hits = ", ".join(row.schedule for row in made if row.hit)
     print(f"{case.name:42} {first_seed:6} {version.version:16} {len(made):3} runs; hits: {hits or 'none'}", flush=True)
 
@@ -114,7 +114,8 @@ def measure(cases: Sequence[Case], options: argparse.Namespace, workplace: Workp
 
 def main() -> None:
     options = parser().parse()
-    cases = chosen(options.names or ([SMOKE_BUG] if options.smoke else []), options.budget, options.runs)
+    runs_max = options.runs or (APART if options.schedules else None)  # the limit of a case is for its campaigns
+    cases = chosen(options.names or ([SMOKE_BUG] if options.smoke else []), options.budget, runs_max)
     with tempfile.TemporaryDirectory(prefix="splitbrain-search-") as temporary:
         workplace = Workplace((options.work or Path(temporary)).resolve(), options.base)
         results = options.results or Path(temporary) / RESULTS.name

@@ -12,7 +12,10 @@ from splitbrain.harness.batch._selftest.selftest import APART
 from splitbrain.harness.batch.campaign._recording.record import Run
 
 SHOP, QUEUES, LEDGER, CLOCKS = "shop", "queues", "ledger", "clocks"
+DISKS, STORES, LOCKS = "disks", "stores", "locks"
 MUTANTS, HELD_OUT, DEFECTS, CONTROLS = "mutants", "held-out", "defects", "controls"
+
+BUDGET_S = 150
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,7 +48,7 @@ class Case:
     definition: str
     install: Callable[[Workplace], Subject]
     is_shown: Callable[[Path, Run], bool]
-    budget_s: int = 150
+    budget_s: int = BUDGET_S
     runs_max: int = APART
 
     @property

@@ -4,7 +4,8 @@ It measures the target as a campaign does, and then runs the first plan of each 
 a program of its own because a mutant's target can be imported only with the mutant's environment.
 
 The current directory receives the record of the campaign NAME, and `keys.json`: the key of each schedule's plan, most
-promising first. A plan is skipped if its key is among the words of the environment variable `KNOWN_KEYS`.
+promising first. Each key is added before its run, and the file `complete` is created after the last run.
+A plan is skipped if its key is among the words of the environment variable `KNOWN_KEYS`.
 """
 
 from __future__ import annotations
@@ -49,9 +50,11 @@ def main(target: str, name: str, first_seed: int, runs_max: int, salt: str) -> N
             chooser = Chooser([space], profiles, only=schedule)
             plan, _ = chooser.plan(seed)
             keys[schedule] = sha256(f"{salt} {schedule} {plan.model_dump_json()}".encode()).hexdigest()[:10]
+            (runs / "keys.new").write_text(json.dumps(keys))
+            (runs / "keys.new").replace(runs / "keys.json")
             if keys[schedule] not in known:
                 runner.search(count(seed), chooser)
-    (runs / "keys.json").write_text(json.dumps(keys))
+    (runs / "complete").touch()
 
 
 if __name__ == "__main__":

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from functools import cache, partial
 from pathlib import Path
 
-from benchmarks.searching.case import CONTROLS, SHOP, Case, Subject, Workplace, digest, has_failed
+from benchmarks.searching.case import BUDGET_S, CONTROLS, DISKS, SHOP, Case, Subject, Workplace, digest, has_failed
 from benchmarks.systems import catalog, installing
 from benchmarks.systems.installing import AFFECTED, FIXED, LIBRARIES
 
@@ -14,6 +14,9 @@ _SHOP_RUNS, _SHOP_BUDGET_S = 17, 1000
 """Three campaigns of the correct shop have over fifty runs. The budget should not cut them short."""
 
 _FIXED_BUDGET_S = 100
+
+_BUDGETS_S = {DISKS: 30}
+"""The budgets of the groups that do not have the usual one."""
 
 _PATIENT = {"PATIENCE_S": "3000"}
 """How long the test of the fixed rq waits for its jobs.
@@ -24,7 +27,7 @@ the second maintenance that sees it, and an idle worker does one about every 15 
 
 
 def cases() -> list[Case]:
-    return [*map(_case_of, catalog.BUGS), _correct_shop(), *map(_fixed_library, LIBRARIES)]
+    return [*map(_case_of, catalog.BUGS), _correct_shop(), *map(_fixed, (*LIBRARIES, "log"))]
 
 
 def _case_of(bug: catalog.Bug) -> Case:
@@ -35,6 +38,7 @@ def _case_of(bug: catalog.Bug) -> Case:
         definition=digest(bug, _definition(bug.system, AFFECTED)),
         install=partial(_install, bug.system, AFFECTED, bug.environment),
         is_shown=bug.is_shown,
+        budget_s=_BUDGETS_S.get(bug.group, BUDGET_S),
     )
 
 
@@ -51,7 +55,7 @@ def _correct_shop() -> Case:
     )
 
 
-def _fixed_library(system: str) -> Case:
+def _fixed(system: str) -> Case:
     return Case(
         name=f"fixed-{system}",
         group=CONTROLS,

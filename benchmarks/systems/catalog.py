@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from benchmarks.searching.case import CLOCKS, LEDGER, QUEUES, SHOP, is_logged
+from benchmarks.searching.case import CLOCKS, DISKS, LEDGER, QUEUES, SHOP, is_logged
 from splitbrain.harness.batch.campaign._recording.record import Run
 
 
@@ -58,10 +58,14 @@ _INVARIANTS = {
     "cache_race": "the shop shows current prices",
     "no_reconnect": "the backlog drains",
     "no_timeout": "the backlog drains",
+    "double_refund": "one refund per return",
+    "lost_refund": "refunded returns were paid back",
 }
 
 _RQ_HOLDS_A_JOB = "in (dequeue_job_and_maintain_ttl|prepare_job_execution)"
 """The frames of a traceback in which rq may have taken a job from the queue, but has not registered it."""
+
+_DOWN = "^(no-crash|works-again)"
 
 BUGS = (
     *(
@@ -85,6 +89,8 @@ BUGS = (
         (r"Delay next BGSAVE(?!(?s:.*)Starting BGSAVE)",),
     ),
     Bug("meilisearch-2", LEDGER, "meilisearch", "^set-full lost", "power", ("Failure to delete the content files",)),
+    Bug("torn-record", DISKS, "log", _DOWN, "power", ("JSONDecodeError",), environment={"BUG": "torn-record"}),
+    Bug("short-write", DISKS, "log", f"{_DOWN}|^set-full lost", "disk", environment={"BUG": "short-write"}),
     Bug("temporal-1", CLOCKS, "temporal", "FAILED timers fire", "clock"),
     Bug("prometheus-2", CLOCKS, "prometheus", "FAILED scrapes have their own times", "clock"),
     Bug("restate-1", CLOCKS, "restate", "FAILED invocations finish", "clock"),

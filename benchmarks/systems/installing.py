@@ -47,6 +47,8 @@ def install(system: str, workplace: Workplace, version: str = AFFECTED) -> Subje
     """
     folder = Path(__file__).with_name(system)
     installed = workplace.folder / "installed"
+    if system == "log":
+        return Subject(str(folder / "log.yaml"))
     if system != SHOP and system not in LIBRARIES:
         prefix = _once(installed / system, partial(_install_programs, system))
         return Subject(str(folder / f"{system}.yaml"), {"PATH": f"{prefix / 'bin'}{os.pathsep}{os.environ['PATH']}"})

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import runpy
 from concurrent.futures import Future
 from dataclasses import replace
 from pathlib import Path
@@ -150,24 +151,59 @@ def test_the_interval_of_no_failure_in_fifty_runs_is_not_empty() -> None:
     assert wilson(0, 50) == pytest.approx((0, 0.0714), abs=1e-4)
 
 
+def missed(schedule: str) -> Watched:
+    run = Run(1, "nsq", "queue", (), (), 1, Verdict.PASS, {}, {}, (), "", "", "", 1, 1.0, 1.0, schedule=schedule)
+    examination: Future[bool] = Future()
+    examination.set_result(False)
+    return Watched(run, 3.0, examination)
+
+
 def test_only_schedules_with_a_new_plan_take_the_result_of_a_new_run(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def run_only_the_changed_one(_words: Any, runs: Path, variables: Any, *_: Any, **__: Any) -> Any:
         assert variables["KNOWN_KEYS"] == "same outdated"
         (runs / "keys.json").write_text('{"swarm": "changed", "crashes": "same"}')
-        run = Run(1, "nsq", "queue", (), (), 1, Verdict.PASS, {}, {}, (), "", "", "", 1, 1.0, 1.0, schedule="swarm")
-        examination: Future[bool] = Future()
-        examination.set_result(False)
-        return [Watched(run, 3.0, examination)], 3.0
+        (runs / "complete").touch()
+        return [missed("swarm")], 3.0
 
     monkeypatch.setattr(schedules, "watch", run_only_the_changed_one)
     stored = [
         Row("old", "nsq-1", SCHEDULE, key, 1, 150, schedule, hit=1, cpu_s=7)
         for key, schedule in (("same", "crashes"), ("outdated", "swarm"))
     ]
-    made = schedules.run_schedules(CASES["nsq-1"], Subject("nsq"), "new", 1, tmp_path, stored)
+    rows.append(tmp_path / "rows.csv", stored)
+    made = schedules.run_schedules(CASES["nsq-1"], Subject("nsq"), "new", 1, tmp_path, tmp_path / "rows.csv")
     assert [(row.version, row.schedule, row.hit, row.cpu_s) for row in made] == [
         ("new", "swarm", 0, 3),
         ("new", "crashes", 1, 7),
     ]
+
+
+def test_interrupted_schedules_go_on_after_the_last_finished_run(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def run_one(_words: Any, runs: Path, variables: Any, _is_shown: Any, is_enough: Any) -> Any:
+        (runs / "keys.json").write_text('{"swarm": "first", "crashes": "second"}')
+        if variables["KNOWN_KEYS"] == "first":
+            (runs / "complete").touch()
+            return [missed(MEASURING), missed("crashes")], 3.0
+        is_enough([missed(MEASURING), missed("swarm")], 3.0)
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(schedules, "watch", run_one)
+    arguments = CASES["nsq-1"], Subject("nsq"), "new", 1, tmp_path, tmp_path / "rows.csv"
+    with pytest.raises(KeyboardInterrupt):
+        schedules.run_schedules(*arguments)
+    schedules.run_schedules(*arguments)
+    assert [row.schedule for row in rows.read(tmp_path / "rows.csv")] == ["swarm", "crashes", MEASURING]
+
+
+def test_a_bundled_store_has_its_bug_but_no_trials(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    case = CASES["primary-backup/wall-clock-lease"]
+    variables = case.install(Workplace(tmp_path, "")).variables
+    for name, value in variables.items():
+        monkeypatch.setenv(name, value)
+    target = runpy.run_path(f"{variables['PYTHONPATH']}/without_trials.py")["target"]()
+    assert target.service.node_class.endswith("WallClockLease") and not target.trials
+    assert (case.group, CASES["cache/ages-by-wall-clock"].group) == ("locks", "stores")

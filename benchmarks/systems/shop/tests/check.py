@@ -2,6 +2,7 @@
 
 import sys
 import time
+from collections import Counter
 from pathlib import Path
 
 import psycopg
@@ -66,6 +67,10 @@ def problems():
     paid = {(f"order-{i}", a) for i, a in query("SELECT id, amount FROM orders WHERE status = 'paid'")}
     charged = {(c["key"], c["amount"]) for c in requests.get(f"{PSP_URL}/charges", timeout=5).json()}
     found["paid orders were charged"] = sorted(paid - charged)
+    refunds = Counter(r["order"] for r in requests.get(f"{PSP_URL}/refunds", timeout=5).json())
+    found["one refund per return"] = [order for order, count in refunds.items() if count > 1]
+    refunded = {order for (order,) in query("SELECT order_id FROM returns WHERE refunded")}
+    found["refunded returns were paid back"] = sorted(refunded - refunds.keys())
     prices = query("SELECT sku, price FROM products")
     shown = {sku: requests.get(f"http://nginx/products/{sku}", timeout=10).json()["price"] for sku, _ in prices}
     found["the shop shows current prices"] = [(sku, price, shown[sku]) for sku, price in prices if shown[sku] != price]

@@ -1,4 +1,4 @@
-"""load.py SECONDS: four shoppers browse, order and change prices through nginx."""
+"""load.py SECONDS: four shoppers browse, order, return and change prices through nginx."""
 
 import os
 import random
@@ -12,6 +12,13 @@ import requests
 
 BASE = "http://nginx"
 ACKED = Path("/tmp/acked.txt")
+
+
+def send_back(http, order):
+    """Takes the four steps of a return, and gives up if one fails."""
+    for step in ("request", "label", "parcel", "refund"):
+        time.sleep(random.uniform(0, 0.2))
+        http.post(f"{BASE}/returns/{order}/{step}", timeout=10).raise_for_status()
 
 
 def shopper(until):
@@ -40,6 +47,8 @@ def shopper(until):
                 if r.ok:
                     with ACKED.open("a") as f:
                         f.write(ref + "\n")
+                    if random.random() < 1 / 50:
+                        send_back(http, r.json()["id"])
         except requests.RequestException as e:
             print("request failed:", type(e).__name__)
         time.sleep(random.uniform(0, 0.4))

@@ -3,10 +3,11 @@ import uuid
 
 import psycopg
 import redis
+import requests
 from flask import Flask, request
 from psycopg_pool import ConnectionPool
 
-from .common import BUG, DSN, STREAM, cache, queue
+from .common import BUG, DSN, PSP_URL, STREAM, cache, queue
 
 log = logging.getLogger("api")
 app = Flask(__name__)
@@ -91,3 +92,53 @@ def set_price(sku):
         with pool.connection() as db:
             db.execute("DELETE FROM invalidations WHERE id = %s", todo)
     return {}, 200
+
+
+@app.post("/returns/<int:order>/request")
+def request_return(order):
+    with pool.connection() as db:
+        db.execute("INSERT INTO returns (order_id) VALUES (%s) ON CONFLICT DO NOTHING", [order])
+    return {}, 200
+
+
+@app.post("/returns/<int:order>/label")
+def print_label(order):
+    with pool.connection() as db:
+        found = db.execute("UPDATE returns SET labelled = true WHERE order_id = %s", [order]).rowcount
+    return {}, 200 if found else 409
+
+
+@app.post("/returns/<int:order>/parcel")
+def receive_parcel(order):
+    with pool.connection() as db:
+        found = db.execute("UPDATE returns SET received = true WHERE order_id = %s AND labelled", [order]).rowcount
+    return {}, 200 if found else 409
+
+
+@app.post("/returns/<int:order>/refund")
+def refund(order):
+    with pool.connection() as db:
+        is_due = db.execute(
+            "UPDATE returns SET refunded = true WHERE order_id = %s AND received AND NOT refunded", [order]
+        ).rowcount
+        if not is_due:
+            return {}, 409
+        if "lost_refund" in BUG:  # releases the row's lock before the slow call
+            db.commit()
+        pay_back(order)
+    log.info("order %s refunded", order)
+    return {}, 200
+
+
+def pay_back(order):
+    def attempt():
+        # BUG double_refund: each attempt has its own key.
+        key = uuid.uuid4().hex if "double_refund" in BUG else f"refund-{order}"
+        r = requests.post(f"{PSP_URL}/refunds", json={"order": order}, headers={"Idempotency-Key": key}, timeout=2)
+        r.raise_for_status()
+
+    try:
+        attempt()
+    except requests.ConnectionError as e:
+        log.warning("refund of order %s: %s", order, e)
+        attempt()

@@ -15,6 +15,8 @@ BUGS = {
     "outbox_gap",
     "no_reconnect",
     "no_timeout",
+    "double_refund",
+    "lost_refund",
 }
 BUG = set(filter(None, os.environ.get("BUG", "").split(",")))
 if BUG - BUGS:

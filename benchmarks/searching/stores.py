@@ -1,0 +1,47 @@
+"""The planted bugs of the bundled stores, which the search must find without the stores' trials."""
+
+from __future__ import annotations
+
+import re
+from functools import partial
+from pathlib import Path
+
+from benchmarks.searching.case import LOCKS, STORES, Case, Subject, Workplace, digest
+from splitbrain.harness.batch._selftest.selftest import subjects
+from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.contracts.optional_attributes import OfTarget
+from splitbrain.harness.contracts.target import Bug, Target
+
+_FOLDER = Path(__file__).parents[1] / "systems" / "stores"
+
+_RUNS, _BUDGET_S = 12, 600
+"""These campaigns are limited by their runs. The budget should not cut them short."""
+
+_OF_LOCKS = re.compile(r"\b(lock|lease)")
+
+
+def cases() -> list[Case]:
+    return [
+        Case(
+            name=f"{store}/{bug.name}",
+            group=LOCKS if _OF_LOCKS.search(f"{bug.name} {bug.story}") else STORES,
+            system=store,
+            definition=digest(bug.shows_as),
+            install=partial(_install, store, bug),
+            is_shown=partial(_is_shown, target, bug),
+            budget_s=_BUDGET_S,
+            runs_max=_RUNS,
+        )
+        for store, target in subjects().items()
+        for bug in OfTarget(target).bugs
+    ]
+
+
+def _install(store: str, bug: Bug, _workplace: Workplace) -> Subject:
+    return Subject("without_trials:target", {"PYTHONPATH": str(_FOLDER), "STORE": store, "BUG": bug.name})
+
+
+def _is_shown(target: Target, bug: Bug, _runs: Path, run: Run) -> bool:
+    """Returns whether a run has an anomaly, or violates an expectation, that the bug is declared to show as."""
+    claims = {claim.id for claim in target.claims if claim.expect.name in bug.shows_as}
+    return any(failure.anomaly in bug.shows_as or failure.claim in claims for failure in run.failures)
