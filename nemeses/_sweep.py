@@ -53,6 +53,8 @@ _DURATIONS_S: Mapping[str, Sequence[float]] = {
 
 _DELAYING = ("hold-request", "hold-reply", "stall-thread")
 
+_KIND_FIELDS = ("caller", "callee", "request")
+
 _ARRIVAL_S = 0.05
 """The time in which a late request takes effect, before an older one is delivered."""
 
@@ -105,8 +107,10 @@ class _OnRequests(OnDependencies):
             behaviour = _random.Random(draw["seed"]).choice(self.behaviours)
             durations_s = self._limited({behaviour: [draw["lasts_s"]]})
             return {"aim": replace(aim, behaviours=[behaviour], durations_s=durations_s)}
-        repetition = Repetition(self.interval_s, draw["seed"], self.tried, self.max_delay_s or _MAX_DELAY_S)
-        return {"aim": replace(aim, durations_s=self._limited(_DURATIONS_S), repetition=repetition)}
+        return {"aim": replace(aim, durations_s=self._limited(_DURATIONS_S), repetition=self.repetition(draw["seed"]))}
+
+    def repetition(self, seed: int) -> Repetition:
+        return Repetition(self.interval_s, seed, self.tried, self.max_delay_s or _MAX_DELAY_S)
 
     def toll(self, nodes: Sequence[str], draw: Mapping[str, Any]) -> FaultImpact:
         return FaultImpact(down=frozenset([draw["victim"]] if draw.get("victim") else []))
@@ -163,6 +167,9 @@ class Sweep(_OnRequests):
         behaviours: one or more of `lose-request`, `lose-reply`, `hold-request` (if its caller gives up, the request
             arrives when the load ends) and `hold-reply`; all by default.
         max_delay: the longest time for which a message is held; by default, the target's `max_delay`, or 2 minutes.
+        rare: whether to let the common kinds of request pass, and hit the rare ones whenever they occur.
+        then: the `caller`, `callee` and `request` of a kind, and optionally another `tried`. The run is unchanged up to
+            the first such request, hits it, and goes on as with `rare`.
     """
 
     family: ClassVar[str] = "sweep"
@@ -170,6 +177,42 @@ class Sweep(_OnRequests):
         {Effect.DEGRADES}, "Lose or hold one message", "", like=["partition", "packet"], on_request=True
     )
     needs = frozenset({EXCHANGES})
+
+    def __init__(
+        self,
+        *,
+        interval: float | str = 0.5,
+        callers: Any = None,
+        callees: Any = None,
+        behaviours: Any = None,
+        request: Any = None,
+        containing: Any = None,
+        max_delay: float | str | None = None,
+        tried: Any = None,
+        rare: bool = False,
+        then: Any = None,
+    ) -> None:
+        super().__init__(
+            interval=interval,
+            callers=callers,
+            callees=callees,
+            behaviours=behaviours,
+            request=request,
+            containing=containing,
+            max_delay=max_delay,
+            tried=tried,
+        )
+        self.rare = options.flag(self.family, "rare", rare)
+        self.then = None if then is None else self._departure(then)
+
+    def repetition(self, seed: int) -> Repetition:
+        return replace(super().repetition(seed), rare=self.rare, then=self.then)
+
+    def _departure(self, raw: Any) -> Row:
+        if not (isinstance(raw, Mapping) and _names_kind(raw) and raw.keys() <= {*_KIND_FIELDS, "tried"}):
+            example = "{caller: api, callee: db, request: COMMIT}"
+            raise UsageError(f"{self.family}: then must be a kind of request such as {example}, not {raw!r:.80}")
+        return {**raw, "tried": self._rows(raw.get("tried", self.tried))}
 
 
 class SweepPause(_OnRequests):
@@ -276,12 +319,15 @@ class SweepKill(_OnRequests):
         await down.release_all(cluster, self.family)
 
 
+def _names_kind(row: Row) -> bool:
+    return all(isinstance(row.get(field), str) for field in _KIND_FIELDS)
+
+
 def _is_row(row: Any) -> bool:
     if not isinstance(row, Mapping) or not isinstance(hits := row.get("hits"), Mapping):
         return False
-    has_names = all(isinstance(row.get(field), str) for field in ("caller", "callee", "request"))
     has_counts = all(type(number) is int and number >= 0 for number in (row.get("seen", 0), *hits.values()))
-    return has_names and has_counts and hits.keys() <= FAMILY_OF.keys()
+    return _names_kind(row) and has_counts and hits.keys() <= FAMILY_OF.keys()
 
 
 def _network(cluster: Cluster) -> AimsAtRequests:

@@ -13,6 +13,7 @@ from dataclasses import replace
 from typing import Any, ClassVar
 
 from splitbrain.harness.contracts import options
+from splitbrain.harness.contracts._abilities.simulated_disks import FILLING
 from splitbrain.harness.contracts.cluster import IMPAIRMENTS, Cluster, Disks, Impairment
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection, Status
@@ -28,7 +29,8 @@ class Disk(Targeted):
     """Disk faults: the data directories of some nodes become full, read-only or slow, hang, or fail to sync.
 
     Args:
-        kinds: one or more of `full`, `read-only`, `hang`, `slow` and `error`; all by default.
+        kinds: one or more of `full`, `read-only`, `hang`, `slow` and `error`; all by default. For real programs in the
+            simulator also `filling`, with which the disk becomes full in the middle of a write.
         delay: latency added to each sync on a slow disk, such as `200ms`; from 1 ms to 60 s.
         error: errno name of the error with which a sync fails, such as `EIO` or `ENOSPC`.
     """
@@ -47,7 +49,8 @@ class Disk(Targeted):
     ) -> None:
         own = self.family
         super().__init__(interval=interval, targets=targets)
-        self.kinds = options.choices(own, "kinds", list(IMPAIRMENTS) if kinds is None else kinds, IMPAIRMENTS)
+        known = (*IMPAIRMENTS, FILLING)
+        self.kinds = options.choices(own, "kinds", list(IMPAIRMENTS) if kinds is None else kinds, known)
         self.delay_ms = options.duration(own, "delay", delay, min_s=0.001, max_s=60) * 1000
         if error not in errno.errorcode.values():
             raise UsageError(f"{own}: error must be an errno name such as EIO or ENOSPC, not {error!r}")

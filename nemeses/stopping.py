@@ -12,7 +12,13 @@ from dataclasses import dataclass, field, replace
 from typing import Any, ClassVar
 
 from splitbrain.harness.contracts import options
-from splitbrain.harness.contracts._abilities.simulated_disks import AIMED_FAULTS, EVENTS, Aim, SimulatedDisks
+from splitbrain.harness.contracts._abilities.simulated_disks import (
+    AIMED_FAULTS,
+    EVENTS,
+    TEARING_EVENTS,
+    Aim,
+    SimulatedDisks,
+)
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import Evidence, Fault, Injection
@@ -22,6 +28,8 @@ from splitbrain.nemeses.targeted import Targeted
 from splitbrain.nemeses.victims import Victims
 
 ANY = "any"
+
+_PHRASES = EVENTS | TEARING_EVENTS
 
 VICTIMS = ("one", "minority", "majority", "all", "primaries", "followers")
 """The values of `targets` that campaigns try for a fault that restarts nodes."""
@@ -61,7 +69,7 @@ class Hits:
             for node, one in evidence.items()
             if node in self.files
         }
-        words = " and ".join(EVENTS[self.event].format(node=node, file=file) for node, file in self.files.items())
+        words = " and ".join(_PHRASES[self.event].format(node=node, file=file) for node, file in self.files.items())
         return Injection(
             {"nodes": nodes, "aimed": words or f"after waiting in vain for {self.event}"}, {**evidence, **met}
         )
@@ -75,9 +83,10 @@ class Stopping(Targeted):
             interrupt the next operator command, by default on its node; or `rotation` to
             stop all running nodes each time and continue with a different bare majority, which excludes `targets`.
         aim: the event that triggers a fault: `before-sync`, `during-sync`, `after-sync`, `before-rename`,
-            `after-rename`, `unsynced-send` (to another node), `unsynced-reply` (to a client), `any`, or a list from
-            which each fault picks one. If the event does not occur within one interval or 5 s, the fault is injected
-            anyway. Only for real programs in the simulator.
+            `after-rename`, `unsynced-send` (to another node), `unsynced-reply` (to a client), `any` of those,
+            `sync-across-pages`, `sync-across-files`, or a list from which each fault picks one. If the event does not
+            occur within one interval or 5 s, the fault is injected anyway.
+            Only for real programs in the simulator.
     """
 
     needs: frozenset[str]
@@ -93,8 +102,8 @@ class Stopping(Targeted):
             raise UsageError(f"{self.family}: `when: {when}` chooses the nodes itself; remove the option `targets`")
         if when == COMMAND and targets is None:
             self.victims = Victims(self.family, (OPERATED,))
-        events = () if aim is None else options.choices(self.family, "aim", aim, (*EVENTS, ANY))
-        self.events = tuple(EVENTS) if ANY in events else events
+        events = () if aim is None else options.choices(self.family, "aim", aim, (*_PHRASES, ANY))
+        self.events = (*EVENTS, *(event for event in events if event in TEARING_EVENTS)) if ANY in events else events
         if self.events:
             self.needs = self.needs | {AIMED_FAULTS}
 

@@ -186,6 +186,8 @@ def test_the_plan_or_else_the_target_limits_the_delay() -> None:
         ({"max_delay": 0}, "max_delay must be between"),
         ({"tried": "all"}, "tried must be a list of entries"),
         ({"tried": [{"caller": "a", "callee": "b", "request": "c", "hits": {"lose": 1}}]}, "tried must be a list"),
+        ({"rare": "often"}, "rare must be"),
+        ({"then": {"request": "COMMIT"}}, "then must be a kind of request"),
         ({"callers": "tests"}, "neither of which is spared"),
     ],
 )

@@ -62,7 +62,7 @@ If the configured sync time is longer than this, the duration of a sync depends 
 The supervisor must then track the disks.
 """
 
-_OF_DISKS = frozenset({"power-loss", "aimed-faults", *(f"disk-{kind}" for kind in IMPAIRMENTS)})
+_OF_DISKS = frozenset({"power-loss", "aimed-faults", "disk-filling", *(f"disk-{kind}" for kind in IMPAIRMENTS)})
 """The disk faults for which the supervisor must track each node's files from the start of the run."""
 
 INSTEAD = "--cluster process and --cluster docker run real programs in real time"
@@ -149,7 +149,7 @@ class ProgramsCluster(Cluster):
         """Returns the part of `probe` that is the same on every machine."""
         missing = {"memory": "simulated programs share this machine's memory", "cpu": NO_CPU}
         of_connections = (*dependencies.DISRUPTION_CAPABILITIES, dependencies.EXCHANGES, dependencies.CLIENTS)
-        return dict.fromkeys((*CAPABILITIES, *of_connections, CLOCK_RATE, "aimed-faults")) | missing
+        return dict.fromkeys((*CAPABILITIES, *of_connections, CLOCK_RATE, "aimed-faults", "disk-filling")) | missing
 
     @classmethod
     def sweep(cls) -> list[str]:

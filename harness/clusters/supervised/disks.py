@@ -13,7 +13,7 @@ from splitbrain.harness.clusters.linux.disks import files
 from splitbrain.harness.clusters.supervised.control import Control
 from splitbrain.harness.clusters.supervised.nodes import Node
 from splitbrain.harness.clusters.supervised.processes import PAUSED, STOPPED, Processes
-from splitbrain.harness.contracts._abilities.simulated_disks import Aim
+from splitbrain.harness.contracts._abilities.simulated_disks import FILLING, Aim
 from splitbrain.harness.contracts._abilities.volumes import Volumes
 from splitbrain.harness.contracts.cluster import IMPAIRMENTS, Corruption, Impairment
 from splitbrain.harness.contracts.errors import UsageError, check_nodes
@@ -95,7 +95,7 @@ class Disks:
 
     async def impair(self, fault: str, nodes: Sequence[str], impairment: Impairment) -> Mapping[str, Evidence]:
         """See `harness.contracts.cluster.Disks`."""
-        if impairment.kind not in IMPAIRMENTS:
+        if impairment.kind not in (*IMPAIRMENTS, FILLING):
             raise UsageError(f"unknown disk fault {impairment.kind!r}; expected one of {', '.join(IMPAIRMENTS)}")
         evidence: dict[str, Evidence] = {}
         for node in check_nodes(self._processes.nodes, nodes):

@@ -25,13 +25,24 @@ EVENTS = {
 }
 """Maps each event that can trigger a fault to a message template for that event."""
 
+ACROSS_PAGES, ACROSS_FILES = "sync-across-pages", "sync-across-files"
+
+TEARING_EVENTS = {
+    ACROSS_PAGES: "while {node} was syncing several pages of {file}",
+    ACROSS_FILES: "while {node} was syncing {file}, with unsynced data in several files",
+}
+"""The cases of `during-sync` at which a power loss keeps a part of the data."""
+
+FILLING = "filling"
+"""The kind of impairment with which a disk becomes full in the middle of a write."""
+
 
 @dataclass(frozen=True, slots=True)
 class Aim:
     """The trigger of a fault: an event to wait for, and how long to wait.
 
     Attributes:
-        event: One of `EVENTS`.
+        event: One of `EVENTS` or `TEARING_EVENTS`.
         patience_s: The maximum time to wait for the event.
         selective_s: The initial part of the wait, during which events on frequently used files are ignored.
         grace_s: The extra time to wait for other nodes after the event has occurred on the first node.

@@ -88,6 +88,8 @@ class Repetition:
         max_delay_s: The time for which a request is held if its caller gives up.
         first: The number of the first hit.
         only: If not empty, the numbers of the only hits to apply.
+        rare: Whether common requests pass, and rare ones are hit whenever they occur.
+        then: A kind of request with its own `tried`. Its first request is hit, and `rare` holds from then on.
     """
 
     interval_s: float
@@ -96,6 +98,8 @@ class Repetition:
     max_delay_s: float | None = None
     first: int = 1
     only: Sequence[int] = ()
+    rare: bool = False
+    then: Row | None = None
 
 
 @dataclass(frozen=True, slots=True)

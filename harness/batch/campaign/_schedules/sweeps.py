@@ -9,11 +9,16 @@ from splitbrain.harness.batch.campaign._search.schedule import Conditions, Load,
 from splitbrain.harness.contracts.dependencies import CLIENTS
 from splitbrain.harness.contracts.workload import LOST_WRITES
 
+SWEEP, RARE_REQUESTS = "sweep", "rare-requests"
+
 _RATE = 20
 """The request rate. The number of hits depends on the time, so a higher rate would only cost more."""
 
 _SWEEP_S = 60.0
 """The longest sweep. At two hits a second, it reaches most kinds of request of a small application."""
+
+_RARE_S = 120.0
+"""The longest sweep of rare requests. Its hits are limited by their occurrences, so it lasts as long as a run may."""
 
 _LOST_REPLIES_S = 10.0
 """The duration of a run that only loses replies. A duplicate shows at the first hit of its kind of request."""
@@ -27,17 +32,29 @@ def schedules(subject: Subject) -> list[Schedule]:
         return []
     # A server without dependencies gets requests only from its clients.
     callers = {"callers": CLIENTS} if len(subject.system.nodes) == 1 else {}
-    return [_sweep(subject, callers), _lost_replies(subject, callers), _sweep_of_crashes(subject, callers)]
+    return [schedule(subject, callers) for schedule in (_sweep, _lost_replies, _sweep_of_crashes, _rare_requests)]
 
 
 def _sweep(subject: Subject, callers: dict[str, Any]) -> Schedule:
     """Loses or holds each kind of request and reply, and stalls its thread: retries, missing timeouts and races."""
     return RandomSchedule(
-        "sweep",
+        SWEEP,
         [[fault("sweep", interval="500ms", **callers)], [fault("sweep-pause", interval="3s", **callers)]],
         time_s=round(subject.script_s(_RATE, _SWEEP_S), 1),
         about="sweep",
         load=Load(rates=(_RATE,), crowds=0, operations=round(_RATE * _SWEEP_S)),
+        conditions=Conditions(is_harsh=True),
+    )
+
+
+def _rare_requests(subject: Subject, callers: dict[str, Any]) -> Schedule:
+    """Lets common requests pass, so that workflows reach their late steps. It continues the experiments of `sweep`."""
+    return RandomSchedule(
+        RARE_REQUESTS,
+        [[fault("sweep", interval="500ms", rare=True, **callers)]],
+        time_s=min(subject.profile.load_s or _RARE_S, _RARE_S),
+        variant=SWEEP,
+        load=Load(rates=(_RATE,), crowds=0, operations=round(_RATE * _RARE_S)),
         conditions=Conditions(is_harsh=True),
     )
 

@@ -15,6 +15,7 @@ from typing import Any
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.batch.campaign._results.unchecked import unchecked
+from splitbrain.harness.batch.campaign._schedules.sweeps import RARE_REQUESTS, SWEEP
 from splitbrain.harness.batch.campaign._search import sweeping
 from splitbrain.harness.batch.campaign._search.candidates import Candidate, Candidates, Part
 from splitbrain.harness.batch.campaign._search.effects import Effects
@@ -22,12 +23,16 @@ from splitbrain.harness.batch.campaign._search.known_failures import KnownFailur
 from splitbrain.harness.batch.campaign._search.ledger import Ledger
 from splitbrain.harness.batch.campaign._search.owed_claims import OwedClaims, required_claims
 from splitbrain.harness.batch.campaign._search.plans import plan_of
+from splitbrain.harness.batch.campaign._search.rare_requests import RareRequests
 from splitbrain.harness.batch.campaign._search.scope import scope_of
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.batch.campaign._search.stored import Attempt, Scope
 from splitbrain.harness.running.planning.plan import Plan
 
 _LAG_MIN, _LAG_MAX = 8, 256
+
+_FIRST_SWEEP_LAG = 2
+"""The lag of the rare requests in a target's first sweep. A short campaign would end before the usual one."""
 
 _NEW_FAMILY = 2.0
 """The factor for a run with a fault family that no run has had. It reaches code that none has reached."""
@@ -52,6 +57,7 @@ class _Target:
         self.ledger = Ledger()
         self.owed = owed
         self.failures = KnownFailures()
+        self.rare = RareRequests()
         self._parts = [part for part in self.candidates.parts if only in (None, part[0])]
         if not self._parts:
             raise ValueError(f"no schedule called {only!r} suits {space.target.name}")
@@ -96,7 +102,10 @@ class _Target:
 
     def _novelty(self, candidate: Candidate) -> float:
         draft = candidate.draft
-        novelty = self.ledger.novelty(draft.workload, candidate.claims, candidate.aims.disturbances)
+        if candidate.part[0] == RARE_REQUESTS:
+            novelty = self.rare.novelty(candidate)
+        else:
+            novelty = self.ledger.novelty(draft.workload, candidate.claims, candidate.aims.disturbances)
         if self.failures.expects_failure(draft.workload, draft.families):
             return novelty * _KNOWN_FAILURE
         return novelty
@@ -110,6 +119,13 @@ class _Unsettled:
     run: Run | None = None
     candidate: Candidate | None = None
     plan: Plan | None = None
+    has_shared_requests: bool = False
+
+    def share_requests(self) -> None:
+        """Lets the search use the requests that the run saw, unless it does already."""
+        if self.run and not self.has_shared_requests:
+            self.has_shared_requests = True
+            self.target.rare.learn(self.run, self.plan)
 
 
 class Chooser:
@@ -142,6 +158,8 @@ class Chooser:
         self._earlier = deque(sorted(accounted, key=lambda run: run.seed))
         self._unsettled: deque[tuple[int, _Unsettled]] = deque()
         self._chosen: dict[int, _Unsettled] = {}
+        self._first_sweeps: dict[int, tuple[int, _Unsettled]] = {}
+        """The seed and the run of each target's first sweep, by the place from which its requests are used."""
         self._place = 0
 
     def scopes(self) -> list[Scope]:
@@ -158,7 +176,8 @@ class Chooser:
         """Returns a seed `n` such that every run with a seed below `n` must finish before `plan(seed)` is called."""
         self._count_earlier_runs(below=seed)
         due = len(self._unsettled) - lag(self._place)
-        return self._unsettled[due - 1][0] + 1 if due > 0 and seed not in self._chosen else 0
+        awaited = self._due_sweeps() + ([self._unsettled[due - 1]] if due > 0 else [])
+        return 0 if seed in self._chosen else max((earlier + 1 for earlier, _ in awaited), default=0)
 
     def plan(self, seed: int, families: Collection[str] = ()) -> tuple[Plan, None]:
         """Returns the plan for a seed, if possible with one of the fault `families`. Seeds must not decrease."""
@@ -191,12 +210,23 @@ class Chooser:
         candidate = target.best(families)
         draft, candidates = candidate.draft, target.candidates
         plan = plan_of(candidates.space, candidates.profile, draft, seed, candidate.depth)
-        plan = sweeping.with_earlier_hits(plan, target.ledger.request_hits)
+        if candidate.part[0] == RARE_REQUESTS:
+            plan = target.rare.plan(candidate, plan)
+        else:
+            plan = sweeping.with_earlier_hits(plan, target.ledger.request_hits)
         target.ledger.begin(candidate.part[0], draft.workload, _attempt(candidate, Effects()))
         target.owed.begin(draft.workload, candidate.claims)
         self._chosen[seed] = _Unsettled(target, candidate=candidate, plan=plan)
-        self._unsettled.append((seed, self._chosen[seed]))
+        self._append(seed, candidate.part[0], self._chosen[seed])
+
+    def _append(self, seed: int, schedule: str, unsettled: _Unsettled) -> None:
+        self._unsettled.append((seed, unsettled))
         self._place += 1
+        if schedule == SWEEP and unsettled.target.ledger.runs_of_schedule[SWEEP] == 1:
+            self._first_sweeps[self._place + _FIRST_SWEEP_LAG] = seed, unsettled
+
+    def _due_sweeps(self) -> list[tuple[int, _Unsettled]]:
+        return [sweep for place, sweep in self._first_sweeps.items() if place <= self._place]
 
     def _count_earlier_runs(self, below: int) -> None:
         while self._earlier and self._earlier[0].seed < below:
@@ -204,13 +234,15 @@ class Chooser:
             assert run.attempt is not None, "runs without experiments were left out"
             target = self._by_name[run.target]
             target.ledger.begin(run.schedule, run.workload, run.attempt)
-            self._unsettled.append((run.seed, _Unsettled(target, run)))
-            self._place += 1
+            self._append(run.seed, run.schedule, _Unsettled(target, run))
 
     def _settle(self) -> None:
         """Begins to use the results of all but the latest runs. A plan that was never executed stays presumed."""
+        for _, sweep in self._due_sweeps():
+            sweep.share_requests()
         while len(self._unsettled) > lag(self._place):
             seed, oldest = self._unsettled.popleft()
+            oldest.share_requests()
             if oldest.run:
                 oldest.target.ledger.settle(oldest.run)
             if self._chosen.get(seed) is oldest:
@@ -221,4 +253,4 @@ class Chooser:
 
 
 def _attempt(candidate: Candidate, effects: Effects) -> Attempt:
-    return Attempt.of(candidate.part[1], candidate.claims, candidate.aims.counted(effects))
+    return Attempt.of(candidate.part[1], candidate.claims, candidate.aims.counted(effects), effects.rare)

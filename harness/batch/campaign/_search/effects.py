@@ -44,6 +44,7 @@ class Effects:
         calls: The system calls that the simulator forwarded.
         seen: The result of the caller's own observer, if there is one.
         ratios: How many requests each role sent to others, with and without faults.
+        rare: The rare kinds of request that a sweep saw, the most urgent first.
     """
 
     applied: tuple[AppliedFault, ...] = ()
@@ -51,6 +52,7 @@ class Effects:
     calls: int = 0
     seen: Any = None
     ratios: tuple[Ratio, ...] = ()
+    rare: tuple[Place, ...] = ()
 
 
 class EffectsObserver:
@@ -65,12 +67,14 @@ class EffectsObserver:
         times = self.experiment.plan.timed_faults
         applied = [span for span in outcome.faults if span["status"] == Status.APPLIED]
         spans = [span for span in applied if not _was_cut_short(span, times.get(span["id"]))]
+        reported_kinds = outcome.folder.request_kinds() if "request_kinds" in outcome.stats else []
         return Effects(
             applied=tuple(AppliedFault(span["id"], span["family"], places_of(span, system)) for span in spans),
             request_hits=sweeping.hits(outcome.stats.get("request_kinds", ()), system.roles),
             calls=outcome.stats.get("simulation", {}).get("calls", 0),
             seen=self._other.seen(outcome) if self._other else None,
             ratios=_ratios(outcome, system),
+            rare=sweeping.rare_places(reported_kinds, system.roles),
         )
 
 

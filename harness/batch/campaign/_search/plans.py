@@ -150,8 +150,9 @@ def _unfitted_plan(space: SearchSpace, profile: Profile, draft: Draft, seed: int
     fields |= _waits(space, profile, draft, schedule, time_s) | _faults(space, draft, schedule, scale_s, time_s, random)
     if not traits_of(draft.workload).has_clients:  # it keeps its own pace, and does not show when nodes have recovered
         return Plan.build(fields | {"workload": draft.workload, "await_recovery": 0})
-    if draft.workload in profile.large_values and draft.faults and not random.randrange(3):
-        fields["value_size"] = size = Plan.build(fields | {"value_size": random.choice(LARGE_VALUES)}).value_size
+    if draft.workload in profile.large_values and draft.faults and (schedule.load.sizes or not random.randrange(3)):
+        sizes = schedule.load.sizes or LARGE_VALUES
+        fields["value_size"] = size = Plan.build(fields | {"value_size": random.choice(sizes)}).value_size
         rate = min(rate, max(round(_LARGE_BYTES_MAX / size / time_s), _RATE_MIN))
     return Plan.build(fields | _load(space, draft, schedule.load, rate, is_crowded, random))
 

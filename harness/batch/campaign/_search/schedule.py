@@ -56,6 +56,7 @@ class Load:
         symptom: What the workload should be able to detect, if anything in particular.
         reveals: The probability of the options that the workload recommends. By default, it depends on `symptom`.
         writes_only: Whether the load has no reads before the final ones, if the workload allows that.
+        sizes: The possible sizes of values, if the target accepts large ones. By default, most runs have small ones.
     """
 
     rates: Sequence[float] = RATES
@@ -67,6 +68,7 @@ class Load:
     symptom: str | None = None
     reveals: float | None = None
     writes_only: bool = False
+    sizes: Sequence[str] = ()
 
 
 @dataclass(frozen=True, slots=True)

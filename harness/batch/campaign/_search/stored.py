@@ -15,6 +15,9 @@ from splitbrain.harness.batch.campaign._search.experiments import Disturbance, E
 NAME_CHARS_MAX = 200
 CLAIMS_MAX = 256
 
+_RARE_MAX = 64
+"""The number of rare kinds of request that are stored for a run."""
+
 _FAULTS_BYTES_MAX = 150_000
 """The room for disturbances in the line of a run. It holds about a thousand."""
 
@@ -83,19 +86,27 @@ def _shared(count: FaultCount) -> FaultCount:
 class Attempt(_Stored):
     """What a run was meant to try, and which faults took effect. `claims` are the IDs of the claims to check.
 
-    `part` tells the schedules of one name apart.
+    `part` tells the schedules of one name apart. `rare` has the rare kinds of request that a sweep saw, the most urgent
+    first, each as the position of one of its `faults`.
     """
 
     part: _Count = 0
     claims: tuple[_Text, ...] = Field(default=(), max_length=CLAIMS_MAX)
     faults: tuple[Annotated[FaultCount, AfterValidator(_shared)], ...] = ()
+    rare: tuple[_Count, ...] = Field(default=(), max_length=_RARE_MAX)
 
     @classmethod
-    def of(cls, part: int, claims: Sequence[str], faults: Sequence[FaultCount]) -> Attempt:
+    def of(cls, part: int, claims: Sequence[str], faults: Sequence[FaultCount], rare: Sequence[Place] = ()) -> Attempt:
         """Returns an attempt that fits on a line of the record. It leaves out the last claims and faults if it must."""
         sizes = accumulate(len(json.dumps(count.to_json())) for count in faults)
         fitting = tuple(count for count, size in zip(faults, sizes, strict=True) if size <= _FAULTS_BYTES_MAX)
-        return cls(part=part, claims=tuple(claims[:CLAIMS_MAX]), faults=fitting)
+        positions = {count.disturbance.place: position for position, count in enumerate(fitting)}
+        of_rare = tuple(positions[place] for place in rare[:_RARE_MAX] if place in positions)
+        return cls(part=part, claims=tuple(claims[:CLAIMS_MAX]), faults=fitting, rare=of_rare)
+
+    @property
+    def rare_places(self) -> list[Place]:
+        return [self.faults[position].disturbance.place for position in self.rare if position < len(self.faults)]
 
 
 class Planned(_Disturbing):

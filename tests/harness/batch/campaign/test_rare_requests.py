@@ -1,0 +1,71 @@
+"""A campaign goes on sweeping while rare requests are untried."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+
+import pytest
+
+from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.batch.campaign._search import sweeping
+from splitbrain.harness.batch.campaign._search.candidates import Candidate
+from splitbrain.harness.batch.campaign._search.effects import Effects
+from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Place, PlaceKind
+from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.planning.plan import Plan
+from tests.harness.batch.campaign.planning import described
+from tests.harness.batch.campaign.searching import as_planned, played
+from tests.supervised import needs_supervisor
+
+pytestmark = needs_supervisor
+
+REFUND = Place(PlaceKind.REQUEST, "api", "db", "UPDATE refunds")
+
+
+@pytest.fixture
+def spaces(tmp_path: Path) -> list[SearchSpace]:
+    roles = {role: {"command": ["sleep", "1"], "count": 1} for role in ("db", "api")}
+    claim = {"expect": "set-full", "nemeses": ["partition", "packet", "pause"]}
+    return [described(tmp_path, roles=roles, client={"command": ["cat"], "workloads": ["set"]}, claims=[claim])]
+
+
+def sees_a_refund(plan: Plan, candidate: Candidate, hits: int = 0) -> tuple[Verdict, Effects]:
+    verdict, effects = as_planned(plan, candidate)
+    if candidate.part[0] != "sweep":
+        return verdict, effects
+    return verdict, replace(effects, request_hits={Disturbance("sweep", "lose-reply", REFUND): hits}, rare=(REFUND,))
+
+
+def plans(campaign: dict[int, tuple[Plan, Run]], schedule: str) -> list[Plan]:
+    return [plan for plan, run in campaign.values() if run.schedule == schedule]
+
+
+def test_an_untried_rare_request_gets_a_new_load_and_then_a_replay(spaces: list[SearchSpace]) -> None:
+    campaign = played(spaces, range(20), sees_a_refund)
+    fresh, replay, *_ = plans(campaign, "rare-requests")
+    assert fresh.seed < 8 and resolve(fresh).nemeses[0].rare
+    then = replay.nemeses[0].options["then"]
+    assert replay == sweeping.with_options(campaign[replay.seed][0], "sweep", then=then)
+    assert resolve(replay).nemeses[0].then["request"] == REFUND.name
+    assert played(spaces, range(20), sees_a_refund, workers=16) == campaign
+
+    stored = [Run.from_json(json.loads(json.dumps(campaign[seed][1].to_json())), 0) for seed in range(fresh.seed)]
+    assert plans(played(spaces, [fresh.seed], earlier=stored, call=1), "rare-requests") == [fresh]
+
+
+def test_rare_requests_that_were_tried_get_no_run(spaces: list[SearchSpace]) -> None:
+    assert not plans(played(spaces, range(12), partial(sees_a_refund, hits=1)), "rare-requests")
+
+
+def test_requests_that_change_data_go_first_and_then_the_rarest_and_latest() -> None:
+    kinds = [("common", 900, True), ("read", 1, False), ("early", 2, True), ("late", 2, True), ("usual", 5, True)]
+    reported = [
+        {"caller": "api", "callee": "db", "request": name, "seen": seen, "is_rare": seen < 9, "changes_data": changes}
+        for name, seen, changes in kinds
+    ]
+    assert [place.name for place in sweeping.rare_places(reported, ["api", "db"])] == ["late", "early", "usual", "read"]

@@ -1,0 +1,93 @@
+"""Disk faults that leave a part of a write, and the schedules that use them."""
+
+from __future__ import annotations
+
+import errno
+import json
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+import splitbrain
+from splitbrain.harness.batch._gate.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
+from splitbrain.harness.batch.campaign._search.deadline import with_deadline
+from splitbrain.harness.batch.campaign._search.search_space import Bounds, menu
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.planning._targets import target_files
+from splitbrain.harness.running.planning.plan import PluginSpec
+from tests.harness.batch.campaign.planning import plans_named
+from tests.supervised import needs_supervisor
+
+pytestmark = needs_supervisor
+
+PAGE = 4096
+LOG = Path(__file__).parents[2] / "benchmarks/systems/log/log.yaml"
+
+WRITER = """
+import os, sys, time
+data, flag, size, *names = sys.argv[1:]
+files = [os.open(f"{data}/{name}", os.O_WRONLY | os.O_CREAT | getattr(os, flag)) for name in names]
+while True:
+    for file in files:
+        try:
+            written = os.write(file, b"x" * int(size))
+        except OSError as error:
+            written = -error.errno
+        print("wrote", written, os.lseek(file, 0, os.SEEK_CUR), flush=True)
+    for file in files:
+        os.fsync(file)
+    time.sleep(0.1)
+"""
+
+
+def written_under(fault: dict[str, Any], folder: Path, *arguments: str) -> Any:
+    (folder / "writer.py").write_text(WRITER)
+    command = [str(Path(sys.executable).resolve()), "-IS", "{folder}/writer.py", "{data}", *arguments]
+    roles = {"writer": {"count": 1, "command": command, "port": None}, "tests": {"idle": True}}
+    test = [{"command": "sleep 4", "node": "tests", "when": "once"}]
+    (folder / "writer.yaml").write_text(json.dumps({"roles": roles, "spare": ["tests"], "test": test}))
+    script = [{"at": 0.5, "lasts": 0.5, **fault}]
+    return splitbrain.run(str(folder / "writer.yaml"), runs=folder / "runs", time=4, settle=0, seed=1, script=script)
+
+
+@pytest.mark.parametrize("flag", ["O_APPEND", "O_DSYNC"])
+def test_a_power_loss_waits_for_a_record_that_crosses_a_page_and_cuts_it_there(tmp_path: Path, flag: str) -> None:
+    outcome = written_under({"power": {"aim": "sync-across-pages", "interval": 2}}, tmp_path, flag, "500", "log")
+    [file] = outcome.faults[0]["nodes"]["writer1"]["measured"]["files"]
+    assert file["synced_size"] < file["size"] < file["size_before"]
+    assert file["size"] % PAGE == 0 and not file.get("zeroed_bytes")
+
+
+def test_a_power_loss_keeps_the_change_to_one_of_two_files(tmp_path: Path) -> None:
+    fault = {"power": {"aim": "sync-across-files", "interval": 2}}
+    measured = written_under(fault, tmp_path, "O_APPEND", str(PAGE), "log", "index").faults[0]["nodes"]["writer1"][
+        "measured"
+    ]
+    assert (measured["event"], measured["lost_bytes"], measured["kept_bytes"]) == ("sync-across-files", PAGE, PAGE)
+
+
+@pytest.mark.parametrize("flag", ["O_APPEND", "O_DSYNC"])
+def test_a_disk_fills_within_a_write(tmp_path: Path, flag: str) -> None:
+    outcome = written_under({"disk": {"kinds": "filling"}}, tmp_path, flag, "9000", "log")
+    text = "".join(log.read_text() for log in outcome.folder.path.glob("logs/writer1/*.log"))
+    writes = [tuple(map(int, line.split()[-2:])) for line in text.splitlines() if "wrote" in line]
+    (short, offset), *refused = [write for write in writes if write[0] != 9000]
+    assert short > 0 and offset % PAGE == 0
+    assert set(refused) == {(-errno.ENOSPC, offset)}
+    assert (9000, offset + 9000) in writes
+
+
+@pytest.mark.parametrize(("schedule", "bug"), [("torn-writes", "torn-record"), ("filling-disk", "short-write")])
+def test_a_log_fails_under_a_schedule_until_it_is_repaired(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, schedule: str, bug: str
+) -> None:
+    for planted, expected in ((bug, Verdict.FAIL), ("", Verdict.PASS)):
+        monkeypatch.setenv("BUG", planted)
+        space = menu(PluginSpec.of(target_files.expanded({"name": str(LOG)}, tmp_path)), Bounds())
+        [plan] = plans_named(schedule, space, Profile(syncing=("",), large_values=("set",)))
+        assert PAGE < plan.value_size < 4 * PAGE
+        result = run_and_judge(with_deadline(plan, None), [], tmp_path, Keep.NONE)
+        assert Verdict.worst(claim.verdict for claim in result.judged) is expected, result

@@ -1,0 +1,57 @@
+"""The sweep of rare requests, and the replay of a sweep up to one of them."""
+
+from __future__ import annotations
+
+import json
+import sys
+from pathlib import Path
+from typing import Any
+
+import splitbrain
+from splitbrain.harness.batch.campaign._search.effects import EffectsObserver
+from splitbrain.harness.contracts.verdict import Verdict
+from tests.supervised import needs_supervisor
+
+pytestmark = needs_supervisor
+
+STEPS = [f"INSERT {table}" for table in ("returns", "labels", "parcels", "refunds")]
+
+
+def swept(folder: Path, **options: Any) -> Any:
+    def command(role: str) -> list[str]:
+        program = Path(__file__).with_name("returns_service.py")
+        return [str(Path(sys.executable).resolve()), "-IS", str(program), role, "{data}"]
+
+    roles = {
+        "store": {"count": 1, "command": command("store"), "port": 7000},
+        "client": {"count": 1, "command": command("client"), "port": None, "after": ["store"]},
+    }
+    test = [
+        {"command": "sleep 12", "node": "client", "when": "once"},
+        {"command": command("check"), "node": "store", "when": "final"},
+    ]
+    file = folder / "returns.yaml"
+    file.write_text(json.dumps({"roles": roles, "test": test}))
+    sweep = {"name": "sweep", "behaviours": "lose-reply", **options}
+    return splitbrain.run(str(file), runs=folder / "runs", time=12, settle=0, seed=1, nemeses=[sweep])
+
+
+def hits(outcome: Any) -> list[tuple[str, float]]:
+    return [(fault["resolved"]["request"], fault["draw"]["at_s"]) for fault in outcome.faults]
+
+
+def test_common_requests_pass_and_a_workflow_is_hit_from_its_end(tmp_path: Path) -> None:
+    outcome = swept(tmp_path, rare=True)
+    assert [request for request, _ in hits(outcome)] == STEPS[::-1]
+    assert outcome.verdict is Verdict.FAIL
+    rare = EffectsObserver(None, outcome.experiment).seen(outcome).rare
+    assert {place.name for place in rare} == set(STEPS)
+
+
+def test_a_sweep_is_repeated_up_to_a_request_and_hits_it(tmp_path: Path) -> None:
+    original = hits(swept(tmp_path))
+    replay = hits(swept(tmp_path, then={"caller": "client", "callee": "store", "request": STEPS[-1]}))
+    departure = [request for request, _ in replay].index(STEPS[-1])
+    assert departure > 0 and replay[:departure] == original[:departure]
+    assert replay[departure] not in original
+    assert {request for request, _ in replay[departure:]} <= set(STEPS)
