@@ -167,7 +167,7 @@ class Sweep(_OnRequests):
         behaviours: one or more of `lose-request`, `lose-reply`, `hold-request` (if its caller gives up, the request
             arrives when the load ends) and `hold-reply`; all by default.
         max_delay: the longest time for which a message is held; by default, the target's `max_delay`, or 2 minutes.
-        rare: whether to let the common kinds of request pass, and hit the rare ones whenever they occur.
+        rare: whether to hit each common kind of request only once, and the rare ones whenever they occur.
         then: the `caller`, `callee` and `request` of a kind, and optionally another `tried`. The run is unchanged up to
             the first such request, hits it, and goes on as with `rare`.
     """

@@ -42,7 +42,9 @@ def hits(outcome: Any) -> list[tuple[str, float]]:
 
 def test_common_requests_pass_and_a_workflow_is_hit_from_its_end(tmp_path: Path) -> None:
     outcome = swept(tmp_path, rare=True)
-    assert [request for request, _ in hits(outcome)] == STEPS[::-1]
+    requests = [request for request, _ in hits(outcome)]
+    assert [request for request in requests if request in STEPS] == STEPS[::-1]
+    assert len(requests) == len(set(requests)) > len(STEPS)
     assert outcome.verdict is Verdict.FAIL
     rare = EffectsObserver(None, outcome.experiment).seen(outcome).rare
     assert {place.name for place in rare} == set(STEPS)

@@ -31,11 +31,11 @@ from splitbrain.harness.running.planning.plan import Plan
 
 _LAG_MIN, _LAG_MAX = 8, 256
 
-_FIRST_SWEEP_LAG = 2
-"""The lag of the rare requests in a target's first sweep. A short campaign would end before the usual one."""
-
 _NEW_FAMILY = 2.0
-"""The factor for a run with a fault family that no run has had. It reaches code that none has reached."""
+"""The factor for a run with a fault family that no run has had, and for the first sweep of rare requests.
+
+Both reach code that no run has reached.
+"""
 
 _OUT_OF_TURN = 0.75
 """The factor for a candidate whose workload is not next in turn. It outweighs the jitter, but not a greater novelty."""
@@ -96,14 +96,15 @@ class _Target:
     def _value_if_untried(self, candidate: Candidate) -> float:
         # Each run of a schedule is evidence against its prior, whichever experiments the run made.
         value = candidate.promise / (1 + self.ledger.runs_of_schedule[candidate.part[0]])
-        if not candidate.own_families <= self.ledger.families:
+        is_first_of_rare = candidate.part[0] == RARE_REQUESTS and not candidate.depth
+        if is_first_of_rare or not candidate.own_families <= self.ledger.families:
             value *= _NEW_FAMILY
         return value
 
     def _novelty(self, candidate: Candidate) -> float:
         draft = candidate.draft
         if candidate.part[0] == RARE_REQUESTS:
-            novelty = self.rare.novelty(candidate)
+            novelty = self.rare.novelty(candidate) if self.ledger.runs_of_schedule[SWEEP] else 0.0
         else:
             novelty = self.ledger.novelty(draft.workload, candidate.claims, candidate.aims.disturbances)
         if self.failures.expects_failure(draft.workload, draft.families):
@@ -119,13 +120,6 @@ class _Unsettled:
     run: Run | None = None
     candidate: Candidate | None = None
     plan: Plan | None = None
-    has_shared_requests: bool = False
-
-    def share_requests(self) -> None:
-        """Lets the search use the requests that the run saw, unless it does already."""
-        if self.run and not self.has_shared_requests:
-            self.has_shared_requests = True
-            self.target.rare.learn(self.run, self.plan)
 
 
 class Chooser:
@@ -158,8 +152,6 @@ class Chooser:
         self._earlier = deque(sorted(accounted, key=lambda run: run.seed))
         self._unsettled: deque[tuple[int, _Unsettled]] = deque()
         self._chosen: dict[int, _Unsettled] = {}
-        self._first_sweeps: dict[int, tuple[int, _Unsettled]] = {}
-        """The seed and the run of each target's first sweep, by the place from which its requests are used."""
         self._place = 0
 
     def scopes(self) -> list[Scope]:
@@ -176,8 +168,7 @@ class Chooser:
         """Returns a seed `n` such that every run with a seed below `n` must finish before `plan(seed)` is called."""
         self._count_earlier_runs(below=seed)
         due = len(self._unsettled) - lag(self._place)
-        awaited = self._due_sweeps() + ([self._unsettled[due - 1]] if due > 0 else [])
-        return 0 if seed in self._chosen else max((earlier + 1 for earlier, _ in awaited), default=0)
+        return self._unsettled[due - 1][0] + 1 if due > 0 and seed not in self._chosen else 0
 
     def plan(self, seed: int, families: Collection[str] = ()) -> tuple[Plan, None]:
         """Returns the plan for a seed, if possible with one of the fault `families`. Seeds must not decrease."""
@@ -217,16 +208,8 @@ class Chooser:
         target.ledger.begin(candidate.part[0], draft.workload, _attempt(candidate, Effects()))
         target.owed.begin(draft.workload, candidate.claims)
         self._chosen[seed] = _Unsettled(target, candidate=candidate, plan=plan)
-        self._append(seed, candidate.part[0], self._chosen[seed])
-
-    def _append(self, seed: int, schedule: str, unsettled: _Unsettled) -> None:
-        self._unsettled.append((seed, unsettled))
+        self._unsettled.append((seed, self._chosen[seed]))
         self._place += 1
-        if schedule == SWEEP and unsettled.target.ledger.runs_of_schedule[SWEEP] == 1:
-            self._first_sweeps[self._place + _FIRST_SWEEP_LAG] = seed, unsettled
-
-    def _due_sweeps(self) -> list[tuple[int, _Unsettled]]:
-        return [sweep for place, sweep in self._first_sweeps.items() if place <= self._place]
 
     def _count_earlier_runs(self, below: int) -> None:
         while self._earlier and self._earlier[0].seed < below:
@@ -234,17 +217,16 @@ class Chooser:
             assert run.attempt is not None, "runs without experiments were left out"
             target = self._by_name[run.target]
             target.ledger.begin(run.schedule, run.workload, run.attempt)
-            self._append(run.seed, run.schedule, _Unsettled(target, run))
+            self._unsettled.append((run.seed, _Unsettled(target, run)))
+            self._place += 1
 
     def _settle(self) -> None:
         """Begins to use the results of all but the latest runs. A plan that was never executed stays presumed."""
-        for _, sweep in self._due_sweeps():
-            sweep.share_requests()
         while len(self._unsettled) > lag(self._place):
             seed, oldest = self._unsettled.popleft()
-            oldest.share_requests()
             if oldest.run:
                 oldest.target.ledger.settle(oldest.run)
+                oldest.target.rare.learn(oldest.run, oldest.plan)
             if self._chosen.get(seed) is oldest:
                 del self._chosen[seed]
                 if oldest.run:

@@ -55,7 +55,7 @@ PRIORS = {
     "repeated-forwards":         Prior(0.03,  0.03, 0,     0.08, "consensus libraries seldom retry"),
     "exchanges":                 Prior(0.03,  0.03, 0,     0.05, "half of the messages between peers are heartbeats"),
     "sweep":                     Prior(0,     0.70, 0.15,  0.05, "finds most planted bugs of applications"),
-    "rare-requests":             Prior(0,     0.90, 0.15,  0.05, "runs only if rare requests are known to be untried"),
+    "rare-requests":             Prior(0,     0.70, 0.05,  0.05, "finds the bugs of workflows that a sweep starves"),
     "crashes-and-slow-replicas": Prior(0,     0.45, 0,     0.30, "finds early acknowledgements and lost updates"),
     "slow-calls":                Prior(0,     0.45, 0,     0.20, "finds expired locks"),
     "connections":               Prior(0,     0.35, 0,     0.20, "finds stuck callers"),

@@ -58,8 +58,8 @@ def test_an_untried_rare_request_gets_a_new_load_and_then_a_replay(spaces: list[
     assert plans(played(spaces, [fresh.seed], earlier=stored, call=1), "rare-requests") == [fresh]
 
 
-def test_rare_requests_that_were_tried_get_no_run(spaces: list[SearchSpace]) -> None:
-    assert not plans(played(spaces, range(12), partial(sees_a_refund, hits=1)), "rare-requests")
+def test_rare_requests_that_were_tried_get_no_further_run(spaces: list[SearchSpace]) -> None:
+    assert len(plans(played(spaces, range(20), partial(sees_a_refund, hits=1)), "rare-requests")) == 1
 
 
 def test_requests_that_change_data_go_first_and_then_the_rarest_and_latest() -> None:

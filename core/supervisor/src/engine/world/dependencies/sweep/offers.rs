@@ -7,6 +7,10 @@ use super::rare::{RareChooser, Turn};
 use super::{words, Behaviour, Request, Sweep, Write};
 use crate::engine::world::World;
 
+/// How often a rare kind of write arrives late. It does damage only if its data has changed meanwhile, and if no other
+/// late request repairs it, which holds for about every second one.
+const LATE_WRITES: u64 = 3;
+
 /// An order's wish to disturb a request.
 struct Claim {
     behaviour: Behaviour,
@@ -45,12 +49,14 @@ impl Order {
 
 impl Standing {
     /// Returns which of the `possible` behaviours to apply to a request of the kind `index`, if any.
+    /// `is_patient` tells whether its caller has been seen to wait for a held request.
     fn choose(
         &mut self,
         kinds: &Kinds,
         index: usize,
         possible: &[Behaviour],
         group: Group,
+        is_patient: bool,
         now: u64,
     ) -> Option<Behaviour> {
         let kind = &kinds.all[index];
@@ -80,8 +86,14 @@ impl Standing {
             return Some(rare.take(index, turns.min()?, now));
         }
         let is_handshake = group == Group::Opening && !kind.changes_data;
-        let is_wanted = kinds.is_rare_or_outnumbered(kind) && !is_handshake;
-        rare.choose(index, turns.filter(|turn| is_wanted && kind.tries[&turn.behaviour] == 0).min(), now)
+        let is_left = |turn: &Turn| match turn.behaviour {
+            _ if is_handshake => false,
+            // One hit does not starve a workflow, and gives faults to a run that meets no rare request.
+            _ if !kinds.is_rare_or_outnumbered(kind) => kind.tries.values().all(|tries| *tries == 0),
+            Behaviour::HoldRequest if kind.changes_data && !is_patient => kind.tries[&turn.behaviour] < LATE_WRITES,
+            _ => kind.tries[&turn.behaviour] == 0,
+        };
+        rare.choose(index, turns.filter(is_left).min(), now)
     }
 }
 
@@ -117,7 +129,8 @@ impl Sweep {
             let behaviour = *possible.first()?;
             return Some(Claim { behaviour, number: None, lasts: order.behaviours[&behaviour].first().copied() });
         };
-        let behaviour = standing.choose(&self.kinds, kind, &possible, write.group, now)?;
+        let is_patient = self.endured.contains_key(&self.kinds.all[kind].roles);
+        let behaviour = standing.choose(&self.kinds, kind, &possible, write.group, is_patient, now)?;
         let kind = &mut self.kinds.all[kind];
         *kind.tries.entry(behaviour).or_default() += 1;
         let endured = self.endured.get(&kind.roles).filter(|_| behaviour == Behaviour::HoldRequest);

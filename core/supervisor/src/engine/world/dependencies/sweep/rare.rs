@@ -1,4 +1,4 @@
-//! Decides the hits of a sweep of rare requests. Common requests pass, and a rare one is hit whenever it occurs.
+//! Decides the hits of a sweep of rare requests. A common kind is hit once, and a rare one whenever it occurs.
 //!
 //! A hit often ends the workflow to which its request belongs, so hitting every rare request would reach only the first
 //! step. The first request of a kind therefore passes, which reveals the kinds that follow it. It keeps passing while
