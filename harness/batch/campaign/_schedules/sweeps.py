@@ -55,7 +55,7 @@ def _rare_requests(subject: Subject, callers: dict[str, Any]) -> Schedule:
         time_s=min(subject.profile.load_s or _RARE_S, _RARE_S),
         variant=SWEEP,
         load=Load(rates=(_RATE,), crowds=0, operations=round(_RATE * _RARE_S)),
-        conditions=Conditions(is_harsh=True),
+        conditions=Conditions(is_harsh=True, is_fast=True),
     )
 
 

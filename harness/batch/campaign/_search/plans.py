@@ -132,7 +132,8 @@ def _unfitted_plan(space: SearchSpace, profile: Profile, draft: Draft, seed: int
     time_s, rate = _time_and_rate(space, profile, draft, schedule, rates, scale_s, depth, random)
     conditions = {}
     if space.cluster:
-        conditions = swarm.cluster_options(space.cluster, random, slow=is_harsh, prefers=schedule.conditions.slow)
+        is_slow = is_harsh and not schedule.conditions.is_fast
+        conditions = swarm.cluster_options(space.cluster, random, slow=is_slow, prefers=schedule.conditions.slow)
         conditions = _fast_enough_to_start(conditions, space, profile)
     is_varied = space.variants and random.random() < schedule.conditions.variants
     variant = random.choice(space.variants) if is_varied else {}

@@ -82,6 +82,7 @@ class Conditions:
         is_harsh: True if no claim that measures time could hold, so that no run checks one. False if every run checks
             them, under mild conditions. By default, there are runs of both kinds.
         quiet_s: The least time from the end of the faults to the final reads.
+        is_fast: Whether no condition is slow even in a harsh run, so that the load makes as many requests as it can.
     """
 
     nodes: Sequence[int] = (3, 3, 3, 5)
@@ -89,6 +90,7 @@ class Conditions:
     slow: Sequence[Condition] = ()
     is_harsh: bool | None = None
     quiet_s: float = 0
+    is_fast: bool = False
 
 
 @dataclass(frozen=True, slots=True)

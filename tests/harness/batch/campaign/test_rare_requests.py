@@ -62,6 +62,11 @@ def test_rare_requests_that_were_tried_get_no_further_run(spaces: list[SearchSpa
     assert len(plans(played(spaces, range(20), partial(sees_a_refund, hits=1)), "rare-requests")) == 1
 
 
+def test_a_slow_network_does_not_starve_the_load(spaces: list[SearchSpace]) -> None:
+    drawn = plans(played(spaces, range(8), only="rare-requests"), "rare-requests")
+    assert max(plan.cluster.options.get("latency_ms_max", 0) for plan in drawn) < 1
+
+
 def test_requests_that_change_data_go_first_and_then_the_rarest_and_latest() -> None:
     kinds = [("common", 900, True), ("read", 1, False), ("early", 2, True), ("late", 2, True), ("usual", 5, True)]
     reported = [
