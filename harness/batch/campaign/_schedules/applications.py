@@ -36,7 +36,7 @@ def schedules(subject: Subject) -> list[Schedule]:
             "dependencies", [[fault("dependency")]], paces=(1, 2), conditions=Conditions(is_harsh=True)
         )
         return [*_crashes_and_slow_replicas(subject), unknown]
-    return [*_crashes_and_slow_replicas(subject), *_slow_calls(subject), *_connections(subject), *_stalls(subject)]
+    return [*_crashes_and_slow_replicas(subject), *_slow_calls(subject), *_connections(subject)]
 
 
 def _crashes_and_slow_replicas(subject: Subject) -> list[Schedule]:
@@ -116,12 +116,6 @@ def _least_called_first(subject: Subject) -> list[str]:
     for link in subject.dependencies:
         calls[link.callee] += link.calls
     return sorted(calls, key=calls.__getitem__)
-
-
-def _stalls(subject: Subject) -> list[Schedule]:
-    """Stalls all connections of each dependency at once, until pools are exhausted and callers give up."""
-    stalls = [[links.stall(link)] for link in subject.dependencies]
-    return _in_runs(subject, "stalls", stalls, duration_s(stalls))
 
 
 def _in_runs(subject: Subject, name: str, blocks: Sequence[Block], total_s: float) -> list[Schedule]:

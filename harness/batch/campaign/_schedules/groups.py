@@ -191,10 +191,4 @@ OF_A_GROUP = (
         load=Load(rates=(50,), crowds=0, patience=1, symptom=LOST_WRITES),
         conditions=Conditions(nodes=(3,), slow=[LATENCY], is_harsh=True),
     ),
-    # The sweep cannot tell the messages between peers apart, so these faults hit random ones.
-    RandomSchedule(
-        "exchanges",
-        [[fault("exchange", interval="500ms")], [fault("exchange-kill", interval="3s")]],
-        conditions=Conditions(is_harsh=True),
-    ),
 )

@@ -16,12 +16,12 @@ def schedules(subject: Subject) -> list[Schedule]:
     any_region = [[region] for region in regions]
     outages = [fault(family, targets=any_region) for family in ("kill", "power")]
     slowdown = fault("packet", targets=any_region, behaviours=["delay", "loss"])
-    found: list[Schedule] = [
-        RandomSchedule("region-cut-off", [[fault("partition", targets=any_region)]], others=0.1),
+    cuts = [fault("partition", targets=any_region)]
+    if len(regions) > 2:  # the other regions still reach both ends
+        links = [{region: [other], other: [region]} for region, other in combinations(regions, 2)]
+        cuts.append(fault("partition", grudges=links))
+    return [
+        RandomSchedule("region-cut-off", [[subject.first_or_any(cuts)]], others=0.1),
         RandomSchedule("region-lost", [outages], others=0.1, load=Load(symptom=LOST_WRITES)),
         RandomSchedule("region-slow", [[slowdown]], others=0.1),
     ]
-    if len(regions) > 2:  # the other regions still reach both ends
-        links = [{region: [other], other: [region]} for region, other in combinations(regions, 2)]
-        found.append(RandomSchedule("link-between-regions", [[fault("partition", grudges=links)]], others=0.1))
-    return found

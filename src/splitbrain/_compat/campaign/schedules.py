@@ -177,4 +177,14 @@ def _overlaid(script: Sequence[Episode]) -> Sequence[Episode]:
 
 UNSYNCED, WRITING = groups.UNSYNCED, groups.WRITING
 SWARM = as_released(any_system.SWARM)
-SCHEDULES = tuple(map(as_released, groups.OF_A_GROUP))
+
+_RETIRED = (
+    current.RandomSchedule(
+        "exchanges",
+        [[fault("exchange", interval="500ms")], [fault("exchange-kill", interval="3s")]],
+        conditions=current.Conditions(is_harsh=True),
+    ),
+)
+"""The schedules that campaigns no longer use. A program may still pick them by name."""
+
+SCHEDULES = tuple(map(as_released, (*groups.OF_A_GROUP, *_RETIRED)))

@@ -34,6 +34,10 @@ def test_a_released_schedule_needs_a_claim_that_covers_it() -> None:
     assert derived_schedules.probe(space, Profile()).script
 
 
+def test_a_retired_schedule_can_still_be_picked_by_name() -> None:
+    assert "exchanges" in {each.name for each in schedules.SCHEDULES}
+
+
 def test_a_released_search_depends_only_on_the_seed_and_uses_the_given_schedules() -> None:
     mine = schedules.Schedule("mine", [[schedules.fault("pause", targets="all")]], others=0)
     space = replace(space_claiming(linearizable="pause"), schedules=[mine])
