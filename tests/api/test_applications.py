@@ -22,7 +22,7 @@ from tests.tiers import needs
 
 pytestmark = [pytest.mark.network, pytest.mark.timeout(3600), needs_supervisor, needs("psql")]
 
-CPU_S_MAX = 600
+CPU_S_MAX = 300
 """The CPU time for learning and the campaign together."""
 
 
