@@ -230,7 +230,7 @@ async def history_of(workload: Api, learned: Learned, service: Any, random: Rand
             recorder=recorder,
             nodes=["n1"],
             concurrency=workload.concurrency,
-            clients=lambda _: ApiClient(service, learned, used_values(learned)),
+            clients=lambda _: ApiClient(service, learned, used_values(learned), ["n2:80", service.server]),
             now=lambda: round(now() * 1e9),
             random=random,
             on_event=record,

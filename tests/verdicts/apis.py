@@ -25,7 +25,10 @@ CONVENTIONS = {
 }
 """The ways in which correct services differ."""
 
-DAMAGES = ("no-lines", "one-line", "twice-the-lines", "other-quantity", "no-address", "other-buyer", "gone", "unlisted")
+DAMAGES = (
+    *("no-lines", "one-line", "twice-the-lines", "other-quantity", "no-address", "other-buyer"),
+    *("other-host", "no-zeros", "default-flag", "gone", "unlisted"),
+)
 MOMENTS = ("restart", "interruption", "chance")
 """A damage hits every order at the restart, the order whose create is interrupted, or every third order of a run."""
 
@@ -41,6 +44,15 @@ def _object(required: list[str], **properties: Any) -> dict[str, Any]:
     return {"type": "object", "required": required, "properties": properties}
 
 
+_ADDRESS = _object(
+    [],
+    city=TEXT,
+    map=TEXT | {"format": "uri"},
+    code=TEXT | {"pattern": r"^00\d{3}$"},
+    rings={"type": "boolean", "default": True},
+)
+
+
 def _taking(schema: dict[str, Any], *headers: str) -> dict[str, Any]:
     parameters = [{"name": name, "in": "header", "required": True, "schema": TEXT} for name in headers]
     return {"requestBody": {"content": {"application/json": {"schema": schema}}}, "parameters": parameters}
@@ -53,7 +65,7 @@ def description(traits: set[str]) -> dict[str, Any]:
         "starred": {"type": "boolean"},
         "stage": {"enum": ["new", "packed", "sent"]},
         "price": TEXT | {"format": "decimal", "pattern": r"^\d{0,4}(\.\d{0,2})?$"},
-        "address": _object([], city=TEXT),
+        "address": _ADDRESS,
         "lines": {"type": "array", "items": _object(["sku"], sku=TEXT, quantity=_INTEGER | {"maximum": 9})},
         **({"version": _INTEGER} if "version" in traits else {}),
     }
@@ -141,6 +153,8 @@ class Shop:
         shown = order | {"price": f"{float(order['price']):.2f}"}
         if "advancing" in self.traits and self.now_s > order["created"] + 3:
             shown["stage"] = "sent"
+        if "url" in self.traits:
+            shown["buyer"] = str(order["buyer"]).replace(SERVER, self.random.choice(["n1", "n2"]))
         if "shuffled" in self.traits:
             shown["lines"] = self.random.sample(order["lines"], len(order["lines"]))
         if "lines-apart" in self.traits:
@@ -182,7 +196,11 @@ class Shop:
         raise Broken("reset")
 
     def _damage(self, order: dict[str, Any]) -> None:
+        address = order["address"] or {}
         changes = {
+            "other-host": {"address": address | {"map": address.get("map", "").replace(SERVER, "localhost")}},
+            "no-zeros": {"address": address | {"code": str(int(address.get("code", 0)))}},
+            "default-flag": {"address": address | {"rings": True}},
             "no-lines": {"lines": []},
             "one-line": {"lines": order["lines"][:1]},
             "twice-the-lines": {"lines": order["lines"] * 2},

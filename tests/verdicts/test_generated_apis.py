@@ -32,13 +32,11 @@ USUAL = {choices[0] for choices in CONVENTIONS.values()}
 
 UNSEEN = [
     {"overwrite", "replace"},  # without a condition, the last writer may win
-    {"deadlock", "replace"},  # updates then do not overlap
-    *({"wiping-update", style} for style in ("if-match", "version", "replace")),  # a PUT may reset what it omits
+    *({"wiping-update", style} for style in ("if-match", "version", "replace")),  # the defect changes nothing in a PUT
     {"interruption", "gone"},  # the create may fail
     {"interruption", "unlisted"},  # nothing then gives the order's address
-    {"interruption", "nameless", "other-quantity"},  # it is unknown which create the order belongs to
-    {"interruption", "nameless", "other-buyer"},
-    {"revive", "reused-ids"},  # the update may have reached the next order
+    {"interruption", "nameless", "other-host"},  # a unique value may be that of another unanswered create
+    {"interruption", "nameless", "other-buyer", "one-to-one"},
 ]
 """The combinations in which a client cannot tell the defect from correct behaviour."""
 

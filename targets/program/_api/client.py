@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
+from functools import partial
 from typing import Any
 from urllib.parse import quote
 
@@ -33,7 +34,10 @@ def used_values(learned: Learned) -> frozenset[str]:
 
 
 class ApiClient:
-    def __init__(self, sender: Sender, learned: Learned, used: frozenset[str]) -> None:
+    """`servers` has the nodes of all clients. A URL that one of them has stored names its node."""
+
+    def __init__(self, sender: Sender, learned: Learned, used: frozenset[str], servers: Collection[str]) -> None:
+        self._servers = servers
         self._sender = sender
         self._learned = learned
         self._used = used
@@ -58,9 +62,7 @@ class ApiClient:
         return Request(method, self._addressed(path), body, value.get("media_type", JSON), headers)
 
     def _addressed(self, text: str) -> str:
-        for placeholder, part in zip(SERVER.split(":"), self._sender.server.rsplit(":", 1), strict=True):
-            text = text.replace(placeholder, part).replace(quote(placeholder), part)
-        return text
+        return _with_server(self._sender.server, text)
 
     async def _result(self, op: Operation, request: Request) -> dict[str, Any]:
         if op.key == DESCRIPTION:
@@ -93,7 +95,11 @@ class ApiClient:
             if not response.ok and response.status not in resource.absent:
                 raise Failed(_error(response))
             parts[name] = response.body
-        found = content.differences(asked.get("expects", {}), content.with_parts(body, parts))
+        shown, expected = content.with_parts(body, parts), asked.get("expects", {})
+        found: dict[str, list[Any]] = {}
+        for server in self._servers:
+            found = content.differences(map_texts(expected, partial(_with_server, server)), shown)
+            expected = {place: expected[place] for place in found}
         return {place: [_recordable(value) for value in values] for place, values in found.items()}
 
     async def _write(self, resource: Resource, number: int, op: Operation, request: Request) -> dict[str, Any]:
@@ -142,6 +148,12 @@ class ApiClient:
 
     def _values(self, item: Item) -> dict[str, Any]:
         return {place: _recordable(value) for place, value in item.values.items() if place in self._used}
+
+
+def _with_server(server: str, text: str) -> str:
+    for placeholder, part in zip(SERVER.split(":"), server.rsplit(":", 1), strict=True):
+        text = text.replace(placeholder, part).replace(quote(placeholder), part)
+    return text
 
 
 def _read(resource: Resource, label: int | str | None, response: Response) -> dict[str, Any]:

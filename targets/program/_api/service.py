@@ -40,6 +40,7 @@ class ApiService:
         except ValidationError as problem:
             raise documents.explain(problem, None, Learned) from None
         self._used = used_values(self._learned)
+        self._servers: set[str] = set()
         self._accepted = self._accepted_resources()
         self.notebook = None if settings.learned else ApiNotebook(self._file, settings, self._description)
 
@@ -81,7 +82,8 @@ class ApiService:
         headers = {name: templates.fill(text, token) for name, text in settings.headers.items()}
         sender = Sender(connection, server, headers, self._learned.host)
         if settings.learned:
-            return ApiClient(sender, self._learned, self._used)
+            self._servers.add(server)
+            return ApiClient(sender, self._learned, self._used, self._servers)
         from splitbrain.targets.program._api.learner import Learner  # large, and needed only once
 
         options = Options(settings.base, _unescaped(settings.examples), tuple(settings.skip))

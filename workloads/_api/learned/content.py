@@ -12,10 +12,12 @@ from typing import Any
 
 from splitbrain.workloads._api.learned import places
 
-ORIGIN = re.compile(r"^\w+://[^/]*")
-"""The start of a URL, which depends on the node that was asked."""
+ANY_ORIGIN = "<origin>"
+"""The start of an expected URL that the service builds itself, for example from the `Host` header."""
 
-_DECIMAL = re.compile(r"-?[0-9]+(\.[0-9]+)?")
+_ORIGIN = re.compile(rf"^(\w+://[^/]*|{ANY_ORIGIN})")
+_DECIMAL = re.compile(r"-?(0|[1-9][0-9]*)(\.[0-9]+)?")
+"""Digits with a leading zero are a code, such as a postal one."""
 
 
 def same(first: Any, second: Any) -> bool:
@@ -35,11 +37,21 @@ def with_parts(body: Any, parts: Mapping[str, Any]) -> Any:
     return {**body, **parts} if isinstance(body, dict) else body
 
 
+def with_any_origin(value: Any) -> Any:
+    return _ORIGIN.sub(ANY_ORIGIN, value) if isinstance(value, str) else value
+
+
+def without_origin(value: Any) -> Any:
+    return _ORIGIN.sub("", value) if isinstance(value, str) else value
+
+
 def as_list(value: Any) -> list[Any]:
     return value if isinstance(value, list) else [value]
 
 
 def _agree(expected: list[Any], shown: list[Any]) -> bool:
+    if any(str(value).startswith(ANY_ORIGIN) for value in expected):
+        expected, shown = list(map(without_origin, expected)), list(map(without_origin, shown))
     known = Counter(_meaning(value) for value in expected if value is not None)
     return len(expected) == len(shown) and known <= Counter(map(_meaning, shown))
 
@@ -51,4 +63,4 @@ def _meaning(value: Any) -> Hashable:
     with suppress(ValueError):
         instant = datetime.fromisoformat(text)
         return instant if instant.tzinfo else instant.replace(tzinfo=UTC)
-    return None if value is None else ORIGIN.sub("", text)
+    return None if value is None else text

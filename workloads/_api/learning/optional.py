@@ -82,7 +82,7 @@ class _Filler:
             others = [choice for choice in schema.choices if choice != schema.get("default")]
             return confined(others[0]) if others else None
         if schema.type == "boolean":
-            return True
+            return schema.get("default") is not True
         simplest = self._values.simplest(schema, name)
         if templates.parents_in(simplest):
             return simplest

@@ -17,27 +17,25 @@ def traced(laboratory: Laboratory, resource: Resource, item: Item, read: Any) ->
         (place, template, laboratory.scope.value(template, item))
         for place, some in places.gathered(resource.full_create.body).items()
         for template in some
-        if not _depends_on_node(template)
     ]
     found = {}
+    host = laboratory.scope.value("<host>")
     for place, values in places.gathered(read).items():
         sources = [_source(sent, place, value, item.number) for value in values]
+        sources = [None if host in str(source) else source for source in sources]  # Runs have other addresses.
         if any(source is not None for source in sources):
             found[place] = sources if places.EACH in place else sources[0]
     return found
 
 
-def _depends_on_node(template: Any) -> bool:
-    rest = content.ORIGIN.sub("", str(template))
-    return "<host>" in rest or "<server>" in rest
-
-
 def _source(sent: list[tuple[str, Any, Any]], place: str, value: Any, number: int) -> Any:
     """Returns the template of a value. A unique one may be anywhere, but others are often equal by accident."""
     for origin, template, written in sent:
-        if content.same(written, value) and (templates.is_unique(template) or _corresponds(origin, place)):
-            return template
-    normalized = templates.generalized(str(value), number)
+        is_equal = content.same(content.without_origin(written), content.without_origin(value))
+        if is_equal and (templates.is_unique(template) or _corresponds(origin, place)):
+            is_verbatim = written == value and not templates.parents_in(template)
+            return template if is_verbatim else content.with_any_origin(template)
+    normalized = templates.generalized(content.with_any_origin(str(value)), number)
     if templates.is_unique(normalized) and any(_corresponds(origin, place) for origin, _, _ in sent):
         return normalized
     return None
@@ -64,6 +62,8 @@ def without_managed(resource: Resource, differences: dict[str, list[Any]]) -> Re
 
 
 def _looks_lost(expected: Any, shown: list[Any]) -> bool:
-    """Returns whether unique values are gone, or were replaced by those of another item."""
+    """Returns whether nested items or unique values are gone, or those of another item have replaced them."""
+    if isinstance(expected, list) and not shown:
+        return not all(isinstance(value, bool | None) for value in expected)  # Some servers leave out a false flag.
     unique = [template for template in content.as_list(expected) if templates.is_unique(template)]
     return bool(unique) and all(any(templates.number_in(template, value) for template in unique) for value in shown)

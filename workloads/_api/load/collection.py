@@ -58,11 +58,13 @@ class Collection:
         """Gives the identifiers of unknown rows to the items whose creates were not answered."""
         known = {
             *self.ledger.residents.get(self.records[0].collection, strangers),
+            *self.ledger.forgotten.get(self.records[0].name, ()),
             *(one.label for one in self.records),
         }
         new = [identifier for identifier in strangers if identifier not in known]
         nameless = [record for record in self.records if not record.has_address]
+        unanswered = [record for record in self.records if record.alternatives or not record.has_address]
         if len(new) <= len(nameless) and all(record.is_full for record in nameless):
             for record, identifier in zip(nameless, new, strict=False):
                 record.learn({record.resource.mark.identifier: identifier})
-                record.is_guessed = True
+                record.alternatives = unanswered

@@ -33,8 +33,12 @@ def exercise(ledger: Ledger, episodes: Episodes, sibling: Record) -> Task[None]:
     for _ in range(_TRIES if len(resource.fields) > 1 else 0):
         if ledger.races[name, UPDATE] < _RACES and (record := (yield from episodes.create(name))):
             yield from episodes.send(record, episodes.updates(record))
+    for _ in range(_RACES if len(resource.fields) == 1 else 0):  # Equal updates lose nothing, but may deadlock.
+        if record := (yield from episodes.create(name)):
+            yield from episodes.send(record, episodes.updates(record) * 2)
     for _ in range(_RACES if resource.delete and resource.fields and not resource.updates_create else 0):
-        if ledger.races[name, DELETE] < _RACES and (record := (yield from episodes.create(name))):
+        is_needed = ledger.races[name, DELETE] < _RACES or resource.reuses_ids  # The load may reuse every one.
+        if is_needed and (record := (yield from episodes.create(name))):
             yield from episodes.delete(record, is_raced=True)
     for _ in range(_RACES - ledger.races[name, CREATE] if resource.unique_names else 0):
         yield from episodes.create(name, copies=2)

@@ -44,6 +44,8 @@ class Ledger:
         """The most rows that the list of each resource has shown, if it has no paging."""
         self.residents: dict[tuple[str, str], list[str]] = {}
         """The identifiers in the first list of each collection. They may belong to items that came with the service."""
+        self.forgotten: dict[str, set[int | str | None]] = {}
+        """The identifiers of the items of each resource that are no longer followed, but may still exist."""
         self._owners: dict[tuple[str, str], Record] = {}
         self._numbers: Iterator[int] = cycle(range(_FIRST_NUMBER, templates.NUMBERS.stop))
 
@@ -117,6 +119,8 @@ class Ledger:
 
     def _forget_deleted(self, name: str) -> None:
         """An unacknowledged create may have got the identifier of a deleted item, which would look revived."""
+        deleted = (record for record in self.records if record.name == name and record.was_deleted)
+        self.forgotten.setdefault(name, set()).update(record.label for record in deleted if record.exists is not False)
         self.records = [record for record in self.records if record.name != name or not record.was_deleted]
 
 

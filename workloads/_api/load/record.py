@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -35,8 +35,8 @@ class Record:
     exists: bool | None = None
     is_replaced: bool = False
     """Whether another item has got the identifier by which this one is recognized."""
-    is_guessed: bool = False
-    """Whether its identifier may be that of another item whose create was not answered either."""
+    alternatives: Sequence[Record] = ()
+    """If its identifier is a guess, the items to which that may belong. None of their creates was answered."""
     touched: set[str] = field(default_factory=set)
     """The places that an update may have changed."""
     pause_s: float = 0.0
@@ -113,8 +113,10 @@ class Record:
         if not self.is_full or not untouched or self.exists is False:
             return {}
         expected = self.scope.value(untouched, self.item)
-        if self.is_guessed:
-            expected = {place: [None] * len(content.as_list(values)) for place, values in expected.items()}
+        for other in self.alternatives:
+            for place, values in other.scope.value(untouched, other.item).items():
+                if values != expected[place]:
+                    expected[place] = [None] * len(content.as_list(values))
         parts = {name: self._request(part) for name, part in self.resource.parts.items()}
         return {"expects": expected} | ({"parts": parts} if parts else {})
 
