@@ -44,7 +44,7 @@ class Api:
     """The resources of an HTTP API keep their acknowledged creates, updates and deletes.
 
     The anomalies are `lost-item`, `wrong-list`, `revived-item`, `lost-update` and `partial-write`. They count only if
-    they remain after the system has settled. `server-error` is the status 500 before any fault. `stale-read` is a read
+    they remain after the system has settled. `server-error` is the status 500 without a fault. `stale-read` is a read
     that was wrong for a while. Each resource has at most one anomaly of each kind.
 
     Args:
@@ -77,7 +77,7 @@ class Api:
             found = {(anomaly, name): judged[name].of(anomaly) for anomaly in of_items for name in judged}
         except Undecided as problem:
             return Result(Verdict.INCONCLUSIVE, "api", why=str(problem))
-        errors = ServerErrors(history, faults)
+        errors = ServerErrors(history, faults, usages.values())
         failing = {
             name: errors.unprovoked(usages[name]) for name in judged if anomalies.SERVER_ERROR in self._anomalies
         }

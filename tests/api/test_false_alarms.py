@@ -172,3 +172,23 @@ def test_a_pass_counts_only_what_the_audit_saw() -> None:
     notes.add(2, "create", 3)
     assert notes.result("lost-item").why == "1 acknowledged item, none lost"
     assert "(1 more could be neither read nor listed)" in notes.result("partial-write").why
+
+
+@pytest.mark.parametrize(
+    ("failing", "healed_s", "verdict"),
+    [
+        (range(105, 120, 2), 3, Verdict.FAIL),
+        (range(105, 120, 2), 25, Verdict.PASS),
+        (range(105, 120, 2), None, Verdict.PASS),
+        (range(1, 40, 2), 3, Verdict.PASS),
+        ([110, 120], 3, Verdict.PASS),
+    ],
+    ids=["recurring", "recovering", "unhealed", "large-pool", "spare-connections"],
+)
+def test_a_fault_excuses_only_the_errors_that_it_explains(failing: Any, healed_s: Any, verdict: Verdict) -> None:
+    notes = Notes()
+    notes.script.fault("kill-1", 2, healed_s, ["n1"])
+    for number in range(130):
+        error = {"type": "http", "status": 500} if number in failing else None
+        notes.add(30 + number / 20, "create", 2 + number, error=error)
+    assert notes.result("server-error").verdict is verdict
