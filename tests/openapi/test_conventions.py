@@ -18,7 +18,7 @@ from splitbrain.workloads._api.description.operations import Description
 from splitbrain.workloads._api.description.values import Values
 from splitbrain.workloads._api.learning.options import Options
 from splitbrain.workloads._api.messages import Request
-from tests.openapi.services import SERVER, TEXT, Collection, Service
+from tests.openapi.services import SERVER, TEXT, Collection, Service, answer
 
 CAT, PET = ({"$ref": f"#/components/schemas/{name}"} for name in ("Cat", "Pet"))
 
@@ -105,3 +105,25 @@ def test_the_identifier_of_a_parent_is_not_taken_for_that_of_its_child():
     learned = Service(Collection("/authors"), books, loans).learned().resources
     assert learned["/books"].create.body["author"] == {"id": "<author.got.id>"}
     assert learned["/loans"].create.body["book_id"] == "<book.got-location>"
+
+
+def test_the_flag_that_fills_a_parent_is_found_whatever_its_name():
+    flag = {"type": "boolean"}
+    repos, tags = Collection("/repos", {"name": TEXT, "seed": flag, "starter": flag}), Collection("/repos/{repo}/tags")
+
+    class Filling(Service):
+        def _create(self, collection, body, path):
+            response = super()._create(collection, body, path)
+            if body.get("starter"):
+                self._changed(tags, super()._create(tags, {"name": "first"}, f"/repos/{response.body['id']}/tags"))
+            return response
+
+    assert Filling(repos, tags).learned().resources["/repos"].create.body == {"name": "sb<n>", "starter": True}
+
+
+def test_an_identifier_is_found_whatever_its_name():
+    class Terse(Service):
+        def _create(self, collection, body, path):
+            return answer(201, {"ref": super()._create(collection, body, path).body["id"]})
+
+    assert Terse(Collection("/notes")).learned().resources["/notes"].read.request == "GET /notes/<got.ref>"

@@ -28,7 +28,6 @@ _REPAIRS_MAX = 8
 """A server often reports one problem at a time, and a field has up to seven values to try."""
 _HOPELESS = (NO_ANSWER, 401, 405, 415, 429, 501)
 """Statuses that no other body would change."""
-_INITIALIZING = {"init", "initialize", "initialise", "bootstrap", "seed"}
 
 
 @dataclass(frozen=True)
@@ -40,7 +39,6 @@ class Creator:
     values: Values
     example: Mapping[str, Any]
     """The fields of the body that the user chose."""
-    is_parent: bool
 
     async def find(self) -> tuple[Created, Relations]:
         """Also returns the experiments for the schema that worked. Raises the `LeftOut` that got furthest."""
@@ -79,9 +77,6 @@ class Creator:
         chosen: dict[str, Any] = {place: text for place, text in texts.items() if _is_name(place)}
         if not chosen and not is_numbered(self.path.filled, simplest):
             chosen = dict(islice(texts.items(), 1))
-        if self.is_parent:  # Children often need a parent with initial contents, such as a repository with a commit.
-            flags = [place for place, part in fields.fields(schema) if part.type == "boolean"]
-            chosen |= {place: True for place in flags if _INITIALIZING & set(words(fields.leaf(place)))}
         for added in (chosen, texts):
             yield places.merged(self._extended(schema, simplest, added), dict(self.example))
         for example in self.values.alternatives(schema, "")[1:2]:

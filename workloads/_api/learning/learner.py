@@ -25,6 +25,7 @@ from splitbrain.workloads._api.learning.candidates import (
 from splitbrain.workloads._api.learning.creating import Creator
 from splitbrain.workloads._api.learning.deleting import find_afterlife, find_delete, find_uniqueness
 from splitbrain.workloads._api.learning.family import Family, Located
+from splitbrain.workloads._api.learning.furnishing import furnished
 from splitbrain.workloads._api.learning.laboratory import Laboratory, LeftOut, Sleep
 from splitbrain.workloads._api.learning.listing import Lister
 from splitbrain.workloads._api.learning.options import Options, Progress, names
@@ -122,8 +123,9 @@ class _Learner:
         laboratory.statuses.clear()
         values = Values(lambda name, schema: self._family.references(name, candidate, schema))
         example = self._body_example(candidate)
-        creator = Creator(laboratory, self._family, candidate, path, values, example, self._is_parent(candidate))
+        creator = Creator(laboratory, self._family, candidate, path, values, example)
         created, relations = await creator.find()
+        created = await furnished(created, relations, self._children(candidate))
         items, item_paths = created.items, self._item_paths(path, created.item_path)
         resource = await Lister(laboratory, created.resource, path, created.item_path, items).find()
         parent, deleted, *spares = items
@@ -147,10 +149,12 @@ class _Learner:
         in_path = set(PARAMETER.findall(candidate.name)) - set(candidate.create.body.properties)
         return {name: value for name, value in self._options.example(candidate.name).items() if name not in in_path}
 
-    def _is_parent(self, candidate: Candidate) -> bool:
+    def _children(self, candidate: Candidate) -> list[Candidate]:
+        """Returns the candidates below its items, unless another resource already serves as their parent."""
         item_path = candidate.item_paths[0]
-        has_children = any(shape(other.name).startswith(f"{shape(item_path)}/") for other in self._candidates)
-        return has_children and not self._family.has_items_at(item_path)
+        if self._family.has_items_at(item_path):
+            return []
+        return [other for other in self._candidates if shape(other.name).startswith(f"{shape(item_path)}/")]
 
     def _item_paths(self, create_path: Located, read_path: Located) -> list[Located]:
         """An item that is read at `/users/{name}` may be changed below the path of its create, `/admin/users`."""

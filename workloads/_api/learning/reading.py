@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
+from functools import partial
 from itertools import islice, product
 from typing import Any
 
@@ -54,7 +55,7 @@ class Reader:
     async def _search(self, draft: Resource, first: Item, second: Item) -> Created | None:
         for described in self.candidate.item_paths:
             operation = self.laboratory.description.paths[described]["GET"]
-            for filled in islice(self._addresses(described, second), _ADDRESSES_MAX):
+            for filled in islice(self._addresses(described, second, first), _ADDRESSES_MAX):
                 item_path, read = Located(described, filled), self.laboratory.template(operation, filled)
                 response = await self.laboratory.call(read, second)
                 mark = self._mark(draft.create, item_path, second, response.body) if response.ok else None
@@ -78,28 +79,34 @@ class Reader:
         except UnknownValue:
             return False
 
-    def _addresses(self, described: str, item: Item) -> Iterator[str]:
+    def _addresses(self, described: str, item: Item, other: Item) -> Iterator[str]:
         """Yields the ways to fill an item's path from the request and the response of its create."""
         path = self.path.fill_start(described)
         names = PARAMETER.findall(path)
-        sources = [self._sources(name, item, is_last=name == names[-1]) for name in names]
+        sources = [self._sources(name, item, other, is_last=name == names[-1]) for name in names]
         for choice in product(*sources):
             filled = path
             for name, source in zip(names, choice, strict=True):
                 filled = filled.replace(f"{{{name}}}", source)
             yield filled
 
-    def _sources(self, parameter: str, item: Item, *, is_last: bool) -> list[str]:
-        """Returns placeholders with different values for a path parameter, the likeliest first."""
+    def _sources(self, parameter: str, item: Item, other: Item, *, is_last: bool) -> list[str]:
+        """Returns placeholders with different values for a path parameter, the likeliest first.
+
+        Whatever its name, a value in which the item differs from the `other` may be its identifier.
+        """
         unique = [place for place, value in item.values.items() if self.laboratory.places_of(item.number, value)]
         usable = [
             place
             for place, value in item.values.items()
             if isinstance(value, str | int) and not isinstance(value, bool) and re.fullmatch(r"[^\s/]+", str(value))
-            if re.fullmatch(r"[\w.@:$-]+", place) and (_is_identifier(place, parameter) or place in unique)
+            if re.fullmatch(r"[\w.@:$-]+", place)
         ]
+        likely = [place for place in usable if _is_identifier(place, parameter) or place in unique]
+        others = [place for place in usable if is_last and item.values[place] != other.values.get(place)]
+        rank = partial(_rank, parameter=parameter, is_last=is_last)
         by_value: dict[Any, str] = {}
-        for place in sorted(usable, key=lambda place: _rank(place, parameter, is_last)):
+        for place in (*sorted(likely, key=rank), *sorted(others, key=rank)):
             by_value.setdefault(item.values[place], self._known_beforehand(item, place))
         return list(by_value.values())[:_SOURCES_MAX]
 
