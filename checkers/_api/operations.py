@@ -14,6 +14,8 @@ A successful completion adds the `status`. The other fields depend on the operat
 An update or a delete with `first` begins with that read. During a write with `hangs_up_s`, the client closes the
 connection. That is no failure of the service, so the operation succeeds, but it is `abandoned` and has no status.
 
+A read with the `step` `job` polls the job that a create has started. Once that has finished, it returns `values`.
+
 `parents` lists the numbers of the items under which an item is created or listed. A write that was sent but not
 acknowledged is indeterminate, whatever its status.
 
@@ -41,7 +43,7 @@ CREATE, UPDATE, DELETE, READ, LIST = FUNCTIONS = ("create", "update", "delete", 
 DESCRIPTION = "description"
 """The key of the read that fetches the service's description. Its completion has the `digest`."""
 
-CONFIRM, ABANDONED = "confirm", "abandoned"
+CONFIRM, JOB, ABANDONED = "confirm", "job", "abandoned"
 
 
 def key_of(resource: str, number: int) -> str:

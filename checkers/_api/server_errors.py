@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterator, Sequence
 from itertools import accumulate
 
 from splitbrain.checkers._api import anomalies, bug_report
-from splitbrain.checkers._api.operations import CREATE, Usage, error_of, overlap, shows_service
+from splitbrain.checkers._api.operations import CREATE, JOB, Usage, error_of, overlap, shows_service
 from splitbrain.checkers.collection import count
 from splitbrain.checkers.requests import NEVER_NS, Request
 from splitbrain.harness.contracts.checker import Anomaly
@@ -32,7 +32,9 @@ class ServerErrors:
         self._history = history
         self._first_fault_ns = min((fault.injected_at_ns for fault in faults), default=NEVER_NS)
         # The steps on interrupted items have their own anomaly.
-        own = [one for usage in usages for one in usage.operations if one.end >= 0 and "step" not in one.asked]
+        own = [
+            one for usage in usages for one in usage.operations if one.end >= 0 and one.asked.get("step", JOB) == JOB
+        ]
         own.sort(key=lambda request: request.start)
         failed = list(filter(self._has_failed, own))
         self._unprovoked = {one.start for one in failed if history[one.end].time < self._first_fault_ns}

@@ -17,7 +17,7 @@ from tests.openapi.services import SERVER, TEXT, answer
 
 CONVENTIONS = {
     "naming": ("title", "nameless"),
-    "creating": ("201", "location", "202", "303", "key"),
+    "creating": ("201", "location", "202", "job", "redirecting-job", "303", "key"),
     "updating": ("patch", "if-match", "version", "replace"),
     "listing": ("whole", "limit", "fixed-pages", "pageable"),
     "referring": ("number", "url", "one-to-one"),
@@ -36,6 +36,7 @@ RACES = ("overwrite", "deadlock", "revive")
 CONSTANT = ("ignored-update", "ignored-delete", "listed-after-delete", "wiping-update")
 """The defects that learning sees too."""
 
+_DEFERRING = {"202", "job", "redirecting-job"}
 _PAGE_ROWS = 14
 _INTEGER = {"type": "integer"}
 
@@ -83,6 +84,7 @@ def description(traits: set[str]) -> dict[str, Any]:
         "/customers/{id}": {"get": {}},
         "/orders": {"post": _taking(order, *["Idempotency-Key"] * ("key" in traits)), "get": listing},
         "/orders/{id}": {"get": {}, "delete": {}, **update},
+        "/tasks/{id}": {"get": {}},
         "/orders/{id}/lines": {"get": {}},
     }
     return {"openapi": "3.1.0", "paths": paths}
@@ -102,6 +104,7 @@ class Shop:
         self.unlisted: set[int] = set()
         self.busy: set[int] = set()
         self.keys: dict[str, Response] = {}
+        self.tasks: list[dict[str, Any]] = []
         self.numbers = count(1)
         self.has_died = False
 
@@ -136,6 +139,8 @@ class Shop:
                 return answer(200, self.customers[int(number) - 1])
             case "POST", ["orders"]:
                 return self._create(deepcopy(request.body), request.headers.get("idempotency-key"))
+            case "GET", ["tasks", number]:
+                return self._task(int(number))
             case "GET", ["orders"]:
                 return self._list({name: int(value) for name, value in parse_qsl(query)})
             case _, ["orders", number, *part] if number.isdecimal() and self._is_ready(self.orders.get(int(number))):
@@ -143,11 +148,19 @@ class Shop:
                 return answer(200, order["lines"]) if part else await self._use(order, request)
         return answer(404)
 
+    def _task(self, number: int) -> Response:
+        order = self.tasks[number - 1]
+        if not self._is_ready(order):
+            return answer(200, {"id": number, "result": None})
+        if "redirecting-job" in self.traits:
+            return answer(303, location=f"/orders/{order['id']}")
+        return answer(200, {"id": number, "result": {"id": order["id"]}})
+
     def _is_customer(self, number: str) -> bool:
         return number.isdecimal() and 0 < int(number) <= len(self.customers)
 
     def _is_ready(self, order: Any) -> bool:
-        return order is not None and self.now_s >= order["created"] + 0.2 * ("202" in self.traits)
+        return order is not None and self.now_s >= order["created"] + 0.2 * bool(self.traits & _DEFERRING)
 
     def _shown(self, order: dict[str, Any]) -> dict[str, Any]:
         shown = order | {"price": f"{float(order['price']):.2f}"}
@@ -173,6 +186,11 @@ class Shop:
         status = next((int(trait) for trait in self.traits if trait.isdecimal()), 201)
         is_empty = bool(self.traits & {"location", "303"})
         response = answer(status, None if is_empty else self._shown(order), location=f"/orders/{number}")
+        self.tasks += [order] * (1 + self.has_died)  # The numbers of tasks and orders agree only at first.
+        if "job" in self.traits:
+            response = answer(202, {"task_id": len(self.tasks)})
+        if "redirecting-job" in self.traits:
+            response = answer(202, {"id": len(self.tasks)}, location=f"/tasks/{len(self.tasks)}")
         if "chance" in self.traits and serial % 3 == 0:
             self._damage(order)
         if self.is_killed and not self.has_died and self.now_s >= FAULT_S - 0.5:

@@ -8,7 +8,7 @@ from functools import partial
 from typing import Any
 from urllib.parse import quote
 
-from splitbrain.checkers._api.operations import ABANDONED, CREATE, DESCRIPTION, LIST, READ
+from splitbrain.checkers._api.operations import ABANDONED, CREATE, DESCRIPTION, JOB, LIST, READ
 from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.contracts.errors import PlanError
 from splitbrain.harness.contracts.operation import Operation
@@ -17,7 +17,7 @@ from splitbrain.targets.program._api.sending import Sender
 from splitbrain.targets.request_errors import Unanswered, failure, plain
 from splitbrain.workloads._api.description.loading import read_service
 from splitbrain.workloads._api.learned import content, places, templates
-from splitbrain.workloads._api.learned.items import Item, Scope, based_on, marked
+from splitbrain.workloads._api.learned.items import Item, Scope, based_on, marked, result_of
 from splitbrain.workloads._api.learned.model import Learned, Listing, Resource, Update
 from splitbrain.workloads._api.learned.pages import read_list
 from splitbrain.workloads._api.load.record import SERVER
@@ -79,6 +79,11 @@ class ApiClient:
         if op.f != READ:
             return await self._write(resource, int(number), op, request)
         response = await self._sender.send(request)
+        if resource.job and op.value.get("step") == JOB:
+            if not response.acknowledges:
+                raise Failed(_error(response))
+            values = {name: _recordable(value) for name, value in result_of(resource.job, response).items()}
+            return {"status": response.status, "found": bool(values), "values": values}
         if op.value.get("step") == "view":
             if not response.ok:
                 raise Failed(_error(response))
@@ -120,7 +125,7 @@ class ApiClient:
         if not (response.acknowledges if may_redirect else response.ok):
             raise Indeterminate(_error(response))
         if op.f == CREATE:
-            result["values"] = self._values(Item(0).answered(response))
+            result["values"] = self._values(Item(0).answered(response, resource.job))
         return {"status": response.status} | result
 
     async def _list(self, listing: Listing, request: Request, asked: Mapping[str, Any]) -> dict[str, Any]:

@@ -9,8 +9,11 @@ from typing import Any
 from urllib.parse import unquote
 
 from splitbrain.workloads._api.learned import content, places, templates
-from splitbrain.workloads._api.learned.model import Listing, Mark, Template, Update
-from splitbrain.workloads._api.messages import Request, Response
+from splitbrain.workloads._api.learned.model import Job, Listing, Mark, Template, Update
+from splitbrain.workloads._api.messages import ACCEPTED, Request, Response
+
+JOB_PAUSES_S = (0.05, 0.2, 0.25, 0.5, 1, 2, 4)
+"""The pauses before the reads of a job. Their sum is less than the default patience of the audit."""
 
 
 class UnknownValue(LookupError):
@@ -30,8 +33,10 @@ class Item:
         """Returns the item with what is known before its create is answered."""
         return replace(self, values=places.scalars(create.body, "sent"))
 
-    def answered(self, response: Response) -> Item:
+    def answered(self, response: Response, job: Job | None = None) -> Item:
         """Returns the item with the values of the successful response to its create."""
+        if job:
+            return replace(self, values={**self.values, **_identifier("got.job", response, job.id)})
         values = {**self.values, **places.scalars(response.body, "got")}
         if location := response.headers.get("location"):
             values["got-location"] = last_segment(location)
@@ -98,6 +103,17 @@ class Scope:
 def last_segment(value: Any) -> str:
     """Returns the identifier at the end of a URL. A plain identifier is returned as text."""
     return unquote(str(value).partition("?")[0].rstrip("/").rpartition("/")[2])
+
+
+def result_of(job: Job, response: Response) -> dict[str, str]:
+    """Returns the values that a read of a job gives to its item. There are none until the job has finished."""
+    is_pending = response.status == ACCEPTED  # Its `Location` is that of the job.
+    return {} if is_pending else _identifier("got-location", response, job.result)
+
+
+def _identifier(name: str, response: Response, place: str) -> dict[str, str]:
+    value = places.at(response.body, place) if place else response.headers.get("location")
+    return {name: last_segment(value)} if value else {}
 
 
 def marked(mark: Mark, value: Any) -> int | str | None:

@@ -173,6 +173,16 @@ class Listing(_Part):
     """The place in a row that ends like the `Location` header of the item's create."""
 
 
+class Job(_Part):
+    """How to get the identifier of an item whose create only starts a job. An empty place is the `Location` header."""
+
+    id: str = ""
+    """The place in the response to the create that gives `<got.job>`."""
+    read: Template
+    result: str = ""
+    """The place in the response to `read` that gives `<got-location>`, once the job has finished."""
+
+
 class Resource(_Part):
     """A kind of item that can be created and read. Everything here held for one client without faults."""
 
@@ -181,6 +191,7 @@ class Resource(_Part):
     own_parents: tuple[str, ...] = ()
     """The parents of which each item needs a new one, as in a one-to-one relation."""
     create: Template
+    job: Job | None = None
     extras: dict[str, Any] = {}
     """Further fields for the body of `create`. An item that is to be a parent does not get them."""
     read: Template
@@ -238,6 +249,8 @@ class Resource(_Part):
         yield self.read
         yield from (field.update for field in self.fields.values())
         yield from self.views
+        if self.job:
+            yield self.job.read
         if self.list:
             yield self.list.request
         if self.delete:

@@ -16,12 +16,13 @@ from splitbrain.workloads._api.learned.model import Resource
 from splitbrain.workloads._api.learning import fields
 from splitbrain.workloads._api.learning.candidates import Candidate
 from splitbrain.workloads._api.learning.family import Family, Located
+from splitbrain.workloads._api.learning.jobs import JobFinder
 from splitbrain.workloads._api.learning.laboratory import Laboratory, LeftOut
 from splitbrain.workloads._api.learning.optional import additions, with_additions
 from splitbrain.workloads._api.learning.reading import Created, Reader, is_numbered
 from splitbrain.workloads._api.learning.relations import Relations
 from splitbrain.workloads._api.learning.repairs import Repairer, message_in
-from splitbrain.workloads._api.messages import NO_ANSWER
+from splitbrain.workloads._api.messages import ACCEPTED, NO_ANSWER
 
 _VARIANTS_MAX = 3
 _REPAIRS_MAX = 8
@@ -144,9 +145,21 @@ class Creator:
         for repetition in relations.repetitions(draft):
             first = item if repetition is draft else await self.laboratory.try_create(repetition)
             if first and (second := await self.laboratory.try_create(repetition)):
-                return await Reader(self.laboratory, self.candidate, self.path).find(repetition, first, second)
+                return await self._readable(repetition, first, second)
             failures.append(self.laboratory.unrepeatable())
         raise failures[0]
+
+    async def _readable(self, draft: Resource, first: Item, second: Item) -> Created:
+        laboratory = self.laboratory
+        reader = Reader(laboratory, self.candidate, self.path)
+        assert laboratory.last
+        response = laboratory.last[1]
+        if response.status == ACCEPTED:
+            third = await laboratory.create(draft)
+            if job := await JobFinder(reader, draft, [(second, response), (third, laboratory.last[1])]).find():
+                draft = draft.model_copy(update={"job": job})
+                first, second = await laboratory.create(draft), await laboratory.create(draft)
+        return await reader.find(draft, first, second)
 
 
 def _is_name(place: str) -> bool:

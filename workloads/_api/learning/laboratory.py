@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterator, Mapping
+from dataclasses import replace
 from typing import Any
 from urllib.parse import quote
 
 from splitbrain.workloads._api.description.operations import Description, Operation
 from splitbrain.workloads._api.description.values import Values
 from splitbrain.workloads._api.learned import content, places, templates
-from splitbrain.workloads._api.learned.items import Item, Scope, based_on, marked
-from splitbrain.workloads._api.learned.model import Resource, Template, Unusable, Update
+from splitbrain.workloads._api.learned.items import JOB_PAUSES_S, Item, Scope, based_on, marked, result_of
+from splitbrain.workloads._api.learned.model import Job, Resource, Template, Unusable, Update
 from splitbrain.workloads._api.learned.templates import in_url
 from splitbrain.workloads._api.learning.headers import RequiredHeaders
 from splitbrain.workloads._api.messages import ACCEPTED, DEFERRAL_S, JSON, NO_ANSWER, THROTTLED, Request, Response, Send
@@ -91,8 +92,17 @@ class Laboratory:
         response = await self.send(request)
         if not response.acknowledges:
             return None
+        item = item.sent(request).answered(response, resource.job)
+        finished = await self._await_job(resource.job, item) if resource.job else item
         await self.sleep(resource.delay)
-        return item.sent(request).answered(response)
+        return finished
+
+    async def _await_job(self, job: Job, item: Item) -> Item | None:
+        for pause_s in JOB_PAUSES_S:
+            await self.sleep(pause_s)
+            if result := result_of(job, await self.call(job.read, item)):
+                return replace(item, values={**item.values, **result})
+        return None
 
     async def create(self, resource: Resource) -> Item:
         """Creates an item with a template that has worked before."""

@@ -47,12 +47,13 @@ class Reader:
             await self.laboratory.sleep(pause_s)
             waited_s += pause_s
             delayed = draft.model_copy(update={"delay": 2 * waited_s})  # The next write may take longer.
-            if created := await self._search(delayed, first, second):
+            if created := await self.search(delayed, first, second):
                 return created
         advice = "give a field that a read returns a value with <n> in `examples`"
         raise LeftOut("an item is created, but no read tells it from others", advice, self.laboratory.last)
 
-    async def _search(self, draft: Resource, first: Item, second: Item) -> Created | None:
+    async def search(self, draft: Resource, first: Item, second: Item) -> Created | None:
+        """Like `find`, but does not wait."""
         for described in self.candidate.item_paths:
             operation = self.laboratory.description.paths[described]["GET"]
             for filled in islice(self._addresses(described, second, first), _ADDRESSES_MAX):
@@ -95,6 +96,8 @@ class Reader:
 
         Whatever its name, a value in which the item differs from the `other` may be its identifier.
         """
+        if is_last and "got.job" in item.values and "got-location" in item.values:
+            return [self._known_beforehand(item, "got-location")]
         unique = [place for place, value in item.values.items() if self.laboratory.places_of(item.number, value)]
         usable = [
             place

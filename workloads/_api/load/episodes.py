@@ -9,6 +9,7 @@ from typing import Any
 from splitbrain.checkers._api.operations import DELETE, READ, UPDATE
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.workloads._api.learned.items import UnknownValue
+from splitbrain.workloads._api.load.jobs import await_job
 from splitbrain.workloads._api.load.ledger import Ledger
 from splitbrain.workloads._api.load.record import Record
 from splitbrain.workloads._api.load.script import Call, Dice, Reply, Task
@@ -150,7 +151,10 @@ class Episodes:
         if self._refusals[name] >= _REFUSALS_MAX:
             self._refusals[name] = 0
             self._replace(ancestors)
-        return record if record.exists and (yield from self._await_item(record)) else None
+        accepted = next((reply for reply in replies if reply.ok), None)
+        if not accepted or not (yield from await_job(self._ledger, record, accepted.thread)):
+            return None
+        return record if (yield from self._await_item(record)) else None
 
     def _await_item(self, record: Record) -> Task[bool]:
         if not record.resource.delay or not record.has_address:

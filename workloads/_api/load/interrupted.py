@@ -14,6 +14,7 @@ from typing import Any
 from splitbrain.checkers._api.operations import CONFIRM, CREATE, DELETE, READ
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.workloads._api.learned.items import UnknownValue
+from splitbrain.workloads._api.load.jobs import await_job
 from splitbrain.workloads._api.load.ledger import Ledger
 from splitbrain.workloads._api.load.record import Record
 from splitbrain.workloads._api.load.script import Call, Task
@@ -116,4 +117,4 @@ def _new_item(ledger: Ledger, beside: Record, **marks: Any) -> Task[Record | Non
     if not reply.ok:
         return None
     record.learn(reply.event.value["values"])
-    return record
+    return record if (yield from await_job(ledger, record, reply.thread)) else None

@@ -79,7 +79,7 @@ class Ledger:
         if f == CREATE:
             record.exists = True
             record.learn(value["values"])
-            self._note_owner(record)
+            self.note_owner(record)
         elif f == LIST:
             self.note_list(record, value)
         elif f == UPDATE:
@@ -109,7 +109,7 @@ class Ledger:
         for name in {record.name for record in self.records if record.resource.reuses_ids and not record.has_address}:
             self._forget_deleted(name)
 
-    def _note_owner(self, record: Record) -> None:
+    def note_owner(self, record: Record) -> None:
         """An item that is recognized by its identifier is gone once another item has that."""
         if record.resource.mark.identifier and record.has_address:
             address = (record.name, record.read().value["request"])
