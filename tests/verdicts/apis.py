@@ -29,8 +29,9 @@ DAMAGES = (
     *("no-lines", "one-line", "twice-the-lines", "other-quantity", "no-address", "other-buyer"),
     *("other-host", "no-zeros", "default-flag", "gone", "unlisted"),
 )
-MOMENTS = ("restart", "interruption", "chance")
-"""A damage hits every order at the restart, the order whose create is interrupted, or every third order of a run."""
+MOMENTS = ("restart", "interruption", "chance", "habit")
+"""A damage hits every order at the restart, the order whose create is interrupted, or every third order of a run.
+A habit hits every third order while learning, too."""
 
 RACES = ("overwrite", "deadlock", "revive")
 CONSTANT = ("ignored-update", "ignored-delete", "listed-after-delete", "wiping-update")
@@ -191,7 +192,7 @@ class Shop:
             response = answer(202, {"task_id": len(self.tasks)})
         if "redirecting-job" in self.traits:
             response = answer(202, {"id": len(self.tasks)}, location=f"/tasks/{len(self.tasks)}")
-        if "chance" in self.traits and serial % 3 == 0:
+        if self.traits & {"chance", "habit"} and serial % 3 == 0:
             self._damage(order)
         if self.is_killed and not self.has_died and self.now_s >= FAULT_S - 0.5:
             self._die(order)

@@ -84,8 +84,10 @@ def unpassed(claims: dict[str, ClaimVerdict]) -> dict[str, str]:
 @pytest.mark.parametrize(("traits", "seed"), sample([*product(DAMAGES, MOMENTS), *product(RACES + CONSTANT)], 8))
 def test_a_broken_api_never_passes(traits: set[str], seed: int) -> None:
     claims = judged(traits, seed, is_killed=bool(traits & {"restart", "interruption"}))
-    expected = Verdict.INCONCLUSIVE if traits & set(CONSTANT) else Verdict.FAIL
-    assert Verdict.worst(claim.verdict for claim in claims.values()) is expected, unpassed(claims)
+    expected = {Verdict.INCONCLUSIVE if traits & set(CONSTANT) else Verdict.FAIL}
+    if "habit" in traits:
+        expected.add(Verdict.INCONCLUSIVE)
+    assert Verdict.worst(claim.verdict for claim in claims.values()) in expected, unpassed(claims)
 
 
 @pytest.mark.parametrize(("traits", "seed"), sample([(one,) for some in CONVENTIONS.values() for one in some], 8))
@@ -114,3 +116,16 @@ def test_lost_content_is_quoted() -> None:
     [anomaly] = judged(USUAL | {"no-address", "restart"}, is_killed=True)["no-lost-item"].anomalies
     assert "has lost its content in address.city" in anomaly.message
     assert '"address.city": []' in anomaly.details["requests"][-1]
+
+
+def test_a_create_that_always_drops_a_nested_item_is_suspected(monkeypatch: pytest.MonkeyPatch) -> None:
+    create = Shop._create
+
+    def dropping(shop: Shop, *arguments: Any) -> Any:
+        response = create(shop, *arguments)
+        for order in shop.orders.values():
+            del order["lines"][1:]
+        return response
+
+    monkeypatch.setattr(Shop, "_create", dropping)
+    assert "a create returns lines, but a read shows less of it" in unpassed(judged(USUAL))["no-lost-item"]

@@ -13,7 +13,7 @@ from splitbrain.workloads._api.learned.items import Item
 from splitbrain.workloads._api.learned.model import Resource
 from splitbrain.workloads._api.learning.independence import overwritten
 from splitbrain.workloads._api.learning.laboratory import Laboratory, noted
-from splitbrain.workloads._api.learning.tracing import changed, traced, without_managed
+from splitbrain.workloads._api.learning.tracing import changed, intact_item, traced, without_managed
 
 AGE_S = 60
 """About the time for which the items of a default run exist. All resources wait together."""
@@ -35,7 +35,7 @@ class Witnesses:
         """Each constant gets an item of its own, because it may make the item expire."""
         laboratory = self.laboratory
         rivals = [await laboratory.create(resource)]  # Deleting this older item may move the others up.
-        self._full = await laboratory.try_create(resource, is_full=True)
+        self._full = await intact_item(laboratory, resource)
         texts = {place: one for place, one in resource.fields.items() if templates.is_unique(one.reads)}
         constants = {place: one for place, one in resource.fields.items() if place not in texts}
         for group in filter(None, [texts, *({place: one} for place, one in constants.items())]):

@@ -21,6 +21,9 @@ Sleep = Callable[[float], Awaitable[object]]
 DELAYS_S = (0, 2, 6)
 """The waits before each look at a list. Search indexes and caches commonly lag by one to five seconds."""
 
+SAMPLES = 3
+"""The items that an experiment tries, so that a bug which hits only some of them is not learned as the rule."""
+
 _THROTTLED_PAUSES_S = (1, 2, 4, 8, 16, 32)
 """The waits before a throttled request is repeated. Together, they outlast a limit per minute."""
 

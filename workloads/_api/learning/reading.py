@@ -17,7 +17,7 @@ from splitbrain.workloads._api.learned.model import Mark, Resource, Template
 from splitbrain.workloads._api.learning import fields
 from splitbrain.workloads._api.learning.candidates import Candidate
 from splitbrain.workloads._api.learning.family import IDENTIFIERS, Located
-from splitbrain.workloads._api.learning.laboratory import Laboratory, LeftOut
+from splitbrain.workloads._api.learning.laboratory import SAMPLES, Laboratory, LeftOut
 from splitbrain.workloads._api.messages import ACCEPTED
 
 _SOURCES_MAX = 4
@@ -48,6 +48,11 @@ class Reader:
             waited_s += pause_s
             delayed = draft.model_copy(update={"delay": 2 * waited_s})  # The next write may take longer.
             if created := await self.search(delayed, first, second):
+                return created
+        for _ in range(SAMPLES - 1):  # The service may have lost one of the two.
+            first, second = await self.laboratory.create(draft), await self.laboratory.create(draft)
+            await self.laboratory.sleep(_PAUSES_S[1])
+            if created := await self.search(draft.model_copy(update={"delay": 2 * _PAUSES_S[1]}), first, second):
                 return created
         advice = "give a field that a read returns a value with <n> in `examples`"
         raise LeftOut("an item is created, but no read tells it from others", advice, self.laboratory.last)

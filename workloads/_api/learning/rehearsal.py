@@ -15,7 +15,7 @@ from splitbrain.workloads._api.learned.notes import suspicion
 from splitbrain.workloads._api.learned.pages import read_list
 from splitbrain.workloads._api.learning.deleting import check_delete
 from splitbrain.workloads._api.learning.independence import overwritten
-from splitbrain.workloads._api.learning.laboratory import Laboratory, LeftOut, noted
+from splitbrain.workloads._api.learning.laboratory import SAMPLES, Laboratory, LeftOut, noted
 from splitbrain.workloads._api.learning.listing import await_rows
 from splitbrain.workloads._api.learning.reading import identifier_mark
 
@@ -31,9 +31,11 @@ async def fresh_item(laboratory: Laboratory, resource: Resource) -> Item:
 
 async def rehearse(laboratory: Laboratory, resource: Resource) -> Resource:
     """Raises `LeftOut` if the item cannot be created or read."""
-    item = await fresh_item(laboratory, resource)
-    initial = await laboratory.look(resource, item)
-    if initial is None:
+    for _ in range(SAMPLES):
+        item = await fresh_item(laboratory, resource)
+        if (initial := await laboratory.look(resource, item)) is not None:
+            break
+    else:
         raise LeftOut("a new item cannot be read at once", _ADVICE, laboratory.last)
     resource = await _check_list(laboratory, resource, item, {})
     resource, numbers = await _check_fields(laboratory, resource, item, initial)

@@ -15,11 +15,11 @@ from splitbrain.workloads._api.learned.model import Resource
 from splitbrain.workloads._api.learned.notes import suspicion
 from splitbrain.workloads._api.learning import fields
 from splitbrain.workloads._api.learning.independence import overwritten
-from splitbrain.workloads._api.learning.laboratory import DELAYS_S, Laboratory, noted
+from splitbrain.workloads._api.learning.laboratory import DELAYS_S, SAMPLES, Laboratory, noted
 from splitbrain.workloads._api.learning.listing import is_listed
 from splitbrain.workloads._api.learning.optional import additions, with_additions
 from splitbrain.workloads._api.learning.relations import Relations
-from splitbrain.workloads._api.learning.tracing import changed, traced, without_managed
+from splitbrain.workloads._api.learning.tracing import changed, fullness, intact_item, traced, without_managed
 
 _Test = Callable[[dict[str, Any]], Awaitable[bool]]
 
@@ -80,23 +80,39 @@ class Storer:
     async def _trial(self, resource: Resource) -> tuple[Resource, bool]:
         """Returns the resource with its content, and whether its items can still be listed, updated and deleted."""
         laboratory = self.laboratory
-        first = await laboratory.try_create(resource, is_full=True)
-        if not first:
-            return resource, False
-        resource = await self._with_content(resource, first)
-        second = await laboratory.try_create(resource, is_full=True)
-        items = [first, second] if second else [first]
-        works = second is not None
+        resource, items = await self._sampled(resource)
+        works = len(items) > 1
         for item in items:
             read = await laboratory.look(resource, item)
             works = works and read is not None
             resource = without_managed(resource, changed(laboratory, resource, item, read))
-        works = works and await is_listed(laboratory, resource, first)
+        works = works and await is_listed(laboratory, resource, items[0])
         if works and resource.fields:
             resource, works = await self._updated(resource, items[-1])
         for item in items:
             works = await laboratory.discard(resource, item) and works
         return resource, works
+
+    async def _sampled(self, resource: Resource) -> tuple[Resource, list[Item]]:
+        """Returns the fullest content that a few new items show, and items with which to test it."""
+        samples = []
+        for _ in range(SAMPLES):
+            if not (item := await self.laboratory.try_create(resource, is_full=True)):
+                break
+            samples.append((await self._with_content(resource, item), item))
+        if not samples:
+            return resource, []
+        best = max((sample for sample, _ in samples), key=fullness)
+        best = best.model_copy(update={"delay": max(sample.delay for sample, _ in samples)})
+        items = []
+        for sample, item in samples:
+            if fullness(sample) == fullness(best):
+                items.append(item)
+            else:
+                await self.laboratory.discard(resource, item)
+        if len(items) == 1 and (second := await intact_item(self.laboratory, best)):
+            items.append(second)
+        return best, items
 
     async def _with_content(self, resource: Resource, item: Item) -> Resource:
         laboratory = self.laboratory
@@ -108,7 +124,7 @@ class Storer:
                 break
         else:
             resource = noted(
-                resource, suspicion(LOST_ITEM, f"a create returns {dropped[0]}, but a read shows it empty")
+                resource, suspicion(LOST_ITEM, f"a create returns {dropped[0]}, but a read shows less of it")
             )
         found, parts = traced(laboratory, resource, item, read), {}
         nested = [place for place in places.gathered(resource.full_create.body) if "." in place]
@@ -122,7 +138,7 @@ class Storer:
         return resource.model_copy(update={"content": found, "parts": parts})
 
     def _dropped(self, item: Item, read: Any) -> list[str]:
-        """Returns the fields that the response to a create repeats, but that are empty in a read."""
+        """Returns the fields that the response to a create repeats, but that are empty or shorter in a read."""
         repeated = {
             place.split(".")[1]
             for place, value in item.values.items()
@@ -130,10 +146,10 @@ class Storer:
             and value
             and content.same(value, item.values.get(place.replace("sent", "got", 1)))
         }
-        empty = [name for name, value in read.items() if not places.gathered(value)] if isinstance(read, dict) else []
+        reduced = [name for name in read if _is_reduced(item, name, read[name])] if isinstance(read, dict) else []
         return [
             name
-            for name in empty
+            for name in reduced
             if name in repeated and not self.relations.schema.property_named(name).get("writeOnly")
         ]
 
@@ -157,6 +173,12 @@ class Storer:
                 emptied = [other for other in emptied if other not in shown]
                 await self.laboratory.discard(resource, item)
         return emptied if patches else []
+
+
+def _is_reduced(item: Item, name: str, shown: Any) -> bool:
+    if isinstance(shown, list) and shown:
+        return any(f"{place}.".startswith(f"got.{name}.{len(shown)}.") for place in item.values)
+    return not places.gathered(shown)
 
 
 async def _most(options: dict[str, list[Any]], chosen: dict[str, Any], passes: _Test) -> dict[str, Any]:

@@ -8,7 +8,7 @@ from splitbrain.workloads._api.description.words import words
 from splitbrain.workloads._api.learned import content, places, templates
 from splitbrain.workloads._api.learned.items import Item
 from splitbrain.workloads._api.learned.model import Resource
-from splitbrain.workloads._api.learning.laboratory import Laboratory, noted
+from splitbrain.workloads._api.learning.laboratory import SAMPLES, Laboratory, noted
 
 
 def traced(laboratory: Laboratory, resource: Resource, item: Item, read: Any) -> dict[str, Any]:
@@ -50,6 +50,29 @@ def _corresponds(origin: str, place: str) -> bool:
 def changed(laboratory: Laboratory, resource: Resource, item: Item, read: Any) -> dict[str, list[Any]]:
     """Returns what a read shows where it differs from the item's content."""
     return content.differences(laboratory.scope.value(resource.content, item), read)
+
+
+def fullness(resource: Resource) -> tuple[int, ...]:
+    """Ranks a content by its different values, then by those that are exact, and then by its lack of repetitions.
+
+    The values of the read itself come first, because parts are consulted only if it lacks some, and may repeat it.
+    """
+    values = [(place, value) for place, some in resource.content.items() for value in content.as_list(some)]
+    known = {(place, str(value)) for place, value in values if value is not None}
+    in_read = sum(place.partition(".")[0] not in resource.parts for place, _ in known)
+    exact = sum(not value.startswith(content.ANY_ORIGIN) for _, value in known)
+    return in_read, len(known), exact, -len(values)
+
+
+async def intact_item(laboratory: Laboratory, resource: Resource) -> Item | None:
+    """Returns a new item that shows all its content at first, or else the last one that was tried."""
+    item = await laboratory.try_create(resource, is_full=True)
+    for _ in range(SAMPLES):
+        if not item or not changed(laboratory, resource, item, await laboratory.look(resource, item)):
+            break
+        await laboratory.discard(resource, item)
+        item = await laboratory.try_create(resource, is_full=True)
+    return item
 
 
 def without_managed(resource: Resource, differences: dict[str, list[Any]]) -> Resource:
