@@ -340,8 +340,11 @@ def test_a_check_in_a_task_or_at_the_end_of_the_session_is_not_lost(project: Pro
             asyncio.run(beside(consume(), finish))
 
         @pytest.mark.xfail(raises=TimeoutError, strict=True)
-        def test_lost_wait(system):
-            asyncio.run(beside(system.wait_until_async(bool, 0.5), lambda task: task.cancel()))
+        def test_lost_wait_on_uvloop(system):
+            import uvloop
+
+            with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
+                runner.run(beside(system.wait_until_async(bool, 0.5), lambda task: task.cancel()))
 
         def test_retrieved_or_of_a_library(system):
             assert asyncio.tasks.Task is asyncio.Task

@@ -11,7 +11,8 @@ from collections.abc import Callable
 from typing import Any
 
 _LOOP_STARTS = "sys.set_asyncgen_hook"
-"""The beginning of the names of the audit events that a loop causes when it starts to run."""
+"""The beginning of the names of two audit events. A starting loop, also that of uvloop, sets two of its methods as the
+hooks for asynchronous generators. At the second event, the first hook therefore leads to the loop."""
 
 Note = Callable[[BaseException | None], None]
 MustSurvive = Callable[[BaseException | None], bool]
@@ -22,10 +23,10 @@ def watch(note: Note, must_survive: MustSurvive) -> None:
 
     def audit(event: str, _arguments: object) -> None:
         if event.startswith(_LOOP_STARTS) and (asyncio := sys.modules.get("asyncio")):
-            caller = sys._getframe(1)
-            loop = caller.f_locals.get("self") if caller.f_globals is vars(asyncio.base_events) else None
-            if loop is not None and loop.get_task_factory() is None:
-                loop.set_task_factory(_factory(note, must_survive))
+            for hook in sys.get_asyncgen_hooks():
+                loop: Any = getattr(hook, "__self__", None)
+                if isinstance(loop, asyncio.AbstractEventLoop) and loop.get_task_factory() is None:
+                    loop.set_task_factory(_factory(note, must_survive))
 
     sys.addaudithook(audit)
 
