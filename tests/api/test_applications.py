@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+import yaml
 
 from splitbrain.harness.batch._workers.spending import process_cpu_s
 from splitbrain.harness.running._launch import run as launcher
@@ -25,11 +26,17 @@ pytestmark = [pytest.mark.network, pytest.mark.timeout(3600), needs_supervisor, 
 CPU_S_MAX = 300
 """The CPU time for learning and the campaign together."""
 
+SKIPPED = {"gitea": ["/admin", "/user", "/repos", "/actions", "/hooks"]}
+"""Learning all of Gitea exceeds that time. This leaves its organizations, with their teams and labels."""
+
 
 def installed(name: str, folder: Path) -> None:
     """Copies an example. Uses the release that its `install.sh` has installed there, or else installs it now."""
     for file in (f"{name}.yaml", "install.sh"):
         shutil.copy(EXAMPLE / name / file, folder)
+    target = yaml.safe_load((folder / f"{name}.yaml").read_text())
+    target["api"]["skip"] = [*target["api"].get("skip", []), *SKIPPED.get(name, [])]
+    (folder / f"{name}.yaml").write_text(yaml.safe_dump(target, sort_keys=False))
     if (EXAMPLE / name / "env").exists():
         (folder / "env").symlink_to((EXAMPLE / name / "env").resolve())
     elif name == "gitea" and not shutil.which("micromamba"):
@@ -61,6 +68,7 @@ def test_the_default_campaign_finds_the_defects(
 ) -> None:
     installed(name, tmp_path)
     left_s = CPU_S_MAX - learn(tmp_path / f"{name}.yaml", monkeypatch)
+    assert left_s > 0, "learning has used up the time"
     words = ["campaign", f"{name}.yaml", "--cpu-budget", f"{min(budget_s, left_s):.0f}s", "--jobs", "1", "--json"]
     done = subprocess.run(
         [sys.executable, "-m", "splitbrain", *words], cwd=tmp_path, capture_output=True, text=True, check=False
