@@ -19,6 +19,9 @@ from splitbrain.workloads._api.learning.listing import is_listed
 from splitbrain.workloads._api.learning.update_styles import Style
 from splitbrain.workloads._api.messages import Response
 
+UNCONFIRMED = "does not last, or prevents other updates"
+"""The effect of an update that a second item does not show. The service may have changed the first one by itself."""
+
 _FIELDS_MAX = 3
 """An episode sends up to three requests at once."""
 _PROBES_MAX = 24
@@ -118,7 +121,7 @@ class Prober:
         second = await self.spare()
         numbers = await laboratory.update(resource, updates, second)
         if overwritten(updates, numbers, await laboratory.look(resource, second)):
-            effect = "does not last, or prevents other updates"
+            effect = UNCONFIRMED
         else:
             effect = await self._side_effect(updates) if is_constant or change.renames else ""
         if not await self._drop_current():

@@ -13,7 +13,7 @@ from splitbrain.workloads._api.learned.notes import suspicion
 from splitbrain.workloads._api.learning.changes import Change, changes
 from splitbrain.workloads._api.learning.family import Located
 from splitbrain.workloads._api.learning.headers import IF_MATCH
-from splitbrain.workloads._api.learning.independence import Findings, Prober
+from splitbrain.workloads._api.learning.independence import UNCONFIRMED, Findings, Prober
 from splitbrain.workloads._api.learning.laboratory import Laboratory, noted
 from splitbrain.workloads._api.learning.update_styles import Style, Styles
 from splitbrain.workloads._api.messages import SERVER_ERROR
@@ -95,10 +95,10 @@ def _lack(found: Findings) -> str:
     effects = list(found.side_effects.values())
     if not found.fields and len(effects) > 1 and len(set(effects)) == 1:
         return suspicion(anomalies.LOST_UPDATE, f"every update {effects[0]}")
-    if found.fields or found.side_effects:
-        return "no two fields can be updated independently, so updates do not overlap"
-    if found.ignored:
+    if found.ignored and not found.fields and set(effects) <= {UNCONFIRMED}:
         return suspicion(anomalies.LOST_UPDATE, f"an update of {found.ignored[0]} is acknowledged, but not read back")
+    if found.fields or effects:
+        return "no two fields can be updated independently, so updates do not overlap"
     if not found.refusals:
         return "the description has no update of a simple field that a read shows"
     place, refusal = next(iter(found.refusals.items()))
