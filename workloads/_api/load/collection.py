@@ -56,8 +56,10 @@ class Collection:
 
     def _adopt(self, strangers: list[str]) -> None:
         """Gives the identifiers of unknown rows to the items whose creates were not answered."""
+        collection = self.records[0].collection
+        residents = set(self.ledger.residents.get(collection, strangers))
         known = {
-            *self.ledger.residents.get(self.records[0].collection, strangers),
+            *residents.difference(self.ledger.issued.get(collection, ())),
             *self.ledger.forgotten.get(self.records[0].name, ()),
             *(one.label for one in self.records),
         }

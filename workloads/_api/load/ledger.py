@@ -44,6 +44,8 @@ class Ledger:
         """The most rows that the list of each resource has shown, if it has no paging."""
         self.residents: dict[tuple[str, str], list[str]] = {}
         """The identifiers in the first list of each collection. They may belong to items that came with the service."""
+        self.issued: dict[tuple[str, str], set[int | str | None]] = {}
+        """The identifiers that creates in each collection have got. None of these came with the service."""
         self.forgotten: dict[str, set[int | str | None]] = {}
         """The identifiers of the items of each resource that are no longer followed, but may still exist."""
         self._owners: dict[tuple[str, str], Record] = {}
@@ -116,6 +118,7 @@ class Ledger:
             if earlier := self._owners.get(address):
                 earlier.is_replaced = True
             self._owners[address] = record
+            self.issued.setdefault(record.collection, set()).add(record.label)
 
     def _forget_deleted(self, name: str) -> None:
         """An unacknowledged create may have got the identifier of a deleted item, which would look revived."""
