@@ -84,8 +84,8 @@ def unpassed(claims: dict[str, ClaimVerdict]) -> dict[str, str]:
 @pytest.mark.parametrize(("traits", "seed"), sample([*product(DAMAGES, MOMENTS), *product(RACES + CONSTANT)], 8))
 def test_a_broken_api_never_passes(traits: set[str], seed: int) -> None:
     claims = judged(traits, seed, is_killed=bool(traits & {"restart", "interruption"}))
-    expected = {Verdict.INCONCLUSIVE if traits & set(CONSTANT) else Verdict.FAIL}
-    if "habit" in traits:
+    expected = {Verdict.FAIL}
+    if traits & {"habit", *CONSTANT}:  # If learning suspects the defect, runs avoid it.
         expected.add(Verdict.INCONCLUSIVE)
     assert Verdict.worst(claim.verdict for claim in claims.values()) in expected, unpassed(claims)
 

@@ -88,10 +88,10 @@ class Episodes:
         except UnknownValue:  # the response to the create lacks the address; a pass needs a read of each resource
             return
 
-    def delete(self, record: Record, *, is_raced: bool) -> Task[None]:
-        """Deletes an item, during updates if `is_raced`, and reads it."""
+    def delete(self, record: Record, *, is_raced: bool, lag: float | None = None) -> Task[None]:
+        """Deletes an item, during updates if `is_raced`, and reads it. `send` explains `lag`."""
         rivals = self.updates(record)[:2] if is_raced and not record.resource.updates_create else []
-        yield from self.send(record, [record.delete(), *rivals])
+        yield from self.send(record, [record.delete(), *rivals], lag=lag)
         if record.resource.reuses_ids:  # The read could find the item of another episode.
             return
         [read] = yield from self.send(record, [record.read()])
@@ -169,8 +169,13 @@ class Episodes:
         for name in fixtures:
             self._ledger.fixtures.pop(name, None)
 
-    def send(self, record: Record, operations: Sequence[Operation], delay_s: float = 0.0) -> Task[list[Reply]]:
-        """Sends operations on an item together, after the usual pause."""
+    def send(
+        self, record: Record, operations: Sequence[Operation], delay_s: float = 0.0, lag: float | None = None
+    ) -> Task[list[Reply]]:
+        """Sends operations on an item together, after the usual pause.
+
+        Their order is random. With `lag`, the first follows the others by that share of an update's usual time.
+        """
         random = self._dice.random
         delay_s += random.expovariate(1) * self._pause_s * len(operations)
         delay_s, record.pause_s = delay_s + record.pause_s, 0.0
@@ -186,6 +191,9 @@ class Episodes:
         # A write that begins with a read needs a head start.
         start_s = self.latency_s.get((record.name, READ), 0.0) if any("first" in op.value for op in operations) else 0.0
         waits_s = [delay_s if "first" in op.value else delay_s + start_s for op in operations]
+        if lag is not None:
+            waits_s[0] += lag * max(0.0, self.latency_s.get((record.name, UPDATE), 0.0) - start_s)
+            spread_s = 0.0
         replies = yield [
             Call(op, wait_s + random.uniform(0, spread_s)) for op, wait_s in zip(operations, waits_s, strict=True)
         ]

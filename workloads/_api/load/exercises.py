@@ -12,6 +12,8 @@ from splitbrain.workloads._api.load.script import Task
 _RACES = 3
 """The races of each kind of write. Their timing is random, and one may be on an item that cannot be judged."""
 _TRIES = 8
+_DELETE_LAGS = (0.0, 0.25, 0.5)
+"""When a delete is sent, as a share of an update's usual time. One that arrives first shows no revival."""
 _HANG_UPS = (0.5, 0.1, 0.0)
 """When the client closes the connection, as a share of the write's usual time. The response may still come first."""
 
@@ -36,10 +38,9 @@ def exercise(ledger: Ledger, episodes: Episodes, sibling: Record) -> Task[None]:
     for _ in range(_RACES if len(resource.fields) == 1 else 0):  # Equal updates lose nothing, but may deadlock.
         if record := (yield from episodes.create(name)):
             yield from episodes.send(record, episodes.updates(record) * 2)
-    for _ in range(_RACES if resource.delete and resource.fields and not resource.updates_create else 0):
-        is_needed = ledger.races[name, DELETE] < _RACES or resource.reuses_ids  # The load may reuse every one.
-        if is_needed and (record := (yield from episodes.create(name))):
-            yield from episodes.delete(record, is_raced=True)
+    for lag in _DELETE_LAGS if resource.delete and resource.fields and not resource.updates_create else ():
+        if record := (yield from episodes.create(name)):
+            yield from episodes.delete(record, is_raced=True, lag=lag)
     for _ in range(_RACES - ledger.races[name, CREATE] if resource.unique_names else 0):
         yield from episodes.create(name, copies=2)
     for f in interruptible_writes(resource):
