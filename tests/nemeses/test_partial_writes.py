@@ -13,6 +13,7 @@ import pytest
 import splitbrain
 from splitbrain.harness.batch._gate.judged_run import Keep, run_and_judge
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
+from splitbrain.harness.batch.campaign._search.chooser import Chooser
 from splitbrain.harness.batch.campaign._search.deadline import with_deadline
 from splitbrain.harness.batch.campaign._search.search_space import Bounds, menu
 from splitbrain.harness.contracts.verdict import Verdict
@@ -78,6 +79,13 @@ def test_a_disk_fills_within_a_write(tmp_path: Path, flag: str) -> None:
     assert short > 0 and offset % PAGE == 0
     assert set(refused) == {(-errno.ENOSPC, offset)}
     assert (9000, offset + 9000) in writes
+
+
+def test_large_sets_are_read_only_at_the_end(tmp_path: Path) -> None:
+    space = menu(PluginSpec.of(target_files.expanded({"name": str(LOG)}, tmp_path)), Bounds())
+    chooser = Chooser([space], {space.target.name: Profile(large_values=("set",))}, only="crashes")
+    plans = [chooser.plan(seed)[0] for seed in range(12)]
+    assert {plan.workload.options["mix"]["read"] for plan in plans if plan.value_size} == {0}
 
 
 @pytest.mark.parametrize(("schedule", "bug"), [("torn-writes", "torn-record"), ("filling-disk", "short-write")])

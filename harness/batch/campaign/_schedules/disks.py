@@ -18,8 +18,8 @@ _INTERVAL_S = 1.0
 _RATE_OF_LARGE, _RATE_OF_SMALL = 10, 50
 """The request rates by the size of the values. At the higher one, records of 80 bytes fill a page in one interval."""
 
-_FIRST_INTERVALS = 12
-"""The length of a first run. A few faults suffice, because nearly each one does damage."""
+_FIRST_INTERVALS = {"power": 8, "disk": 16}
+"""The length of a first run. Nearly each fault does damage, but a full disk and kills leave half the time to serve."""
 
 
 def schedules(subject: Subject) -> list[Schedule]:
@@ -51,7 +51,7 @@ def _schedule(subject: Subject, name: str, damage: PluginSpec) -> Schedule:
         [[damage], *restarts],
         paces=(1, 2),
         roles=[role for role in subject.stores if role],
-        time_s=None if subject.depth else round(_FIRST_INTERVALS * _interval_s(subject), 1),
+        time_s=None if subject.depth else round(_FIRST_INTERVALS[damage.name] * _interval_s(subject), 1),
         about=damage.name,
         load=Load(rates=(rate,), crowds=0, is_impatient=True, symptom=LOST_WRITES, writes_only=True, sizes=_FEW_PAGES),
         conditions=Conditions(nodes=(1 if is_alone else USUAL_NODES,), is_harsh=True),

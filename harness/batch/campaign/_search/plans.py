@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from math import ceil
 from random import Random
 from typing import Any
@@ -151,11 +152,20 @@ def _unfitted_plan(space: SearchSpace, profile: Profile, draft: Draft, seed: int
     fields |= _waits(space, profile, draft, schedule, time_s) | _faults(space, draft, schedule, scale_s, time_s, random)
     if not traits_of(draft.workload).has_clients:  # it keeps its own pace, and does not show when nodes have recovered
         return Plan.build(fields | {"workload": draft.workload, "await_recovery": 0})
-    if draft.workload in profile.large_values and draft.faults and (schedule.load.sizes or not random.randrange(3)):
-        sizes = schedule.load.sizes or LARGE_VALUES
+    load = schedule.load
+    if draft.workload in profile.large_values and draft.faults and (load.sizes or not random.randrange(3)):
+        load = _with_few_reads(space, draft.workload, load)
+        sizes = load.sizes or LARGE_VALUES
         fields["value_size"] = size = Plan.build(fields | {"value_size": random.choice(sizes)}).value_size
         rate = min(rate, max(round(_LARGE_BYTES_MAX / size / time_s), _RATE_MIN))
-    return Plan.build(fields | _load(space, draft, schedule.load, rate, is_crowded, random))
+    return Plan.build(fields | _load(space, draft, load, rate, is_crowded, random))
+
+
+def _with_few_reads(space: SearchSpace, workload: str, load: Load) -> Load:
+    """Adapts a load to large values if each of its reads returns all writes. The cost would grow with their square."""
+    if "read" not in _without_reads(space, workload).get("mix", ()):
+        return load
+    return replace(load, writes_only=True, clients=CLIENTS[:1])
 
 
 def _fast_enough_to_start(conditions: dict[str, Any], space: SearchSpace, profile: Profile) -> dict[str, Any]:
@@ -310,7 +320,7 @@ def _load(
         options = {**options, **_without_reads(space, draft.workload)}
     return {
         "workload": PluginSpec(name=draft.workload, options={**options, "rate": rate}),
-        "concurrency": random.choice(CROWDS if is_crowded else CLIENTS),
+        "concurrency": random.choice(CROWDS if is_crowded else load.clients or CLIENTS),
     }
 
 

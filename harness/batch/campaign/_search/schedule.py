@@ -57,6 +57,7 @@ class Load:
         reveals: The probability of the options that the workload recommends. By default, it depends on `symptom`.
         writes_only: Whether the load has no reads before the final ones, if the workload allows that.
         sizes: The possible sizes of values, if the target accepts large ones. By default, most runs have small ones.
+        clients: The possible numbers of clients outside a crowd, if not the usual ones.
     """
 
     rates: Sequence[float] = RATES
@@ -69,6 +70,7 @@ class Load:
     reveals: float | None = None
     writes_only: bool = False
     sizes: Sequence[str] = ()
+    clients: Sequence[int] = ()
 
 
 @dataclass(frozen=True, slots=True)
