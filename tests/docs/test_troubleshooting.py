@@ -39,7 +39,8 @@ def is_printed(message: str, sources: list[str]) -> bool:
 
 
 def test_the_source_has_every_quoted_message() -> None:
-    sources = [file.read_text(encoding="utf-8") for file in (ROOT / "harness").rglob("*.py")]
+    packages = ("checkers", "harness", "nemeses")
+    sources = [file.read_text(encoding="utf-8") for package in packages for file in (ROOT / package).rglob("*.py")]
     messages = quoted_messages()
     assert messages
     assert [message for message in messages if not is_printed(message, sources)] == []
