@@ -96,7 +96,7 @@ def command(history: Path, model: str | None, as_json: bool, **given: Any) -> in
       total-queue                 drained
       counter-bounds              initial
       counter-final               initial exact
-      bank                        accounts total negative_balances
+      bank                        accounts total negative_balances opening
       log                         caught_up
       no_oversell                 stock
       log-files                   patterns logs

@@ -79,8 +79,8 @@ def command(
     """Check that every planted bug is found and that correct stores pass.
 
     All runs are simulated, in parallel on all cores. The exit code is 1 if a bug was not found or a correct store
-    failed, 4 if a run crashed, 3 if more than 2 % of the runs of correct stores were inconclusive or a budget
-    ran out, and 0 otherwise.
+    failed, 4 if a run crashed, 3 if more than 2 % of the runs of correct stores were inconclusive, one had an
+    outage or a budget ran out, and 0 otherwise.
 
     \b
     Examples:
