@@ -57,7 +57,7 @@ def told(run: RunData) -> list[str]:
 @pytest.mark.parametrize("text", ["FAILED tickets add up: 1, e.g. [7]", "ticket 7 was paid 2 times", "twice: [7]"])
 def test_the_id_is_told_from_other_things_with_its_number(tmp_path: Path, text: str) -> None:
     assert told(failed(tmp_path, text, BOOKINGS)) == [
-        "What happened to 7:",
+        "What happened to ticket 7:",
         "2.000 s web → db INSERT INTO tickets (seat) VALUES (5) RETURNING id ⇒ id=7",
         "3.000 s web → bank POST /pay?ticket=7 ⇒ ok ✗ the reply never arrived",
         "4.000 s web → bank POST /pay?ticket=7 ⇒ ok ↻ repeats 3.000 s",
@@ -69,7 +69,9 @@ def test_an_id_need_not_be_a_number(tmp_path: Path, text: str, id: str) -> None:
     assert told(failed(tmp_path, text, BOOKINGS))[0] == f"What happened to {id}:"
 
 
-@pytest.mark.parametrize("text", ["assert 7 == 3", "no ticket within 7 s", "7 tickets are lost", "lost: [9]", ""])
+@pytest.mark.parametrize(
+    "text", ["assert 7 == 3", "no ticket within 7 s", "7 tickets are lost", "lost: [9]", "lost tickets: 7", ""]
+)
 def test_a_failure_without_a_known_id_has_no_story(tmp_path: Path, text: str) -> None:
     assert told(failed(tmp_path, text, BOOKINGS)) == []
 
@@ -135,6 +137,47 @@ def test_a_service_that_answers_with_an_error_shows_its_last_steps_and_its_log(t
     *_, commit, fault, error = told(failed(tmp_path, "trip 7", calls, Script().fault("kill", 2.5, 5, ["bank"])))
     assert "COMMIT" in commit and "Kill bank" in fault
     assert error == "3.000 s web logs: ERROR cannot resolve bank"
+
+
+def test_a_row_of_a_result_is_read_by_the_columns_of_the_first(tmp_path: Path) -> None:
+    rows = ["3, 7", "7, 3"]
+    calls = [call(at_s, "web db", "SELECT * FROM tickets", f"id=1, seat=2; {row}") for at_s, row in enumerate(rows)]
+    assert told(failed(tmp_path, "ticket 7", calls))[1:] == [
+        "1.000 s web → db SELECT * FROM tickets ⇒ id=1, seat=2; 7, 3"
+    ]
+
+
+@pytest.mark.parametrize(("second_bill", "is_repeat"), [(31, True), (32, False)])
+def test_an_equal_change_is_a_repeat_only_for_the_same_work(tmp_path: Path, second_bill: int, is_repeat: bool) -> None:
+    calls = []
+    for at_s, bill in ((1, 31), (5, second_bill)):
+        calls += [
+            call(at_s, "job db", f"UPDATE bills SET paid = true WHERE id = {bill}"),
+            call(at_s + 0.01, "job db", "UPDATE guests SET miles = miles + 50 WHERE id = 7"),
+        ]
+    assert told(failed(tmp_path, "guest 7", calls))[-1].endswith("↻ repeats 1.010 s") == is_repeat
+
+
+def test_a_race_on_a_slow_network_stands_out_among_harmless_faults(tmp_path: Path) -> None:
+    harmless = [call(at_s / 2, "web cache", "GET show:7", **LOST) for at_s in range(10, 30)]
+    race = [
+        call(1.00, "web db", "SELECT seats FROM shows WHERE id = 7", "9", answered_ns=round(1.08 * SECOND)),
+        call(1.05, "job db", "UPDATE shows SET seats = 6 WHERE id = 7"),
+        call(1.08, "web db", "UPDATE shows SET seats = 8 WHERE id = 7"),
+    ]
+    lines = told(failed(tmp_path, "show 7 has too many seats", race + harmless))
+    assert lines[4] == "1.080 s web ✗ the change of 1.050 s came between the read of 1.000 s and the change of 1.080 s"
+    assert len(lines) <= 6 and "↻" not in "".join(lines)
+
+
+def test_a_request_that_other_ids_got_is_missed_unless_the_recording_has_gaps(tmp_path: Path) -> None:
+    calls = [call(id, "web db", f"DELETE FROM tickets WHERE id = {id}") for id in (5, 6, 7)]
+    calls += [call(id + 0.1, "web bank", f"POST /credit?ticket={id}") for id in (5, 6)]
+    assert "never sent" not in told(failed(tmp_path, "ticket 6", calls))[-1]
+    run = failed(tmp_path, "ticket 7", calls)
+    assert told(run)[-1].endswith("never sent for ticket 7, but next for ticket 5: web → bank POST /credit?ticket=5")
+    exchanges.write(RunFolder(tmp_path), calls, ["9 messages exceed the limit."])
+    assert "never sent" not in told(run)[-1]
 
 
 def test_an_older_run_has_a_story_too(tmp_path: Path) -> None:

@@ -1,7 +1,12 @@
-"""pytest, the terminal and the report tell the same story of a failed scenario."""
+"""pytest, the terminal, the report and a gate tell the same story of a failed scenario."""
 
 from __future__ import annotations
 
+import json
+import sys
+
+from splitbrain.harness.batch._gate.judged_run import Keep, run_and_judge
+from splitbrain.harness.running.planning.plan import Plan
 from tests.scenarios.project import Project
 from tests.supervised import needs_namespaces
 
@@ -24,6 +29,27 @@ def test_pytest_and_the_terminal_print_the_same_story(project: Project) -> None:
     *steps, report = checked.partition("What happened to order-17:\n")[2].splitlines()
     assert all(step.strip() in output for step in steps), output
     lost, repeated = (step for step in steps if "web → db" in step and "PUT /kv/order-17 1" in step)
-    assert lost.endswith("✗ sweep-1: the reply is lost") and "↻ repeats" in repeated
-    assert "sweep-1: the reply is lost" in (project.folder / report.strip()).read_text()
+    assert lost.endswith("✗ sweep-1: the request is handled, but the reply is lost") and "↻ repeats" in repeated
+    assert "but the reply is lost" in (project.folder / report.strip()).read_text()
     assert "2 of 3 requests served" in checked
+
+
+@needs_namespaces
+def test_the_witness_of_a_gates_run_ends_with_the_story(project: Project) -> None:
+    project.write(
+        "audit.py",
+        """
+        from client import Client
+
+        Client("web", 8080).write("order-17", 1)
+        raise SystemExit("FAILED order-17 is wrong")
+        """,
+    )
+    target = json.loads((project.folder / "kv.yaml").read_text())
+    audit = {"command": f"{sys.executable} -S {{folder}}/audit.py", "when": "once"}
+    project.write("kv.yaml", json.dumps(target | {"test": [audit]}))
+    fields = {"target": str(project.folder / "kv.yaml"), "workload": "commands", "nemeses": [], "time": 1, "settle": 0}
+    [claim] = run_and_judge(Plan.build(fields), ["exit-codes"], project.folder / "runs", Keep.FAILURES).judged
+    witness = claim.sightings[0].witness
+    assert any(line.startswith("What happened to order-17") for line in witness[1:]), witness
+    assert "web → db" in witness[-1] and "PUT /kv/order-17 1" in witness[-1]

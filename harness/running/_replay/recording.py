@@ -90,7 +90,7 @@ def save_traffic(
         _write_capture(run, recorded)
     notes = []
     if omitted:
-        notes.append(f"{omitted:,} messages exceed the limit. The latest are kept, and those before each violation.")
+        notes.append(f"{omitted:,} {exchanges.OMITTED}. The latest are kept, and those before each violation.")
     if recorded.end_ns < last_ns:
         notes.append(f"Exchanges were recorded until {seconds(recorded.end_ns)}, just after the last violation.")
     exchanges.write(run, entries, notes)

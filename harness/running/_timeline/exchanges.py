@@ -24,6 +24,12 @@ if TYPE_CHECKING:
 
 TEXT_BYTES_MAX = 4000
 
+IDLE = "(idle)"
+"""The text of a reset that met no request."""
+
+OMITTED = "messages exceed the limit"
+"""A part of the note that a recording with gaps has."""
+
 _PAUSE_NS, _STREAM_PAUSE_NS = 50_000_000, 1_000_000
 """The pause that ends a message. The shorter one applies once a connection has carried an unanswered message."""
 
@@ -100,7 +106,7 @@ def _paired(packets: Sequence[Packet], end_ns: int) -> Iterator[Entry]:
         node, peer = first.connection.nodes[:: -1 if first.side and first.kind != "reset" else 1]
         port = first.connection.addresses[1].rpartition(":")[2]
         source = "" if port == "0" else f"port {port} #{first.connection.number}"
-        text = {"open": "(connect)", "reset": "(idle)"}.get(first.kind) or _text(one.request)
+        text = {"open": "(connect)", "reset": IDLE}.get(first.kind) or _text(one.request)
         entry = Entry(first.sent_ns, EXCHANGE, node, source, text, peer, _text(one.reply), outcome, is_error)
         plain_text, plain_reply = readers[first.connection].read(_data(one.request), _data(one.reply))
         yield entry._replace(

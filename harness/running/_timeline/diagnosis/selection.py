@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 
 from splitbrain.harness.contracts import observations
@@ -17,6 +17,10 @@ from splitbrain.harness.running._timeline.history_entries import moment_ns
 from splitbrain.harness.running.run_directory import RunFolder
 
 _NO_WAIT = "No program had waited for more than a second for a reply from another node."
+
+_POLLS_MIN = 3
+_POLL_SHARE_MAX = 0.9
+"""Waits are sampled, so one that has lasted for a larger share of its timeout may have reached it."""
 
 
 class Diagnosis:
@@ -64,7 +68,8 @@ class Diagnosis:
 
     def _waits_during(self, moment: int, ends: Sequence[Operation]) -> list[str]:
         instants = [moment, *(end.time for end in ends if not _is_served(end))]
-        sentences = _described(self._waits.found, instants)
+        has_exited = bool(ends) and ends[-1].f == observations.COMMAND and ends[-1].type is Type.FAIL
+        sentences = _described(_without_idle(self._waits.found) if has_exited else self._waits.found, instants)
         if not sentences and self._waits.is_complete and ends and _is_unanswered(ends[-1]):
             return [_NO_WAIT]
         return sentences
@@ -87,6 +92,18 @@ def _is_unanswered(end: Operation) -> bool:
     return end.type is Type.INFO and ((end.process or 0) >= 0 or end.f == observations.COMMAND)
 
 
+def _without_idle(waits: Sequence[Wait]) -> list[Wait]:
+    """Leaves out the waits of servers for requests, and long polls, which end before their timeout again and again."""
+
+    def is_in_time(wait: Wait) -> bool:
+        is_silent = wait.peer_state(wait.until_ns) == "silent"
+        return is_silent and wait.until_ns - wait.since_ns < _POLL_SHARE_MAX * (wait.timeout_ns or 0)
+
+    polls = Counter((wait.node, wait.peer) for wait in waits if is_in_time(wait))
+    busy = (wait for wait in waits if not wait.is_idle_server)
+    return [wait for wait in busy if not (is_in_time(wait) and polls[wait.node, wait.peer] >= _POLLS_MIN)]
+
+
 def _described(waits: Sequence[Wait], instants: Sequence[int]) -> list[str]:
     """Describes the waits that cover one of `instants`. Those of one program on one peer share a sentence."""
     seen = [(wait, max(covered)) for wait in waits if (covered := list(filter(wait.covers, instants)))]
@@ -102,8 +119,8 @@ def _described(waits: Sequence[Wait], instants: Sequence[int]) -> list[str]:
 
 def _harmlessness(wait: Wait, time_ns: int) -> tuple[bool, bool, bool, bool, int]:
     """Returns a key that is smallest for the wait that most likely began a hang."""
-    is_idle_server = wait.awaited == "data" and not wait.is_caller and wait.limit.startswith("loop")
-    return is_idle_server, wait.peer_state(time_ns) != "gone", not wait.is_endless, not wait.is_unbounded, wait.since_ns
+    is_connected = wait.peer_state(time_ns) != "gone"
+    return wait.is_idle_server, is_connected, not wait.is_endless, not wait.is_unbounded, wait.since_ns
 
 
 def _limited(sentences: list[str], limit: int, singular: str, plural: str) -> list[str]:

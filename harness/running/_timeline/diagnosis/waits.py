@@ -89,6 +89,10 @@ class Wait:
     def is_unbounded(self) -> bool:
         return self.limit in ("none", "loop-without-timer")
 
+    @property
+    def is_idle_server(self) -> bool:
+        return self.awaited == "data" and not self.is_caller and self.limit.startswith("loop")
+
     def covers(self, time_ns: int) -> bool:
         return self.since_ns < time_ns <= self.until_ns + _END_PRECISION_NS
 

@@ -11,11 +11,13 @@ from splitbrain.harness.running._timeline.affected_nodes import affected
 from splitbrain.harness.running._timeline.entries import LOG, Entry, seconds
 from splitbrain.harness.running._timeline.history_entries import fault_words
 from splitbrain.harness.running._timeline.search import looks_like_error, shape
-from splitbrain.harness.running._timeline.story.calls import Call
+from splitbrain.harness.running._timeline.story.calls import Call, between
 from splitbrain.harness.running._timeline.story.steps import Step, shortened
 
 _FAULTS_MAX = 2
+_LASTING_MAX = 2
 _CHARS_MAX = 130
+_TIMESTAMP = re.compile(r"^\[?\d{4}[-/]\d\d[-/]\d\d[ T][\d:.,+Z]+\]? ")
 
 _LASTING_TIMES_MIN, _LASTING_GAP_NS = 5, 5_000_000_000
 """An error has lasted if it was logged this often, and at most this long before the failure."""
@@ -24,8 +26,8 @@ _REACH_NS = 2_000_000_000
 """A fault is shown if a step on one of its nodes is at most this far from it."""
 
 
-def lasting_error(lines: Iterable[Entry], since_ns: int, moment_ns: int) -> Iterator[Step]:
-    """Yields the most frequent error that began after `since_ns`, and that a node kept logging until the failure."""
+def lasting_errors(lines: Iterable[Entry], since_ns: int, moment_ns: int) -> Iterator[Step]:
+    """Yields the most frequent errors that began after `since_ns`, and were logged until the failure."""
     groups: defaultdict[tuple[str, bytes], list[Step]] = defaultdict(list)
     for line in lines:
         if line.kind == LOG and line.time_ns is not None and line.time_ns <= moment_ns and looks_like_error(line):
@@ -35,12 +37,22 @@ def lasting_error(lines: Iterable[Entry], since_ns: int, moment_ns: int) -> Iter
         for group in groups.values()
         if since_ns <= group[0].time_ns < moment_ns - _LASTING_GAP_NS <= group[-1].time_ns
     ]
-    group = max(lasting, key=len, default=[])
-    if len(group) >= _LASTING_TIMES_MIN:
+    frequent = (group for group in lasting if len(group) >= _LASTING_TIMES_MIN)
+    for group in sorted(frequent, key=len, reverse=True)[:_LASTING_MAX]:
         first = group[0]
-        text = f"logs: {shortened(first.text, _CHARS_MAX)}"
+        text = _logged(first.text)
         repeat = f"{len(group):,} times, until {seconds(group[-1].time_ns)}"
         yield Step(first.time_ns, first.node, text=text, repeat=repeat)
+
+
+def hits_before(errors: Iterable[Step], calls: Sequence[Call]) -> Iterator[Call]:
+    """Yields, for each lasting error, the call with which a fault ended some work of its node for good."""
+    for error in errors:
+        own = [call for call in calls if call.entry.node == error.node]
+        continued = {call.kind for call in own if call.time_ns > error.time_ns}
+        ended = {call.connection for call in own if call.kind not in continued}
+        near = between(own, error.time_ns - _REACH_NS, error.time_ns)
+        yield from [call for call in near if call.hit and call.entry.is_error and call.connection in ended][-1:]
 
 
 def logged_reason(lines: Iterable[Entry], call: Call | None) -> Iterator[Step]:
@@ -50,8 +62,12 @@ def logged_reason(lines: Iterable[Entry], call: Call | None) -> Iterator[Step]:
     for line in lines:
         is_callees = line.kind == LOG and line.node == call.entry.peer
         if is_callees and line.time_ns and call.time_ns <= line.time_ns <= call.end_ns and looks_like_error(line):
-            yield Step(line.time_ns, line.node, text=f"logs: {shortened(line.text, _CHARS_MAX)}")
+            yield Step(line.time_ns, line.node, text=_logged(line.text))
             return
+
+
+def _logged(line: str) -> str:
+    return f"logs: {shortened(_TIMESTAMP.sub('', line), _CHARS_MAX)}"
 
 
 def nearest_faults(faults: Iterable[FaultSpan], steps: Sequence[Step]) -> Iterator[Step]:

@@ -13,6 +13,7 @@ from splitbrain.harness.contracts.dependencies import CLIENTS
 from splitbrain.harness.contracts.faults import Effect, FaultSpan
 from splitbrain.harness.judging._failures.log_text import generalized
 from splitbrain.harness.running._timeline.entries import Entry
+from splitbrain.harness.running._timeline.exchanges import IDLE
 from splitbrain.harness.running._timeline.packets import CLIENT
 from splitbrain.harness.running._timeline.story.clues import stem, values_in, words_in
 from splitbrain.harness.running._timeline.unframing.reader import words_of
@@ -23,9 +24,12 @@ LATE_NS = 100_000_000
 _HIT_NS = 1_000_000_000
 """The longest time from the start of a request to the record of the fault that hit it."""
 
+_RECORDING_NS = 1_000_000
+"""A stalled thread resumes up to this long before the end of its fault is recorded."""
+
 _TABLE = re.compile(r'\b(?:FROM|INTO|UPDATE) ["`]?(\w+)', re.IGNORECASE)
 _RESOURCE = re.compile(r"^\w+ (?:/api)?(?:/v\d+)?\W*([A-Za-z_]+)")
-_READ = re.compile(r"(?:GET|HEAD|SELECT) ", re.IGNORECASE)
+_READ = re.compile(r"(?:[HM]?GET|HGETALL|EXISTS|HEAD|SELECT|XREAD\w*) ", re.IGNORECASE)
 _ERROR = re.compile(r"5\d\d [A-Z]|ERR")
 _TIME = attrgetter("time_ns")
 
@@ -65,8 +69,21 @@ class Call:
         return stem(found[1]) if found else ""
 
     @property
+    def place(self) -> tuple[str, str]:
+        return self.entry.peer, self.subject
+
+    @property
+    def connection(self) -> tuple[str, str, str]:
+        return self.entry.node, self.entry.peer, self.entry.source
+
+    @property
     def is_read(self) -> bool:
         return bool(_READ.match(self.text))
+
+    @property
+    def is_change(self) -> bool:
+        """Whether the request may change data. A single word, such as COMMIT, names none."""
+        return " " in self.text and not self.is_read
 
     @property
     def is_delayed(self) -> bool:
@@ -75,6 +92,11 @@ class Call:
     @property
     def is_late(self) -> bool:
         return (self.entry.arrived_ns or 0) - self.time_ns > LATE_NS
+
+    @property
+    def is_straggler(self) -> bool:
+        """Whether a change arrived late, and its caller had given it up."""
+        return self.is_change and self.is_late and self.entry.is_error
 
     @property
     def is_stalled(self) -> bool:
@@ -92,7 +114,7 @@ class Call:
     @property
     def end_ns(self) -> int:
         """The time of the call's last effect."""
-        resumed_ns = self.hit.end_ns if self.hit and self.is_stalled else 0
+        resumed_ns = self.hit.end_ns - _RECORDING_NS if self.hit and self.is_stalled else 0
         return max(self.time_ns, self.entry.arrived_ns or 0, self.entry.answered_ns or 0, resumed_ns)
 
 
@@ -101,7 +123,7 @@ def calls_of(entries: Iterable[Entry], faults: Iterable[FaultSpan]) -> list[Call
     calls = [
         Call(one.time_ns, one, one.plain_text or words_of(one.text), one.plain_reply or words_of(one.reply))
         for one in entries
-        if one.time_ns is not None and one.time_ns >= 0
+        if one.time_ns is not None and one.time_ns >= 0 and one.text != IDLE
     ]
     calls.sort(key=_TIME)
     for fault in faults:
@@ -128,4 +150,9 @@ def _hit_by(fault: FaultSpan, calls: Sequence[Call]) -> Call | None:
     caller, callee = fault.resolved.get("caller"), fault.resolved.get("callee")
     link = CLIENT if caller == CLIENTS else caller, callee
     near = between(calls, at_ns - _HIT_NS, at_ns + 1)
-    return next((call for call in reversed(near) if (call.entry.node, call.entry.peer) == link), None)
+    words = words_in(str(fault.resolved["request"]))
+
+    def fit(call: Call) -> tuple[int, bool, int]:  # several threads may send at one instant
+        return call.time_ns, call.entry.is_error or call.is_delayed, len(words & call.words)
+
+    return max((call for call in near if (call.entry.node, call.entry.peer) == link), key=fit, default=None)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass
+from functools import lru_cache
 
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.judging._failures.causes import failed_checks
@@ -16,6 +17,7 @@ _SERIAL_DIGITS_MAX = 5
 _TOKEN = re.compile(r"\w+(?:-\w+|(?<=\d)[.:]\d\w*)*")
 _MEASURE = re.compile(r"\d+[.:]\d|\d+ ?(?:m?s|seconds|times|bytes)\b|\d{4}-\d\d-\d\d")
 _NOUN = re.compile(r"([A-Za-z_]+)['\"]?[ :=#/]{1,2}$")
+_COUNT = re.compile(r"(?<![su])(?<![Ii][Dd])s(?:: ?|=)$")  # as in "wrong prices: 1"
 _WORD = re.compile(r"[a-z]{3,}")
 _FILLERS = frozenset({"the", "and", "are", "not", "for", "but", "from", "with", "failed", "assert", "error"})
 
@@ -36,6 +38,15 @@ class Clue:
     def is_serial(self) -> bool:
         """Whether the ID is a small number, which may also be a quantity or the ID of something else."""
         return self.id.isdecimal() and len(self.id) <= _SERIAL_DIGITS_MAX
+
+    @property
+    def label(self) -> str:
+        return f"{self.noun} {self.id}".lstrip()
+
+    @property
+    def pattern(self) -> re.Pattern[str]:
+        """Matches the ID, unless it is a part of a longer word or number."""
+        return re.compile(rf"(?<!\w)(?<!\d[-.:]){re.escape(self.id)}(?!\w|[-.:]\d)")
 
 
 def clues_of(anomaly: Anomaly) -> list[Clue]:
@@ -61,13 +72,18 @@ def _clues_in(line: str) -> Iterator[Clue]:
         clue = Clue(token[0], "", values, words_in(line) - _FILLERS)
         if not clue.is_serial or is_quoted or before.endswith(("[", "(", "{")):
             yield clue
-        elif noun := _NOUN.search(before):
+        elif (noun := _NOUN.search(before)) and not _COUNT.search(before):
             yield Clue(clue.id, stem(noun[1]), values, clue.words)
 
 
+def tokens_in(text: str) -> list[str]:
+    return _TOKEN.findall(text)
+
+
+@lru_cache(maxsize=4096)  # most of the traffic is polls
 def values_in(text: str) -> frozenset[str]:
     """Returns the tokens that contain a digit."""
-    return frozenset(token for token in _TOKEN.findall(text) if not token.isalpha() and any(map(str.isdigit, token)))
+    return frozenset(token for token in tokens_in(text) if not token.isalpha() and any(map(str.isdigit, token)))
 
 
 def words_in(text: str) -> frozenset[str]:
@@ -76,4 +92,5 @@ def words_in(text: str) -> frozenset[str]:
 
 def stem(name: str) -> str:
     """Returns `order` for `orders`, `order_id` and `orderId`. Returns nothing for `id`."""
-    return re.sub(r"(?:^id|^ID|_id|Id|ID)s?$", "", name).lower().removesuffix("s")
+    noun = re.sub(r"(?:^id|^ID|_id|Id|ID)s?$", "", name).lower()
+    return re.sub(r"(?<=ss)es$|(?<!s)s$", "", noun)

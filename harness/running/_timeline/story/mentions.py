@@ -9,6 +9,8 @@ from __future__ import annotations
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from typing import NamedTuple
 
 from splitbrain.harness.running._timeline.story.calls import Call, nested_in
 from splitbrain.harness.running._timeline.story.clues import Clue, stem, values_in
@@ -18,14 +20,21 @@ _CONSTANT_SHARE, _CONSTANT_CALLS_MIN = 0.8, 5
 
 _FIELD = re.compile(r"""([A-Za-z_]+)["'`]? ?[-=:/ ] ?["']?$""")
 _COLUMNS = re.compile(r"\(([^()]*)\) VALUES \(([^()]*)$", re.IGNORECASE)
+_FIRST_ROW = re.compile(r"(?:^|, )(\w+)=")
 
 
-def mentions(calls: Sequence[Call], clue: Clue) -> list[Call]:
-    """Returns the calls that mention the ID of a clue, in order."""
-    pattern = re.compile(rf"(?<!\w)(?<!\d[-.:]){re.escape(clue.id)}(?!\w|[-.:]\d)")
+class Mentions(NamedTuple):
+    """The calls that mention an ID, in order. The noun of `clue` is the meaning that was kept."""
+
+    clue: Clue
+    calls: list[Call]
+
+
+def mentions(calls: Sequence[Call], clue: Clue) -> Mentions:
+    pattern = clue.pattern
     found = [call for call in calls if _contains(call, clue.id, pattern)]
     if not (clue.is_serial and found):
-        return found
+        return Mentions(clue, found)
     found = _without_constants(found, calls)
     by_meaning: defaultdict[str, list[Call]] = defaultdict(list)
     for call in found:
@@ -36,11 +45,12 @@ def mentions(calls: Sequence[Call], clue: Clue) -> list[Call]:
     for call in found:  # a callee may pass the ID on under another name
         if call in meant and pattern.search(call.text):
             meant.update(nested_in(call, found))
-    return [call for call in found if call in meant or call.values & clue.values] if meant else []
+    kept = [call for call in found if call in meant or call.values & clue.values] if meant else []
+    return Mentions(replace(clue, noun=best), kept)
 
 
 def _contains(call: Call, id: str, pattern: re.Pattern[str]) -> bool:
-    return any(id in text and pattern.search(text) for text in (call.text, call.reply))
+    return (id in call.text or id in call.reply) and bool(pattern.search(f"{call.text} {call.reply}"))
 
 
 def _without_constants(found: Sequence[Call], calls: Sequence[Call]) -> list[Call]:
@@ -61,6 +71,10 @@ def _field_after(text: str) -> str:
     if listed := _COLUMNS.search(text):
         columns, position = listed[1].split(","), listed[2].count(",")
         return columns[position].strip(' "`') if position < len(columns) else ""
+    if "; " in text and _FIRST_ROW.match(text):  # only the first row of a result names the columns
+        first, *_, row = text.split("; ")
+        columns, position = _FIRST_ROW.findall(first), row.count(", ")
+        return columns[position] if position < len(columns) else ""
     field = _FIELD.search(text[-60:])
     return field[1] if field else ""
 

@@ -28,15 +28,17 @@ class Step:
 
 @dataclass(frozen=True, slots=True)
 class Story:
-    """The steps that concern `id`, in order. `omitted` counts the calls that mention it but have no step."""
+    """The steps that concern `subject`, in order. `omitted` counts the calls that mention it but have no step."""
 
-    id: str
+    subject: str
     steps: Sequence[Step]
     omitted: int
 
     @property
     def title(self) -> str:
-        return f"What happened to {self.id}" + (f" ({self.omitted:,} more in the timeline)" if self.omitted else "")
+        return f"What happened to {self.subject}" + (
+            f" ({self.omitted:,} more in the timeline)" if self.omitted else ""
+        )
 
     def lines(self) -> list[str]:
         """Returns the title and a line for each step, without control characters."""

@@ -14,10 +14,12 @@ from splitbrain.harness.running._timeline import exchanges
 from splitbrain.harness.running._timeline.entries import Entry, duration, seconds
 from splitbrain.harness.running._timeline.history_entries import moment_ns
 from splitbrain.harness.running._timeline.log_lines import LogLines
-from splitbrain.harness.running._timeline.story.asides import lasting_error, logged_reason, nearest_faults
+from splitbrain.harness.running._timeline.story.asides import hits_before, lasting_errors, logged_reason, nearest_faults
 from splitbrain.harness.running._timeline.story.calls import Call, between, calls_of
 from splitbrain.harness.running._timeline.story.clues import Clue, clues_of, values_in
 from splitbrain.harness.running._timeline.story.mentions import mentions
+from splitbrain.harness.running._timeline.story.omissions import missing_request
+from splitbrain.harness.running._timeline.story.patterns import Race
 from splitbrain.harness.running._timeline.story.selection import Selection
 from splitbrain.harness.running._timeline.story.steps import Step, Story, shortened
 from splitbrain.harness.running.run_directory import RunFolder
@@ -31,7 +33,7 @@ _LOG_BYTES_MAX = 8 << 20
 
 _HITS = {
     "lose-request": "the request is lost",
-    "lose-reply": "the reply is lost",
+    "lose-reply": "the request is handled, but the reply is lost",
     "hold-request": "the request is held",
     "hold-reply": "the reply is held",
     "stall-thread": "the caller's thread stalls",
@@ -52,8 +54,9 @@ class Stories:
         for clue in clues_of(anomaly):
             end_ns = moment_ns(self._history, anomaly)
             calls = self._calls_before(anomaly, end_ns)
-            if found := mentions(calls, clue):
-                return self._story(Selection(calls, found, clue), found, clue, end_ns)
+            meant, found = mentions(calls, clue)
+            if found:
+                return self._story(calls, found, meant, end_ns)
         return None
 
     def lines(self, anomaly: Anomaly) -> list[str]:
@@ -65,8 +68,12 @@ class Stories:
         return [fault for fault in spans(self._history) if fault.applied]
 
     @cached_property
+    def _recording(self) -> tuple[list[Entry], list[str]]:
+        return exchanges.read(self._run) if self._run else ([], [])
+
+    @cached_property
     def _calls(self) -> list[Call]:
-        return calls_of(exchanges.read(self._run)[0], self._faults) if self._run else []
+        return calls_of(self._recording[0], self._faults)
 
     @cached_property
     def _log(self) -> list[Entry]:
@@ -79,20 +86,34 @@ class Stories:
             return calls
         return [call for call in calls if call.time_ns < final.time or call.entry.node != anomaly.details.get("node")]
 
-    def _story(self, selection: Selection, found: Sequence[Call], clue: Clue, end_ns: int) -> Story:
+    def _story(self, traffic: Sequence[Call], found: Sequence[Call], clue: Clue, end_ns: int) -> Story:
+        selection = Selection(traffic, found, clue)
         first_fault_ns = min((fault.injected_at_ns for fault in self._faults), default=0)
-        errors = [*logged_reason(self._log, selection.incident), *lasting_error(self._log, first_fault_ns, end_ns)]
-        calls = selection.ranked(STEPS_MAX)
+        lasting = list(lasting_errors(self._log, first_fault_ns, end_ns))
+        errors = [*logged_reason(self._log, selection.incident), *lasting]
+        missing = list(self._missing(traffic, found, clue, end_ns))
+        calls = list(dict.fromkeys([*hits_before(lasting, traffic), *selection.ranked(STEPS_MAX)]))
         while True:
             steps = list(errors)
             for call in sorted(calls, key=lambda call: call.time_ns):  # a reply precedes a call of the same instant
                 steps += _steps(call, selection.repeats.get(call), clue.id, is_long_poll=_is_long_poll(call, calls))
+            if (race := selection.race) and set(race) <= set(calls):
+                steps.append(_race_step(race))
             marked = {call.hit.id for call in calls if call.hit}
             others = (fault for fault in self._faults if fault.id not in marked and fault.start_ns <= end_ns)
             steps += list(nearest_faults(others, steps))
+            steps = sorted(steps, key=lambda step: step.time_ns) + missing
             if len(steps) <= STEPS_MAX:
-                return Story(clue.id, sorted(steps, key=lambda step: step.time_ns), len(set(found) - set(calls)))
+                return Story(clue.label, steps, len(set(found) - set(calls)))
             calls.pop()
+
+    def _missing(self, traffic: Sequence[Call], found: Sequence[Call], clue: Clue, end_ns: int) -> Iterator[Step]:
+        """Yields a step for the request that is missing. Only a complete recording shows that."""
+        has_gaps = any(exchanges.OMITTED in note for note in self._recording[1])
+        if not has_gaps and (missing := missing_request(traffic, found, clue)):
+            call, other = missing
+            example = f"{call.entry.node} → {call.entry.peer} {shortened(call.text, _TEXT_CHARS_MAX, other.id)}"
+            yield Step(end_ns, trouble=f"never sent for {clue.label}, but next for {other.label}: {example}")
 
 
 def first_story(run: RunFolder, history: History | None, claims: Sequence[ClaimVerdict]) -> list[str]:
@@ -124,11 +145,16 @@ def _steps(call: Call, repeated: Call | None, id: str, *, is_long_poll: bool) ->
         yield Step(call.end_ns, node, peer, text, f"{reply} (asked at {sent})", repeat=repeat)
         return
     yield Step(call.time_ns, node, peer, text, "" if reply == text else reply, _trouble(call), repeat)
-    if call.is_stalled:
-        resumed_ns = call.end_ns
-        yield Step(resumed_ns, node, trouble=f"the thread resumes after {duration(resumed_ns - call.time_ns)}")
+    if call.hit and call.is_stalled:
+        yield Step(call.end_ns, node, trouble=f"the thread resumes after {duration(call.hit.end_ns - call.time_ns)}")
     elif call.hit and call.is_delayed:
         yield Step(call.end_ns, peer, node, reply, trouble=f"the reply to the request of {sent} arrives only now")
+
+
+def _race_step(race: Race) -> Step:
+    read, rival, write = (seconds(call.time_ns) for call in race)
+    words = f"the change of {rival} came between the read of {read} and the change of {write}"
+    return Step(race.write.time_ns, race.write.entry.node, trouble=words)
 
 
 def _trouble(call: Call) -> str:

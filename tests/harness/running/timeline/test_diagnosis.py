@@ -142,6 +142,16 @@ def test_a_wrong_answer_names_only_waits_on_dead_connections(tmp_path: Path) -> 
     assert [sentence[:10] for sentence in diagnosis.of_violation(about_the_clients(history), 3)] == ["On replica"]
 
 
+def test_a_failed_check_names_neither_long_polls_nor_idle_servers(tmp_path: Path) -> None:
+    history = Script().op(8, type=Type.FAIL, f="command", took=2).phase("end", 20).history()
+    limit: dict[str, Any] = {"limit": "timeout", "timeout_ns": ns(3)}
+    polls = [wait(at_s, at_s + 1.5, node="poller", **limit) for at_s in (5, 7, 9)]
+    retries = [wait(at_s, at_s + 2.95, **limit) for at_s in (2, 5, 8)]
+    server = wait(1, 20, "gone", node="db", awaited="data", is_caller=False, limit="loop")
+    [sentence] = with_waits(tmp_path, history, *polls, *retries, server).of_violation(about_the_clients(history), 3)
+    assert sentence.startswith("On web")
+
+
 def test_an_undecided_run_names_the_waits_of_a_command_that_was_given_up(tmp_path: Path) -> None:
     history = Script().op(0, type=Type.INFO, f="command", took=10).phase("end", 20).history()
     diagnosis = with_waits(tmp_path, history, wait(1, 3, node="over"), wait(4, 9.95, node="tests"))
