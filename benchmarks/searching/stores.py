@@ -1,4 +1,4 @@
-"""The planted bugs of the bundled stores, which the search must find without the stores' trials."""
+"""The planted bugs of Python stores: the bundled ones without their trials, and one that relies on leases."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import re
 from functools import partial
 from pathlib import Path
 
-from benchmarks.searching.case import LOCKS, STORES, Case, Subject, Workplace, digest
+from benchmarks.searching.case import CONTROLS, LOCKS, STORES, Case, Subject, Workplace, digest, has_failed
 from splitbrain.harness.batch._selftest.selftest import subjects
 from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.contracts.optional_attributes import OfTarget
@@ -21,6 +21,28 @@ _OF_LOCKS = re.compile(r"\b(lock|lease)")
 
 
 def cases() -> list[Case]:
+    return [*_bundled(), *map(_of_leases, ("no-fence", "holder-checks-expiry", ""))]
+
+
+def _of_leases(bug: str) -> Case:
+    """Returns a case of the store `leases`. Without a bug, it is a control."""
+    return Case(
+        name=f"leases/{bug or 'correct'}",
+        group=LOCKS if bug else CONTROLS,
+        system="leases",
+        definition=digest((_FOLDER / "leases.py").read_bytes()),
+        install=lambda _workplace: Subject("leases:target", {"PYTHONPATH": str(_FOLDER), "BUG": bug}),
+        is_shown=_is_not_linearizable if bug else has_failed,
+        budget_s=_BUDGET_S,
+        runs_max=_RUNS,
+    )
+
+
+def _is_not_linearizable(_runs: Path, run: Run) -> bool:
+    return any(failure.claim == "linearizable" for failure in run.failures)
+
+
+def _bundled() -> list[Case]:
     return [
         Case(
             name=f"{store}/{bug.name}",
