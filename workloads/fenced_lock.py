@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import ClassVar
 
+from splitbrain.harness.contracts._load.traits import LOST_UPDATES
 from splitbrain.harness.contracts.generators import Context, Generator
 from splitbrain.harness.contracts.generators.context import pick
 from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, node
@@ -42,6 +43,7 @@ class FencedLock(BaseWorkload):
 
     name: ClassVar[str] = "fenced-lock"
     blocking: ClassVar[Sequence[str]] = ("acquire",)
+    detects: ClassVar[Sequence[str]] = (LOST_UPDATES,)
     model: ClassVar[str] = "fencing"
     expectations: ClassVar[Sequence[str]] = ("fencing", "availability", "recovers", "replicas-agree")
 

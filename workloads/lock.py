@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import ClassVar
 
+from splitbrain.harness.contracts._load.traits import LOST_UPDATES
 from splitbrain.harness.contracts.generators import Context, Generator, lift
 from splitbrain.harness.contracts.generators.context import pick
 from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, node
@@ -39,6 +40,7 @@ class Lock(BaseWorkload):
 
     name: ClassVar[str] = "lock"
     blocking: ClassVar[Sequence[str]] = ("acquire",)
+    detects: ClassVar[Sequence[str]] = (LOST_UPDATES,)
     model: ClassVar[str] = "mutex"
     expectations: ClassVar[Sequence[str]] = ("linearizable", "availability", "recovers", "replicas-agree")
 

@@ -11,10 +11,10 @@ from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
 
 from splitbrain.checkers.isolation import NAMED
+from splitbrain.harness.contracts._load.traits import LOST_UPDATES
 from splitbrain.harness.contracts.generators import Context, Generator
 from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, node
 from splitbrain.harness.contracts.operation import Operation
-from splitbrain.harness.contracts.workload import STALE_READS
 from splitbrain.workloads.transactions import Transactions
 
 
@@ -32,7 +32,7 @@ class Txn(Transactions):
     name: ClassVar[str] = "txn"
     writing: ClassVar[str] = "w"
     model: ClassVar[str] = "rw-register"
-    detects: ClassVar[Sequence[str]] = (STALE_READS,)
+    detects: ClassVar[Sequence[str]] = (LOST_UPDATES,)
     expectations: ClassVar[Sequence[str]] = (*NAMED, "rw-register", "availability", "recovers", "replicas-agree")
 
     def load(self, reads: float) -> Generator:

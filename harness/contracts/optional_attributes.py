@@ -106,7 +106,7 @@ class OfWorkload(_View):
     node is blocked even while they are free."""
 
     detects: Sequence[str] = ()
-    """The symptoms that the workload detects well: `STALE_READS` or `LOST_WRITES` of `harness.contracts.workload`."""
+    """The symptoms that the workload detects well: `stale-reads`, `lost-writes` or `lost-updates`."""
 
     revealing: Sequence[Mapping[str, Any]] = ()
     """Sets of workload options that expose defects which the defaults can hide. Campaigns test each."""

@@ -168,9 +168,10 @@ def test_a_target_file_describes_membership_changes(tmp_path: Path) -> None:
 def test_campaigns_interrupt_the_commands_of_a_target_file(tmp_path: Path) -> None:
     plan = Plan.build({"target": described(tmp_path, single("none", operator={"backup": "true"}))})
     space = menu(plan.target, Bounds())
-    nemeses = [part for plan in plans_of(space, range(1, 30)) for part in plan.nemeses]
-    assert any(part.options.get("when") == "command" for part in nemeses)
-    assert {part.name for part in nemeses} & {"restart", "wipe"} == {"restart"}, "no claim covers a wipe"
+    plans = plans_of(space, range(1, 30))
+    assert any(part.options.get("when") == "command" for plan in plans for part in plan.nemeses)
+    families = {family for plan in plans for family in plan.families}
+    assert families & {"restart", "wipe"} == {"restart"}, "no claim covers a wipe"
 
 
 @pytest.mark.parametrize(

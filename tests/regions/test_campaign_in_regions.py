@@ -34,7 +34,7 @@ def test_every_plan_has_the_layout_and_some_aim_at_regions(tmp_path: Path) -> No
         assert list(experiment.layout.regions) == ["hyderabad", "london", "virginia"]
         if any("london" in json.dumps(nemesis.options) for nemesis in plan.nemeses):
             aimed.add(chooser.candidate(seed).draft.schedule.name)
-    assert aimed == {"region-cut-off", "region-lost", "region-slow"}
+    assert aimed == {"region-cut-off", "region-lost"}
     assert json.loads(json.dumps(bounds.to_json())) == bounds.to_json() != Bounds(workloads=("register",)).to_json()
 
 

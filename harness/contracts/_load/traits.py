@@ -11,6 +11,9 @@ from splitbrain.harness.contracts.errors import UnknownName
 FORMER_NAMES = {"scenario": "commands"}
 """The names under which version 0.4.0 stored a workload. Plans may still use them, and fingerprints always do."""
 
+LOST_UPDATES = "lost-updates"
+"""The symptom of a race or an expired lease. A workload `detects` it if each write depends on the previous value."""
+
 
 class LoadTraits:
     """The base of `harness.running.execution._loads.load.Load`. The defaults describe an ordinary workload."""

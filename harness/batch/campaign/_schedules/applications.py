@@ -33,7 +33,7 @@ def schedules(subject: Subject) -> list[Schedule]:
         return []
     if not subject.dependencies:  # they were not observed, so each fault picks one that is in use
         unknown = RandomSchedule(
-            "dependencies", [[fault("dependency")]], paces=(1, 2), conditions=Conditions(is_harsh=True)
+            "connections", [[fault("dependency")]], paces=(1, 2), conditions=Conditions(is_harsh=True)
         )
         return [*_crashes_and_slow_replicas(subject), unknown]
     return [*_crashes_and_slow_replicas(subject), *_slow_calls(subject), *_connections(subject)]

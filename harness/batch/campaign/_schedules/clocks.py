@@ -25,9 +25,8 @@ _STEP_S = 2.0
 
 def schedules(subject: Subject) -> list[Schedule]:
     found = [
-        _steps(subject, "clock-steps", "backward", subject.first_or_any(_BACKWARD), "step back"),
-        _steps(subject, "clock-steps", "forward", subject.first_or_any(_FORWARD), "step forward"),
-        _steps(subject, "clock-weeks", "backward", _WEEKS, "step back by weeks"),
+        _steps(subject, subject.first_or_any(_BACKWARD), "step back"),
+        _steps(subject, _WEEKS, "step back by weeks"),
     ]
     # Only the simulator can change the clocks before the first request arrives.
     return [*found, _weeks_ahead(subject)] if subject.space.bounds.cluster == "sim" else found
@@ -38,8 +37,8 @@ def _step(subject: Subject, direction: str, offset: str, variant: str, **victims
     return Step(step, _STEP_S, variant, after_s=1 + min(subject.restart_s, 1))
 
 
-def _steps(subject: Subject, name: str, direction: str, offset: str, variant: str) -> Schedule:
-    """Steps the clocks and restarts a node, which reads the old times from its files.
+def _steps(subject: Subject, offset: str, variant: str) -> Schedule:
+    """Steps the clocks forward and then back, and restarts a node, which reads the old times from its files.
 
     In a store or a single server, a step also comes last, because the restart revives a node that waits for the old
     time. An application has other nodes that keep running.
@@ -47,14 +46,17 @@ def _steps(subject: Subject, name: str, direction: str, offset: str, variant: st
     victims: dict[str, Any] = subject.first_or_any([{"together": True}, {"targets": ["one", "primaries"]}])
     if duration_s(offset) > _SKEW_S_MAX:
         victims = {"together": True}
-    step, restarted = _step(subject, direction, offset, variant, **victims), f"restart after a clock {variant}"
+    forward = _step(subject, "forward", subject.first_or_any(_FORWARD), "step forward", **victims)
+    back = _step(subject, "backward", offset, variant, **victims)
+    restarted = f"restart after a clock {variant}"
     if subject.has_roles and subject.space.exposed("kill") != 1:
-        steps = [step, Step(within(subject.stores, "kill", targets="one"), 1, restarted, after_s=3)]
+        steps = [forward, back, Step(within(subject.stores, "kill", targets="one"), 1, restarted, after_s=3)]
     else:
         crash = Step(fault("kill", targets="one"), 0.5, restarted)
-        steps = [replace(crash, prepares=True), step, crash, step]
+        steps = [forward, replace(crash, prepares=True), back, crash, back]
     load = Load(rates=(20,))
-    return ScriptedSchedule(name, in_turn(steps), about="clock", load=load, conditions=Conditions(is_harsh=False))
+    mild = Conditions(is_harsh=False)
+    return ScriptedSchedule("clock-steps", in_turn(steps), about="clock", load=load, conditions=mild)
 
 
 def _weeks_ahead(subject: Subject) -> Schedule:
@@ -69,4 +71,4 @@ def _weeks_ahead(subject: Subject) -> Schedule:
     crash = Step(within(subject.stores, "kill", targets="one"), 0.5, f"restart with clocks {variant}", after_s=2)
     steps = [replace(ahead, after_s=0, prepares=True), replace(crash, prepares=True), correction, crash]
     load = Load(rates=(20,), crowds=0)
-    return ScriptedSchedule("clock-weeks", in_turn(steps), about="clock", load=load, is_indivisible=True)
+    return ScriptedSchedule("clock-steps", in_turn(steps), about="clock", load=load, is_indivisible=True)

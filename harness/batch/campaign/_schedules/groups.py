@@ -119,13 +119,6 @@ OF_A_GROUP = (
         load=Load(rates=(10, 20), crowds=0, operations=200, symptom=LOST_WRITES, writes_only=True),
         conditions=Conditions(nodes=(3,)),
     ),
-    # With five nodes, a stale minority can outvote the nodes that have just crashed.
-    RandomSchedule(
-        "crash-in-partition",
-        [[fault("partition")], _crashes(["one", "primaries", "followers", "majority"])],
-        others=0.1,
-        conditions=Conditions(nodes=(5, 5, 3)),
-    ),
     # While one node is away, the others restart and change leaders several times. It then catches up from a node that
     # had to catch up itself. Snapshots would replace the logs from which it does so.
     RandomSchedule(
@@ -186,7 +179,7 @@ OF_A_GROUP = (
     # A node that forwards a write may repeat it on a new connection. Each indeterminate write could excuse one
     # duplicate, so the clients wait for every answer.
     RandomSchedule(
-        "repeated-forwards",
+        "lost-replies",
         [[fault("dependency", behaviours="reset", interval="300ms")]],
         load=Load(rates=(50,), crowds=0, patience=1, symptom=LOST_WRITES),
         conditions=Conditions(nodes=(3,), slow=[LATENCY], is_harsh=True),

@@ -29,7 +29,7 @@ _BACKOFF_S_MAX = 130.0
 """The longest wait between two retries of a correct system. TCP and gRPC wait for up to 120 s."""
 
 _RESTARTS = 6
-"""The number of restarts of one dependency. That is more than the usual limits of three and five retries."""
+"""The number of crashes of one dependency. That is more than the usual limits of three and five retries."""
 
 _WORKING_S = 3.0
 """The time for which the system serves before an outage, and between two."""
@@ -117,13 +117,17 @@ def _long_outages(subject: Subject) -> list[Schedule]:
 
 
 def _repeated_restarts(subject: Subject) -> list[Schedule]:
-    """Restarts one dependency again and again, with recovery in between: retry counts and pools that never reset."""
+    """Restarts one dependency again and again, with recovery in between: retry counts and pools that never reset.
+
+    A planned stop comes first, because no crash runs the shutdown code.
+    """
     schedules = []
     for role in _callees(subject):
         nodes = subject.system.roles[role]
-        restart = fault("kill", targets=nodes if subject.has_roles else [subject.random.choice(nodes)])
-        step = Step(restart, 1, "repeated restarts", after_s=_WORKING_S + subject.restart_s)
-        steps = [replace(step, prepares=True)] * (_RESTARTS - 1) + [step]
+        targets = nodes if subject.has_roles else [subject.random.choice(nodes)]
+        kill = Step(fault("kill", targets=targets), 1, "repeated restarts", after_s=_WORKING_S + subject.restart_s)
+        planned_stop = replace(kill, fault=fault("restart", targets=targets), variant="planned stop")
+        steps = [planned_stop, *[replace(kill, prepares=True)] * (_RESTARTS - 1), kill]
         schedules.append(_patient("repeated-restarts", steps, _RATE))
     return schedules
 

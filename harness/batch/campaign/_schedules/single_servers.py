@@ -71,7 +71,7 @@ def _crashes_of_stores(subject: Subject) -> list[Schedule]:
         return []
     events = _disk_events(subject.profile, stores)
     crashes = [fault("kill", aim=events), fault("power", aim=events)]
-    return [RandomSchedule("crashes-of-stores", [crashes], paces=(1,), roles=stores)]
+    return [RandomSchedule("crashes", [crashes], paces=(1,), roles=stores, variant="crash while writing")]
 
 
 def _disk_events(profile: Profile, roles: Collection[str]) -> list[str]:

@@ -107,10 +107,9 @@ def _own_variant(draft: Draft) -> str:
 
 def _places(fault: PluginSpec, space: SearchSpace, system: System, profile: Profile) -> list[Place]:
     """Returns the narrowest places that the options of a fault name."""
-    if commands := _listed(fault.options.get("commands")):
-        return [Place(PlaceKind.COMMAND, name=name) for name in commands]
     if _has_option(fault.name, "commands"):
-        return [Place()]
+        commands = _listed(fault.options.get("commands")) or profile.commands
+        return [Place(PlaceKind.COMMAND, name=name) for name in commands] or [Place()]
     if _has_option(fault.name, "callers"):
         return _dependencies(fault, system, profile) or [Place()]
     roles = _exposed_roles(fault, space, system)

@@ -120,7 +120,8 @@ def _of_script(schedule: ScriptedSchedule, permitted: Permitted) -> Iterator[Dra
     replacements = [permitted.fault_for(episode.fault) for episode in schedule.script]
     pairs = list(zip(schedule.script, replacements, strict=True))
     served = {episode.fault.name for episode, fault in pairs if fault}
-    if not served or schedule.about not in (None, *served):
+    has_experiment = any(fault and not episode.prepares for episode, fault in pairs)
+    if not has_experiment or schedule.about not in (None, *served):
         return
     script = scripts.with_faults(pairs)
     yield Draft(

@@ -20,6 +20,7 @@ from splitbrain.harness.batch.campaign._search.schedule import (
     TrialSchedule,
 )
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace, measures_time
+from splitbrain.harness.contracts import payloads
 from splitbrain.harness.contracts._load.traits import traits_of
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.target import Trial
@@ -54,8 +55,8 @@ A run's CPU time depends mostly on its operations, so a run with a low rate can 
 _PYTHON_FACTOR = 5
 """The factor by which the runs of Python stores have more operations, each of which costs far less.
 
-A script triples it, because its faults must find the nodes busy for a long time. That excludes a workload that keeps
-all writes in one collection, which every read returns.
+A script triples it, because its faults must find the nodes busy for a long time. That excludes a workload without
+keys, whose reads tend to grow with its writes.
 """
 
 _RATE_MIN = 10
@@ -89,6 +90,9 @@ LARGE_VALUES = ("4KB", "64KB", "300KB")
 
 _LARGE_BYTES_MAX = 30_000_000
 """The amount of data that a run with large values plans to write."""
+
+_LARGE_RATE_MIN = 5
+"""The lowest rate to which large values slow a load. A longer load gets smaller values instead."""
 
 _READING = ("read", "r", "poll", "dequeue")
 """The operations that a load which only writes leaves out."""
@@ -156,8 +160,10 @@ def _unfitted_plan(space: SearchSpace, profile: Profile, draft: Draft, seed: int
     if draft.workload in profile.large_values and draft.faults and (load.sizes or not random.randrange(3)):
         load = _with_few_reads(space, draft.workload, load)
         sizes = load.sizes or LARGE_VALUES
-        fields["value_size"] = size = Plan.build(fields | {"value_size": random.choice(sizes)}).value_size
-        rate = min(rate, max(round(_LARGE_BYTES_MAX / size / time_s), _RATE_MIN))
+        wanted_size = Plan.build(fields | {"value_size": random.choice(sizes)}).value_size
+        bytes_per_s = max(_LARGE_BYTES_MAX / time_s, _LARGE_RATE_MIN * payloads.SIZE_MIN)
+        fields["value_size"] = size = min(wanted_size, int(bytes_per_s / _LARGE_RATE_MIN))
+        rate = min(rate, round(bytes_per_s / size))
     return Plan.build(fields | _load(space, draft, load, rate, is_crowded, random))
 
 
@@ -210,9 +216,8 @@ def _operations(space: SearchSpace, draft: Draft, depth: int, random: Random) ->
     operations = random.choice((OPERATIONS, OPERATIONS_MAX)) if depth else _OPERATIONS_FIRST
     if space.runs_programs:
         return operations
-    keeps_writes = LOST_WRITES in space.detects.get(draft.workload, ())
     has_keys = any("keys" in options for options in space.loads[draft.workload])
-    is_tripled = isinstance(draft.schedule, ScriptedSchedule) and (has_keys or not keeps_writes)
+    is_tripled = isinstance(draft.schedule, ScriptedSchedule) and has_keys
     return operations * _PYTHON_FACTOR * (3 if is_tripled else 1)
 
 

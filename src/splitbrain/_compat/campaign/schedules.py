@@ -184,6 +184,16 @@ _RETIRED = (
         [[fault("exchange", interval="500ms")], [fault("exchange-kill", interval="3s")]],
         conditions=current.Conditions(is_harsh=True),
     ),
+    current.RandomSchedule(
+        "crash-in-partition",
+        [
+            [fault("partition")],
+            [fault(family, targets=["one", "primaries", "followers", "majority"]) for family in ("kill", "power")],
+        ],
+        others=0.1,
+        conditions=current.Conditions(nodes=(5, 5, 3)),
+    ),
+    *(replace(schedule, name="repeated-forwards") for schedule in groups.OF_A_GROUP if schedule.name == "lost-replies"),
 )
 """The schedules that campaigns no longer use. A program may still pick them by name."""
 

@@ -116,8 +116,8 @@ def test_an_outage_that_ended_early_with_the_load_does_not_count(lasted_s: int, 
 def test_repeated_restarts_count_only_with_the_last_restart() -> None:
     [candidate] = Candidates(space_claiming(linearizable="kill pause"), Profile()).first["repeated-restarts", 0]
     restarts = [AppliedFault(f"kill-{number}", "kill", (Place(PlaceKind.ROLE),)) for number in range(1, 7)]
-    assert [count.times for count in candidate.aims.counted(Effects(tuple(restarts[:2])))] == [0]
-    assert [count.times for count in candidate.aims.counted(Effects(tuple(restarts)))] == [1]
+    assert [count.times for count in candidate.aims.counted(Effects(tuple(restarts[:2])))] == [0, 0]
+    assert [count.times for count in candidate.aims.counted(Effects(tuple(restarts)))] == [0, 1]
 
 
 def test_each_fault_of_a_script_counts_only_for_its_own_variant_and_place() -> None:

@@ -214,7 +214,7 @@ def test_no_restart_follows_the_last_clock_step_of_a_server_with_test_commands(t
     roles = {"server": {"command": "sleep 600"}, "tests": {"idle": True}}
     offered = described(tmp_path, roles=roles, test=[{"command": "true", "node": "tests"}])
     times = plans_named("clock-steps", offered, Profile())[0].timed_faults
-    assert max(times, key=lambda id: times[id].at) == "clock-2"
+    assert max(times, key=lambda id: times[id].at) == "clock-3"
 
 
 @needs_supervisor

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from dataclasses import replace
 from itertools import pairwise
 from pathlib import Path
 from random import Random
@@ -13,11 +14,13 @@ from splitbrain.harness.batch._gate.judged_run import Keep, run_and_judge
 from splitbrain.harness.batch.campaign._costs.model import Costs
 from splitbrain.harness.batch.campaign._profiling.profile import Profile, RoleDependency
 from splitbrain.harness.batch.campaign._schedules import catalogue
+from splitbrain.harness.batch.campaign._search.candidates import Candidates
 from splitbrain.harness.batch.campaign._search.chooser import Chooser
 from splitbrain.harness.batch.campaign._search.search_space import Bounds, SearchSpace, menu
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning._resolving.experiment import admit, resolve
+from splitbrain.harness.running.planning._targets import target_files
 from splitbrain.harness.running.planning.plan import PluginSpec
 from tests.harness.batch.campaign.planning import described, first_plans, plans_named
 from tests.harness.batch.campaign.searching import space_claiming
@@ -61,7 +64,8 @@ def test_callers_are_stopped_before_their_callees_so_that_no_restart_revives_the
 @needs_supervisor
 def test_a_system_has_time_to_recover_between_repeated_restarts(tmp_path: Path) -> None:
     plans = plans_named("repeated-restarts", application(tmp_path), OF_APPLICATION)
-    assert sum(entry.options["targets"] == ["db1"] for plan in plans for entry in plan.script) == 6
+    of_database = [entry.family for plan in plans for entry in plan.script if entry.options["targets"] == ["db1"]]
+    assert of_database == ["restart", *["kill"] * 6]
     gaps_s = [later.at - entry.at - entry.lasts for plan in plans for entry, later in pairwise(plan.script)]
     assert min(gaps_s) > OF_APPLICATION.restart_s
 
@@ -101,16 +105,17 @@ def test_no_write_becomes_more_than_hours_old_by_a_clock_step(depth: int) -> Non
 @pytest.mark.parametrize(("bounds", "why"), [(Bounds(interval_s=1), "--interval"), (Bounds(time_s=5), "--time")])
 def test_without_scripts_no_clock_steps_forward_by_weeks_and_the_account_says_so(bounds: Bounds, why: str) -> None:
     space = space_claiming(bounds, linearizable="clock kill")
-    steps = [part.options for plan in plans_named("clock-weeks", space, Profile()) for part in plan.nemeses]
-    assert {options.get("direction") for options in steps} == {"backward", None}
+    steps = [part.options for plan in plans_named("clock-steps", space, Profile()) for part in plan.nemeses]
+    forward_s = [duration_s(options["offset"]) for options in steps if options.get("direction") == "forward"]
+    assert steps and max(forward_s, default=0) <= 3600
     [scope] = Chooser([space]).scopes()
     lacking = {name for entry in scope.impossible if entry.why.startswith(why) for name in entry.schedules}
-    assert {"clock-weeks", "long-outage", "repeated-restarts"} <= lacking
+    assert {"clock-steps", "long-outage", "repeated-restarts"} <= lacking
 
 
 def test_clocks_that_are_weeks_ahead_are_corrected_whatever_a_run_costs() -> None:
     dear = Profile(costs=Costs(nodes=3, fixed=28, idle=1, restart=5))
-    ahead = plans_named("clock-weeks", RAFT, dear)[-1]
+    ahead = plans_named("clock-steps", RAFT, dear)[-1]
     assert [entry.options["direction"] for entry in ahead.script if entry.family == "clock"] == ["forward", "backward"]
 
 
@@ -140,6 +145,35 @@ def test_a_load_only_writes_if_the_final_reads_show_every_loss(workload: str, re
     assert bool(resolve(plan).workload.mix["read"]) == reads
 
 
+@pytest.mark.parametrize(("bug", "expected"), [("holder-checks-expiry", Verdict.FAIL), ("", Verdict.PASS)])
+def test_a_straggler_writes_after_its_lease_has_expired(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, bug: str, expected: Verdict
+) -> None:
+    monkeypatch.syspath_prepend(Path(__file__).parents[4] / "benchmarks" / "systems" / "stores")
+    monkeypatch.setenv("BUG", bug)
+    space = menu(PluginSpec(name="leases:target"), Bounds())
+    plans = [plan for seed in (1, 2, 3) for plan in plans_named("stragglers", space, Profile(), seed=seed)]
+    results = [run_and_judge(plan, [], tmp_path, Keep.NONE) for plan in plans]
+    assert Verdict.worst(claim.verdict for result in results for claim in result.judged) is expected, results
+
+
+@needs_supervisor
+def test_a_script_is_left_out_if_a_claim_covers_only_its_preparations(tmp_path: Path) -> None:
+    space = application(tmp_path)
+    of_packets = replace(space, claims=[replace(claim, nemeses=frozenset({"packet"})) for claim in space.claims])
+    assert plans_named("stragglers", space, OF_APPLICATION)
+    assert not plans_named("stragglers", of_packets, OF_APPLICATION)
+
+
+@needs_supervisor
+def test_a_long_load_of_large_values_writes_no_more_than_a_short_one() -> None:
+    folder = Path(__file__).parents[4] / "benchmarks" / "systems" / "log"
+    space = menu(PluginSpec.of(target_files.expanded({"name": str(folder / "log.yaml")}, folder)), Bounds())
+    plans = [plan for seed in range(8) for _, plan in first_plans(space, Profile(large_values=("set",)), seed=seed)]
+    assert any(plan.value_size > 10_000 and plan.time > 100 for plan in plans)
+    assert max(plan.value_size * plan.workload.options["rate"] * plan.time for plan in plans) < 35e6
+
+
 def test_several_restarts_fit_into_one_isolation() -> None:
     [plan] = plans_named("restarts-in-isolation", RAFT, Profile())
     isolation, restart = (nemesis.interval_s for nemesis in resolve(plan).nemeses)
@@ -147,11 +181,11 @@ def test_several_restarts_fit_into_one_isolation() -> None:
 
 
 @needs_supervisor
-def test_each_operator_command_has_a_run(tmp_path: Path) -> None:
+def test_one_run_has_every_operator_command(tmp_path: Path) -> None:
     fields = {"count": 3, "command": ["sleep", "1"], "port": 80, "client": {"command": ["cat"], "workloads": ["set"]}}
     space = described(tmp_path, **fields, operator={"backup": "true", "compact": "true"}, claims=["set-full"])
-    plans = plans_named("interrupted-command", space, Profile(commands=("backup", "compact")))
-    assert [plan.nemeses[0].options["commands"] for plan in plans] == [["backup"], ["compact"]]
+    [candidate] = Candidates(space, Profile(commands=("backup", "compact"))).first["interrupted-command", 0]
+    assert [aim.place.name for aim in candidate.aims.disturbances if aim.family == "operator"] == ["backup", "compact"]
 
 
 @needs_supervisor
