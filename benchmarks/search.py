@@ -10,8 +10,8 @@ that is decided. A control has no known bug, and its campaign goes on after a fa
 Each run becomes a row of `--results`. A campaign is not repeated if the file has its rows for this version of the
 source, so an interrupted benchmark resumes. The figures at the end come from all rows in the file, by version.
 
-`--schedules` runs every schedule once for each first seed instead, and never stops at a hit. These rows give offline
-estimates for the order of the search's priors, and for an order that is fitted without the bug that it is scored on.
+`--schedules` runs every schedule once for each first seed instead, and never stops at a hit. `--fit` derives the
+search's priors from `results/tuning.csv`, and scores each bug with an order that is fitted without it.
 """
 
 from __future__ import annotations
@@ -25,20 +25,21 @@ from itertools import product
 from pathlib import Path
 
 from benchmarks.common import Parser, one_of, positive
-from benchmarks.searching import campaigns, defects, installation, mutants, rows, schedules, stores, systems
+from benchmarks.searching import campaigns, defects, fitting, installation, mutants, rows, schedules, stores, systems
 from benchmarks.searching.case import Case, Workplace
 from benchmarks.searching.installation import Installation
 from benchmarks.searching.outcomes import Outcome
 from benchmarks.searching.rows import CAMPAIGN
-from benchmarks.searching.summary import describe, summary
+from benchmarks.searching.summary import cross_validation, describe, summary
 from splitbrain.harness.batch._selftest.selftest import APART
 
 CASES = (*systems.cases(), *mutants.cases(), *defects.cases(), *stores.cases())
 RESULTS = Path(__file__).parent / "results" / "search.csv"
+TUNING = RESULTS.with_name("tuning.csv")
 SMOKE_BUG = "hashicorp-raft/local-reads"
 
-FRESH_SEED = 21_001
-"""The search was tuned with lower seeds. To tune it, use seeds below 1000 and another file of results."""
+FRESH_SEED = 32_001
+"""The search was tuned with lower seeds. To tune it, use seeds below 1000 and `--results` with the file `TUNING`."""
 
 
 def parser() -> Parser:
@@ -55,6 +56,8 @@ def parser() -> Parser:
     mode.add_argument("--missing", action="store_true", help="skip campaigns that any stored version has run")
     mode.add_argument("--install", action="store_true", help="only install and build the systems")
     mode.add_argument("--report", action="store_true", help="only print the figures of the stored rows")
+    mode.add_argument("--fit", action="store_true", help="only print the fitted priors, and what they gain")
+    parser.add_argument("--only", default="", metavar="SCHEDULE", help="with --schedules, run only this one")
     parser.add_argument("--results", type=Path, default=RESULTS, metavar="FILE", help="the CSV file of rows")
     parser.add_argument("--work", type=Path, help="directory that retains the programs and runs")
     parser.add_argument("--base", default="debian:bookworm", help="a Debian 12 image with python3 and pip")
@@ -114,8 +117,13 @@ def measure(cases: Sequence[Case], options: argparse.Namespace, workplace: Workp
 
 def main() -> None:
     options = parser().parse()
+    if options.fit:
+        tuning = rows.read(TUNING)
+        print(*fitting.as_source(fitting.table(CASES, tuning)), *cross_validation(CASES, tuning), sep="\n")
+        return
     runs_max = options.runs or (APART if options.schedules else None)  # the limit of a case is for its campaigns
     cases = chosen(options.names or ([SMOKE_BUG] if options.smoke else []), options.budget, runs_max)
+    cases = [replace(case, only=options.only) for case in cases]
     with tempfile.TemporaryDirectory(prefix="splitbrain-search-") as temporary:
         workplace = Workplace((options.work or Path(temporary)).resolve(), options.base)
         results = options.results or Path(temporary) / RESULTS.name

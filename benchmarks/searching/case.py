@@ -39,7 +39,7 @@ class Case:
     """A bug, or a control that should have none.
 
     `is_shown` receives the runs directory and a run. `definition` changes whenever the bug's system or its recognition
-    does, so that stored results are measured again.
+    does, so that stored results are measured again. `only` limits the runs of single schedules to one schedule.
     """
 
     name: str
@@ -50,6 +50,7 @@ class Case:
     is_shown: Callable[[Path, Run], bool]
     budget_s: int = BUDGET_S
     runs_max: int = APART
+    only: str = ""
 
     @property
     def is_control(self) -> bool:

@@ -9,11 +9,11 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import cycle
-from random import Random
 from statistics import fmean
 
-from benchmarks.searching.intervals import resampled
+from benchmarks.searching.fitting import Tallies
 from benchmarks.searching.rows import MEASURING, Row
+from splitbrain.harness.batch.campaign._search.priors import Kind, prior
 
 _COST_MIN_S = 0.1
 """The resolution of a row's CPU time. A lower cost would let a schedule repeat without end."""
@@ -28,7 +28,7 @@ class Sample:
 
 
 Cells = Mapping[str, Sequence[Sample]]
-"""The samples of one bug by schedule, in the order of the search's priors."""
+"""The samples of one bug by schedule."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,37 +51,10 @@ def cells_of(rows: Iterable[Row]) -> Cells:
     return dict(cells)
 
 
-def with_other_seeds(cells: Cells, random: Random) -> Cells:
-    """Returns a bootstrap resample of each cell."""
-    return {schedule: resampled(samples, random) for schedule, samples in cells.items()}
-
-
-def given_order(cells: Cells) -> list[str]:
-    return [schedule for schedule in cells if schedule != MEASURING]
-
-
-def fitted_order(cells: Cells, others: Iterable[Cells]) -> list[str]:
-    """Orders a bug's schedules by the hits that each adds per CPU second on other bugs.
-
-    A bug that the earlier schedules probably find counts less for the later ones. Ties keep the given order.
-    """
-    others = list(others)
-    unfound = [1.0] * len(others)
-
-    def gain_per_s(schedule: str) -> float:
-        tried = [(weight, other[schedule]) for weight, other in zip(unfound, others, strict=True) if schedule in other]
-        cost_s = sum(_cost_s(samples) for _, samples in tried)
-        return sum(weight * _rate(samples) for weight, samples in tried) / cost_s if tried else 0.0
-
-    remaining, order = given_order(cells), []
-    while remaining:
-        best = max(remaining, key=gain_per_s)
-        remaining.remove(best)
-        order.append(best)
-        for place, other in enumerate(others):
-            if best in other:
-                unfound[place] *= 1 - _rate(other[best])
-    return order
+def by_promise(cells: Cells, kind: Kind, tallies: Tallies) -> list[str]:
+    """Orders a bug's schedules as the search does: by their priors per unit of cost, here the measured one."""
+    schedules = [schedule for schedule in cells if schedule != MEASURING]
+    return sorted(schedules, key=lambda schedule: -prior(schedule, kind, tallies) / (1 + _cost_s(cells[schedule])))
 
 
 def estimate(cells: Cells, order: Sequence[str], budget_s: float) -> Estimate:

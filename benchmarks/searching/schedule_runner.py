@@ -5,7 +5,8 @@ a program of its own because a mutant's target can be imported only with the mut
 
 The current directory receives the record of the campaign NAME, and `keys.json`: the key of each schedule's plan, most
 promising first. Each key is added before its run, and the file `complete` is created after the last run.
-A plan is skipped if its key is among the words of the environment variable `KNOWN_KEYS`.
+A plan is skipped if its key is among the words of the environment variable `KNOWN_KEYS`. If the variable `ONLY` names
+a schedule, no other runs.
 """
 
 from __future__ import annotations
@@ -45,7 +46,8 @@ def main(target: str, name: str, first_seed: int, runs_max: int, salt: str) -> N
     with Recorder(runs, name) as recorder, WorkerPool(1) as workers:
         runner = Runner([space], recorder, Settings(runs, workers=1, runs_max=1), lambda *_: None, workers)
         profiles = stored_profiles.completed([space], recorder, runner, first_seed)
-        for schedule in by_promise(Candidates(space, profiles[space.target.name]))[:runs_max]:
+        schedules = os.environ.get("ONLY", "").split() or by_promise(Candidates(space, profiles[space.target.name]))
+        for schedule in schedules[:runs_max]:
             seed = first_seed + crc32(schedule.encode()) % APART  # a new schedule must not shift the other seeds
             chooser = Chooser([space], profiles, only=schedule)
             plan, _ = chooser.plan(seed)

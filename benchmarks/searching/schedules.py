@@ -20,7 +20,7 @@ _RUNNER = Path(__file__).with_name("schedule_runner.py")
 
 def key_of(case: Case, version: str, first_seed: int) -> str:
     """Returns the key of the measuring runs. If they are stored, so are all schedules."""
-    return digest(SCHEDULE, case.name, case.definition, case.runs_max, version, first_seed)
+    return digest(SCHEDULE, case.name, case.definition, case.runs_max, case.only, version, first_seed)
 
 
 def run_schedules(case: Case, subject: Subject, version: str, first_seed: int, runs: Path, results: Path) -> list[Row]:
@@ -53,7 +53,7 @@ def run_schedules(case: Case, subject: Subject, version: str, first_seed: int, r
 
     salt = digest(case.name, case.definition, installation.executor_version())
     words = [sys.executable, "-P", str(_RUNNER), subject.target, NAME, str(first_seed), str(case.runs_max), salt]
-    variables = {**subject.variables, "KNOWN_KEYS": " ".join(known), "PYTHONHASHSEED": "0"}
+    variables = {**subject.variables, "KNOWN_KEYS": " ".join(known), "ONLY": case.only, "PYTHONHASHSEED": "0"}
     watched, _ = watch(words, runs, variables, case.is_shown, is_enough=store_and_go_on)
     finished = store(watched)
     if not (runs / "complete").exists():

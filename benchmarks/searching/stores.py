@@ -48,9 +48,9 @@ def _bundled() -> list[Case]:
             name=f"{store}/{bug.name}",
             group=LOCKS if _OF_LOCKS.search(f"{bug.name} {bug.story}") else STORES,
             system=store,
-            definition=digest(bug.shows_as),
+            definition=digest([claim.id for claim in target.claims]),
             install=partial(_install, store, bug),
-            is_shown=partial(_is_shown, target, bug),
+            is_shown=partial(_is_shown, target),
             budget_s=_BUDGET_S,
             runs_max=_RUNS,
         )
@@ -63,7 +63,10 @@ def _install(store: str, bug: Bug, _workplace: Workplace) -> Subject:
     return Subject("without_trials:target", {"PYTHONPATH": str(_FOLDER), "STORE": store, "BUG": bug.name})
 
 
-def _is_shown(target: Target, bug: Bug, _runs: Path, run: Run) -> bool:
-    """Returns whether a run has an anomaly, or violates an expectation, that the bug is declared to show as."""
-    claims = {claim.id for claim in target.claims if claim.expect.name in bug.shows_as}
-    return any(failure.anomaly in bug.shows_as or failure.claim in claims for failure in run.failures)
+def _is_shown(target: Target, _runs: Path, run: Run) -> bool:
+    """Returns whether a run violates one of the store's own claims, all of which hold without the bug.
+
+    The anomalies that a bug declares would not do, because they are only those of its trial's workload.
+    """
+    claims = {claim.id for claim in target.claims}
+    return any(failure.claim in claims for failure in run.failures)

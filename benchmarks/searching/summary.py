@@ -4,13 +4,12 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from itertools import combinations
+from itertools import chain, combinations
 from math import isinf
-from random import Random
 from statistics import geometric_mean, median
 
-from benchmarks.searching import orders
-from benchmarks.searching.case import HELD_OUT, Case
+from benchmarks.searching import fitting, orders
+from benchmarks.searching.case import Case
 from benchmarks.searching.intervals import bootstrap, resampled, wilson
 from benchmarks.searching.outcomes import Outcome, by_bug
 from benchmarks.searching.rows import SCHEDULE, Row
@@ -26,11 +25,10 @@ def summary(cases: Sequence[Case], rows: Sequence[Row]) -> Iterator[str]:
         if row.bug in names:
             by_version[row.version].append(row)
     outcomes = {version: by_bug(its_rows) for version, its_rows in by_version.items()}
-    for version, its_rows in by_version.items():
+    for version in outcomes:
         yield f"\nversion {version}"
         yield from _campaigns([case for case in cases if not case.is_control], outcomes[version])
         yield from _controls([case for case in cases if case.is_control], outcomes[version])
-        yield from _orders([case for case in cases if not case.is_control], its_rows)
     for earlier, later in combinations(outcomes, 2):
         yield from _comparison(cases, f"{later} / {earlier}", outcomes[later], outcomes[earlier])
 
@@ -103,32 +101,25 @@ def _controls(cases: Sequence[Case], outcomes: Outcomes) -> Iterator[str]:
             yield from (f"  seed {row.seed}: {row.failures} in {row.schedule}" for row in failed)
 
 
-def _orders(cases: Sequence[Case], rows: Sequence[Row]) -> Iterator[str]:
+def cross_validation(cases: Sequence[Case], rows: Sequence[Row]) -> Iterator[str]:
+    """Yields offline estimates for each bug that has runs of single schedules. Its priors are fitted without it."""
     single_runs = [row for row in rows if row.kind == SCHEDULE]
-    cells = {case.name: orders.cells_of(row for row in single_runs if row.bug == case.name) for case in cases}
-    measured = [case for case in cases if cells[case.name]]
-    if not measured:
-        return
-    fitting = [case.name for case in measured if case.group != HELD_OUT]
-    given = {case.name: orders.given_order(cells[case.name]) for case in measured}
-    fitted = {name: orders.fitted_order(cells[name], (cells[bug] for bug in fitting if bug != name)) for name in given}
-
-    def ratio(case: Case, its_cells: orders.Cells) -> float:
-        given_s = orders.estimate(its_cells, given[case.name], case.budget_s).cpu_s
-        return orders.estimate(its_cells, fitted[case.name], case.budget_s).cpu_s / given_s
-
-    def resampled_ratio(random: Random) -> float:
-        bugs = resampled(measured, random)
-        return geometric_mean(ratio(case, orders.with_other_seeds(cells[case.name], random)) for case in bugs)
-
-    yield "offline: chance of a hit and expected time, in the order of the priors; in an order fitted to the other bugs"
-    for case in measured:
-        estimates = [orders.estimate(cells[case.name], order[case.name], case.budget_s) for order in (given, fitted)]
-        figures = "; ".join(f"{estimate.probability:4.0%} {estimate.cpu_s:4.0f} s" for estimate in estimates)
-        yield f"  {case.name:42} {sum(map(len, cells[case.name].values())):3} samples  {figures}"
-    low, high = bootstrap(resampled_ratio)
-    overall = geometric_mean(ratio(case, cells[case.name]) for case in measured)
-    yield f"fitted / priors: {overall:.2f} ({low:.2f} to {high:.2f})"
+    rates = fitting.hit_rates(rows)
+    ratios = []
+    yield "expected CPU time with the initial priors; with priors that are fitted to the other bugs"
+    for case in cases:
+        cells = orders.cells_of(row for row in single_runs if row.bug == case.name)
+        kind = fitting.kind_of(case)
+        initial = orders.by_promise(cells, kind, {})
+        if case.is_control or len(initial) < 2 or not any(sample.is_hit for sample in chain(*cells.values())):
+            continue
+        others = [other for other in cases if other is not case]
+        fitted = orders.by_promise(cells, kind, fitting.tallies(kind, others, rates))
+        initial_s, fitted_s = (orders.estimate(cells, order, case.budget_s).cpu_s for order in (initial, fitted))
+        ratios.append(fitted_s / initial_s)
+        yield f"  {case.name:42} {initial_s:4.0f} s; {fitted_s:4.0f} s"
+    low, high = bootstrap(lambda random: geometric_mean(resampled(ratios, random)))
+    yield f"fitted / initial: {geometric_mean(ratios):.2f} ({low:.2f} to {high:.2f}) over {len(ratios)} bugs"
 
 
 def _comparison(cases: Sequence[Case], title: str, ours: Outcomes, theirs: Outcomes) -> Iterator[str]:

@@ -11,15 +11,16 @@ from typing import Any
 import pytest
 
 from benchmarks import search
-from benchmarks.searching import campaigns, orders, rows, schedules
+from benchmarks.searching import campaigns, fitting, orders, rows, schedules
 from benchmarks.searching.case import Subject, Workplace
 from benchmarks.searching.installation import Installation
 from benchmarks.searching.intervals import wilson
 from benchmarks.searching.orders import Sample
 from benchmarks.searching.rows import CAMPAIGN, MEASURING, SCHEDULE, UNFINISHED, Row
-from benchmarks.searching.summary import summary
+from benchmarks.searching.summary import cross_validation, summary
 from benchmarks.searching.watching import Watched
 from splitbrain.harness.batch.campaign._recording.record import Failure, Run
+from splitbrain.harness.batch.campaign._search.tallies import TALLIES
 from splitbrain.harness.contracts.verdict import Verdict
 
 CASES = {case.name: case for case in search.CASES}
@@ -131,20 +132,29 @@ def test_an_order_costs_each_run_only_while_all_earlier_runs_have_missed() -> No
     assert orders.estimate(cells, ["lucky", "barren"], 20) == orders.Estimate(0.5, 5 + 10 + 5 / 2)
 
 
-def test_a_fitted_order_does_not_spend_a_second_place_on_a_bug_that_is_found() -> None:
-    easy = {"first": [HIT], "alike": [HIT], "different": [MISS]}
-    hard = {"first": [MISS], "alike": [MISS], "different": [HIT]}
-    assert orders.fitted_order(easy, [easy, easy, hard]) == ["first", "different", "alike"]
+def test_a_tally_counts_the_bugs_of_its_kind_that_some_schedule_has_hit() -> None:
+    rates = {
+        "nsq-1": {"crashes": 1, "sweep": 0},
+        "nsq-3": {"crashes": 0.5},
+        "meilisearch-2": {"crashes": 0},
+        "bullmq": {"sweep": 1},
+    }
+    assert fitting.tallies("server", search.CASES, rates) == {"crashes": (1.5, 2), "sweep": (0, 1)}
+
+
+def test_the_search_has_the_priors_that_the_stored_runs_give() -> None:
+    assert fitting.table(search.CASES, rows.read(search.TUNING)) == TALLIES
 
 
 @pytest.mark.parametrize(("teacher", "expected_s"), [("etcd/entries-unsynced", 10), ("etcd/conflicts-kept", 20)])
 def test_an_order_is_fitted_neither_to_the_scored_bug_nor_to_held_out_ones(teacher: str, expected_s: int) -> None:
     stored = [
         Row("new", bug, SCHEDULE, schedule, 1, 150, schedule, hit=int(schedule == "lucky"), cpu_s=10)
-        for bug in ("nsq-1", teacher)
+        for bug in ("etcd/longest-log-wins", teacher)
         for schedule in ("barren", "lucky")
     ]
-    assert f"nsq-1 2 samples 100% 20 s; 100% {expected_s} s" in printed(stored)
+    text = " ".join(" ".join(cross_validation(search.CASES, stored)).split())
+    assert f"etcd/longest-log-wins 20 s; {expected_s} s" in text
 
 
 def test_the_interval_of_no_failure_in_fifty_runs_is_not_empty() -> None:
