@@ -16,11 +16,12 @@ from splitbrain.reports.finding import _releases, write_finding
 from tests.tiers import unavailable
 
 STORED = Path(__file__).parents[1] / "stored" / "format1"
-LOSSY = ("crdt", "--bug", "forgets-removals", "--workload", "cart", "--nemesis", "partition", "--time", "3s")
+LOSSY = ("primary-backup", "--bug", "acknowledges-alone", "--workload", "read-write", "--nemesis", "partition")
+"""A bug that needs a partition, so that shrinking cannot remove the last one."""
 
 
 def test_a_failure_is_shrunk_and_its_report_alone_reproduces_it(splitbrain: Any) -> None:
-    [failure] = splitbrain.json("campaign", *LOSSY, "--nodes", "3", "--seeds", "2", "--blind")["failures"]
+    [failure] = splitbrain.json("campaign", *LOSSY, "--time", "4s", "--nodes", "3", "--seeds", "2", "--blind")["failures"]
     [finding] = splitbrain.json("findings", "--tries", "4")["findings"]
     assert finding["fingerprint"] == failure["fingerprint"]
     assert finding["run"] != f"runs/{failure['run']}"
@@ -29,7 +30,7 @@ def test_a_failure_is_shrunk_and_its_report_alone_reproduces_it(splitbrain: Any)
     assert re.search(r"^1\. At [\d.]+ s: Partition the network \(n\d.*\); heal it at [\d.]+ s\.$", text, re.MULTILINE)
     assert f"splitbrain replay {finding['run']}" in text
 
-    shutil.rmtree(splitbrain.folder / "runs" / "crdt")
+    shutil.rmtree(splitbrain.folder / "runs" / "primary-backup")
     gone = splitbrain("findings")
     assert (gone.returncode, "no report: none of its runs is saved" in gone.stdout) == (1, True)
     (splitbrain.folder / "plan.yaml").write_text(text.split("```yaml\n")[1].split("```")[0])
