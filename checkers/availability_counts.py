@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 from operator import attrgetter
 from typing import Any
 
+from splitbrain.checkers._liveness.interference import is_mild
 from splitbrain.checkers._liveness.service_time import Lane, Service, ServiceTime
 from splitbrain.checkers.latency_counts import Count, Tally
 from splitbrain.harness.contracts.faults import FaultSpan, Status
@@ -98,7 +99,7 @@ def take(
     """Counts a run's operations by period, by fault window and by side of a partition.
 
     The result's `judged` field counts only the operations on `side`, or on every side if `side` is None. Operations in
-    the first `after_ns` nanoseconds of the faults in `excusing`, by default of all faults, are not judged. With
+    the grace periods of `after_ns` of the faults in `excusing`, by default of all faults, are not judged. With
     `service`, the shares are fractions of time instead of fractions of operations.
     """
     found = Survey(
@@ -149,8 +150,13 @@ class _Piece:
 
 
 def _graces(faults: Sequence[FaultSpan], after_ns: int) -> list[tuple[int, int]]:
+    """Returns the grace periods. That of a heal matters only while another fault is active."""
     tried = [fault for fault in faults if fault.status is not Status.SKIPPED]
-    return [(fault.injected_at_ns, fault.start_ns + after_ns) for fault in tried] if after_ns else []
+    graces = [(fault.injected_at_ns, fault.start_ns + after_ns) for fault in tried]
+    for fault in tried:
+        if fault.end_ns is not None and fault.healed_at_ns is not None and not is_mild(fault):
+            graces.append((fault.end_ns, fault.healed_at_ns + after_ns))
+    return graces if after_ns else []
 
 
 def _pieces(

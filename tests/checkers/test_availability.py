@@ -133,6 +133,18 @@ def test_a_fault_of_another_family_inside_the_window_gets_its_first_seconds_too(
     assert check(script, during="clock").verdict is Verdict.FAIL
 
 
+@pytest.mark.parametrize(
+    ("healed", "back_s", "expected"),
+    [("kill-1", 31.5, Verdict.PASS), ("kill-1", 34, Verdict.FAIL), ("clock-2", 31.5, Verdict.FAIL)],
+)
+def test_a_node_has_the_grace_period_to_rejoin_inside_another_window(
+    healed: str, back_s: float, expected: Verdict
+) -> None:
+    script = Script().fault("clock-1", 10, 40, ["n1"]).fault(healed, 20, 30, ["n1"], worker=1).phase("heal", 50)
+    script.steady(12.1, 40, ["n2", "n3"]).steady(30.1, back_s, ["n1"], FAIL).steady(back_s, 40, ["n1"])
+    assert check(script, side="majority", after=2, min=0.99).verdict is expected
+
+
 def test_operations_of_a_node_that_is_down_are_on_no_side_but_count_for_all() -> None:
     script = Script().fault("kill-1", 10, 20, ["n1"]).phase("heal", 30)
     script.steady(11, 20, ["n1"], FAIL).steady(11, 20, ["n2", "n3"])
@@ -276,7 +288,9 @@ def test_the_counts_agree_with_a_naive_count(script: Script, side: str, during: 
         if not faults and during is None:
             inside = at < ns(60)
         tried = [span for span in faults if span.status != "skipped"]
-        left_out = after and any(span.injected_at_ns <= at < span.start_ns + ns(after) for span in tried)
+        changes = [(span.injected_at_ns, span.start_ns) for span in tried]
+        changes += [(span.end_ns, span.healed_at_ns) for span in tried if span.family != "clock"]
+        left_out = after and any(begun <= at < done + ns(after) for begun, done in changes)
         if not inside or left_out or (side != "all" and regime_at(timeline, at).sides[node] is not Side(side)):
             continue
         ops += 1
