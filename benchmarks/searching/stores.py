@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Collection
 from functools import partial
 from pathlib import Path
 
@@ -32,14 +33,10 @@ def _of_leases(bug: str) -> Case:
         system="leases",
         definition=digest((_FOLDER / "leases.py").read_bytes()),
         install=lambda _workplace: Subject("leases:target", {"PYTHONPATH": str(_FOLDER), "BUG": bug}),
-        is_shown=_is_not_linearizable if bug else has_failed,
+        is_shown=partial(_violates, ["linearizable"]) if bug else has_failed,
         budget_s=_BUDGET_S,
         runs_max=_RUNS,
     )
-
-
-def _is_not_linearizable(_runs: Path, run: Run) -> bool:
-    return any(failure.claim == "linearizable" for failure in run.failures)
 
 
 def _bundled() -> list[Case]:
@@ -48,9 +45,9 @@ def _bundled() -> list[Case]:
             name=f"{store}/{bug.name}",
             group=LOCKS if _OF_LOCKS.search(f"{bug.name} {bug.story}") else STORES,
             system=store,
-            definition=digest([claim.id for claim in target.claims]),
+            definition=digest(_telling_claims(target, bug)),
             install=partial(_install, store, bug),
-            is_shown=partial(_is_shown, target),
+            is_shown=partial(_violates, _telling_claims(target, bug)),
             budget_s=_BUDGET_S,
             runs_max=_RUNS,
         )
@@ -63,10 +60,13 @@ def _install(store: str, bug: Bug, _workplace: Workplace) -> Subject:
     return Subject("without_trials:target", {"PYTHONPATH": str(_FOLDER), "STORE": store, "BUG": bug.name})
 
 
-def _is_shown(target: Target, _runs: Path, run: Run) -> bool:
-    """Returns whether a run violates one of the store's own claims, all of which hold without the bug.
+def _telling_claims(target: Target, bug: Bug) -> list[str]:
+    """Returns the claims whose violation shows a bug. The anomalies that it declares are only those of one workload.
 
-    The anomalies that a bug declares would not do, because they are only those of its trial's workload.
+    Availability counts only if the bug declares it, because earlier releases can fail a correct store on that claim.
     """
-    claims = {claim.id for claim in target.claims}
+    return [claim.id for claim in target.claims if claim.expect.name != "availability" or "unavailable" in bug.shows_as]
+
+
+def _violates(claims: Collection[str], _runs: Path, run: Run) -> bool:
     return any(failure.claim in claims for failure in run.failures)
