@@ -18,7 +18,6 @@ from splitbrain.harness.contracts.client import Indeterminate
 from splitbrain.harness.contracts.generators import Context, Generator
 from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, node
 from splitbrain.harness.contracts.operation import Operation
-from splitbrain.harness.contracts.workload import LOST_WRITES
 from splitbrain.workloads.connected import Connected
 from splitbrain.workloads.transactions import Transactions
 
@@ -37,7 +36,7 @@ class Append(Transactions):
     name: ClassVar[str] = "append"
     writing: ClassVar[str] = "append"
     model: ClassVar[str] = "list-append"
-    detects: ClassVar[Sequence[str]] = (LOST_WRITES, LOST_UPDATES)
+    detects: ClassVar[Sequence[str]] = (LOST_UPDATES,)
     expectations: ClassVar[Sequence[str]] = (*NAMED, "list-append", "availability", "recovers", "replicas-agree")
 
     def load(self, reads: float) -> Generator:

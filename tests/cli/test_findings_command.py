@@ -21,7 +21,9 @@ LOSSY = ("primary-backup", "--bug", "acknowledges-alone", "--workload", "read-wr
 
 
 def test_a_failure_is_shrunk_and_its_report_alone_reproduces_it(splitbrain: Any) -> None:
-    [failure] = splitbrain.json("campaign", *LOSSY, "--time", "4s", "--nodes", "3", "--seeds", "2", "--blind")["failures"]
+    [failure] = splitbrain.json("campaign", *LOSSY, "--time", "4s", "--nodes", "3", "--seeds", "2", "--blind")[
+        "failures"
+    ]
     [finding] = splitbrain.json("findings", "--tries", "4")["findings"]
     assert finding["fingerprint"] == failure["fingerprint"]
     assert finding["run"] != f"runs/{failure['run']}"

@@ -14,7 +14,7 @@ from splitbrain.harness.batch.campaign._schedules import catalogue
 from splitbrain.harness.batch.campaign._search import priors
 from splitbrain.harness.batch.campaign._search.aims import Aims, aims_of
 from splitbrain.harness.batch.campaign._search.drafting import Draft, drafts
-from splitbrain.harness.batch.campaign._search.experiments import USUAL_LOAD
+from splitbrain.harness.batch.campaign._search.experiments import USUAL_LOAD, Disturbance
 from splitbrain.harness.batch.campaign._search.plans import plan_of
 from splitbrain.harness.batch.campaign._search.schedule import (
     AT_RANDOM,
@@ -65,6 +65,14 @@ class Candidate:
     @property
     def claims(self) -> list[str]:
         return [claim.id for claim in self.draft.checked]
+
+    @property
+    def own_aims(self) -> Sequence[Disturbance]:
+        """The aims without the faults that were added at random, unless it has no others.
+
+        If those counted as novelty, the draft with the most would win, and they would spoil the schedule's own faults.
+        """
+        return [aim for aim in self.aims.disturbances if aim.family in self.own_families] or self.aims.disturbances
 
     def checks_any(self, claims: Collection[tuple[str, str]]) -> bool:
         """Returns whether the run checks one of some claims, which are given by their workloads and IDs."""

@@ -94,19 +94,18 @@ class _Target:
         return [exposure == lowest[contest] for contest, exposure in zip(contests, exposures, strict=True)]
 
     def _value_if_untried(self, candidate: Candidate) -> float:
-        # Each run of a schedule is evidence against its prior, whichever experiments the run made.
-        value = candidate.promise / (1 + self.ledger.runs_of_schedule[candidate.part[0]])
         is_first_of_rare = candidate.part[0] == RARE_REQUESTS and not candidate.depth
         if is_first_of_rare or not candidate.own_families <= self.ledger.families:
-            value *= _NEW_FAMILY
-        return value
+            return candidate.promise * _NEW_FAMILY
+        # Each run of a schedule is evidence against its prior, whichever experiments the run made.
+        return candidate.promise / (1 + self.ledger.runs_of_schedule[candidate.part[0]])
 
     def _novelty(self, candidate: Candidate) -> float:
         draft = candidate.draft
         if candidate.part[0] == RARE_REQUESTS:
             novelty = self.rare.novelty(candidate) if self.ledger.runs_of_schedule[SWEEP] else 0.0
         else:
-            novelty = self.ledger.novelty(draft.workload, candidate.claims, candidate.aims.disturbances)
+            novelty = self.ledger.novelty(draft.workload, candidate.claims, candidate.own_aims)
         if self.failures.expects_failure(draft.workload, draft.families):
             return novelty * _KNOWN_FAILURE
         return novelty

@@ -77,7 +77,7 @@ PRIORS = {
     "region-lost":               Prior(0.40,  0.40, 0,     0.40, "the user has asked about regions"),
     "trial":                     Prior(0.30,  0.30, 0.30,  0.40, "the target's author knows its weak points"),
     "swarm":                     Prior(0.08,  0.12, 0.12,  0.20, "finds what no schedule was written for"),
-    "one-family":                Prior(0.05,  0.08, 0.10,  0.12, "ensures that every claimed fault is tried"),
+    "one-family":                Prior(0.05,  0.08, 0.10,  0.25, "ensures that every claimed fault is tried"),
     "no-faults":                 Prior(0.02,  0.03, 0.04,  0.06, "ensures that every claim has a plan"),
 }
 # fmt: on
