@@ -9,8 +9,7 @@ that harmless faults cannot make up for an outage.
 
 `harness.judging.partition_sides` defines the majority and minority sides of a partition. `after` excludes the first
 seconds of a window, to allow for a leader election. Any fault can cause an election, so this grace period also applies
-when a fault of another family starts inside the window. It applies when that fault is healed, too, because its nodes
-need time to rejoin.
+when a fault of another family starts inside the window.
 """
 
 from __future__ import annotations
@@ -72,7 +71,7 @@ class Availability:
         side: the side of a partition whose clients count: `majority`, `minority`, or `all`.
         during: the family of faults during which operations count, such as `partition`, or `load` for the whole load;
             every family by default.
-        after: grace period after a fault begins or is healed, such as `2s`, to allow for an election.
+        after: grace period after the start of each fault, such as `2s`, to allow for an election.
         of: the kind of operation that counts, such as `read`; every kind by default.
         in_flight: whether to count operations in flight when a fault ended. One that had waited unusually long by then
             is always unanswered.

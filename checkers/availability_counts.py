@@ -99,7 +99,7 @@ def take(
     """Counts a run's operations by period, by fault window and by side of a partition.
 
     The result's `judged` field counts only the operations on `side`, or on every side if `side` is None. Operations in
-    the grace periods of `after_ns` of the faults in `excusing`, by default of all faults, are not judged. With
+    the first `after_ns` nanoseconds of the faults in `excusing`, by default of all faults, are not judged. With
     `service`, the shares are fractions of time instead of fractions of operations.
     """
     found = Survey(
@@ -110,7 +110,8 @@ def take(
         windows=[(window, {one: Count() for one in Side}) for window in windows],
         families={window.family: Count() for window in windows},
     )
-    pieces = _pieces(answers, faults, windows, _graces(faults if excusing is None else excusing, after_ns))
+    graces = _graces(faults if excusing is None else excusing, after_ns)
+    pieces = _pieces(answers, faults, windows, graces, _rejoinings(faults, after_ns))
     for piece in pieces:
         tallies = _by_side(answers, piece)
         for where, lane, time in _service_times(service, pieces, piece) if service else ():
@@ -150,17 +151,24 @@ class _Piece:
 
 
 def _graces(faults: Sequence[FaultSpan], after_ns: int) -> list[tuple[int, int]]:
-    """Returns the grace periods. That of a heal matters only while another fault is active."""
     tried = [fault for fault in faults if fault.status is not Status.SKIPPED]
-    graces = [(fault.injected_at_ns, fault.start_ns + after_ns) for fault in tried]
-    for fault in tried:
-        if fault.end_ns is not None and fault.healed_at_ns is not None and not is_mild(fault):
-            graces.append((fault.end_ns, fault.healed_at_ns + after_ns))
-    return graces if after_ns else []
+    return [(fault.injected_at_ns, fault.start_ns + after_ns) for fault in tried] if after_ns else []
+
+
+def _rejoinings(faults: Sequence[FaultSpan], after_ns: int) -> list[tuple[int, int]]:
+    """Returns the periods in which healed nodes rejoin. A mild fault alone must not cause these to be judged."""
+    if not (after_ns and any(map(is_mild, faults))):
+        return []
+    severe = [fault for fault in faults if fault.status is not Status.SKIPPED and not is_mild(fault)]
+    return [(fault.end_ns, fault.healed_at_ns + after_ns) for fault in severe if fault.healed_at_ns is not None]
 
 
 def _pieces(
-    answers: Answers, faults: Sequence[FaultSpan], windows: Sequence[Window], graces: Sequence[tuple[int, int]]
+    answers: Answers,
+    faults: Sequence[FaultSpan],
+    windows: Sequence[Window],
+    graces: Sequence[tuple[int, int]],
+    rejoinings: Sequence[tuple[int, int]],
 ) -> Sequence[_Piece]:
     tried = [fault for fault in faults if fault.status is not Status.SKIPPED]
     timeline = regimes(faults, cluster_nodes(answers.nodes, faults))
@@ -169,8 +177,9 @@ def _pieces(
     last = max(healed, default=0)
     edges = {regime.start_ns for regime in timeline}
     edges.update(edge for window in windows for edge in (window.start_ns, window.end_ns))
-    edges.update(edge for grace in graces for edge in grace)
+    edges.update(edge for grace in (*graces, *rejoinings) for edge in grace)
     starts = sorted(edges)
+    mild = {fault.id for fault in faults if is_mild(fault)}
     pieces = []
     for start_ns, end_ns in zip(starts, [*starts[1:], None], strict=True):
         inside = [place for place, window in enumerate(windows) if window.start_ns <= start_ns < window.end_ns]
@@ -181,6 +190,8 @@ def _pieces(
         else:
             period = "between" if start_ns < last else "after"
         is_excused = any(begin <= start_ns < end for begin, end in graces)
+        if inside and all(windows[place].fault in mild for place in inside):
+            is_excused |= any(begin <= start_ns < end for begin, end in rejoinings)
         pieces.append(_Piece(start_ns, end_ns, period, regime_at(timeline, start_ns), inside, is_excused))
     return pieces
 

@@ -145,6 +145,13 @@ def test_a_node_has_the_grace_period_to_rejoin_inside_another_window(
     assert check(script, side="majority", after=2, min=0.99).verdict is expected
 
 
+def test_a_heal_does_not_excuse_an_outage_during_a_severe_fault() -> None:
+    script = Script().fault("pause-1", 10, 40, ["n1"]).fault("kill-1", 20, 30, ["n1"], worker=1).phase("heal", 50)
+    script.fault("clock-1", 10, 40, ["n1"], worker=2)
+    script.steady(12.1, 30, ["n2"]).steady(30.1, 31.5, ["n2"], FAIL).steady(31.5, 40, ["n2"])
+    assert check(script, after=2, min=0.99).verdict is Verdict.FAIL
+
+
 def test_operations_of_a_node_that_is_down_are_on_no_side_but_count_for_all() -> None:
     script = Script().fault("kill-1", 10, 20, ["n1"]).phase("heal", 30)
     script.steady(11, 20, ["n1"], FAIL).steady(11, 20, ["n2", "n3"])
@@ -289,7 +296,8 @@ def test_the_counts_agree_with_a_naive_count(script: Script, side: str, during: 
             inside = at < ns(60)
         tried = [span for span in faults if span.status != "skipped"]
         changes = [(span.injected_at_ns, span.start_ns) for span in tried]
-        changes += [(span.end_ns, span.healed_at_ns) for span in tried if span.family != "clock"]
+        if inside and all(span.family == "clock" for span in windows if span.start_ns <= at < span.end_ns):
+            changes += [(span.end_ns, span.healed_at_ns) for span in tried if span.family != "clock"]
         left_out = after and any(begun <= at < done + ns(after) for begun, done in changes)
         if not inside or left_out or (side != "all" and regime_at(timeline, at).sides[node] is not Side(side)):
             continue
