@@ -21,7 +21,8 @@ def at_random(schedule: ScriptedSchedule) -> RandomSchedule:
     """Returns a schedule in which a fault of each of the script's families recurs at random times."""
     by_family: dict[str, list[PluginSpec]] = {}
     for episode in schedule.script:
-        by_family.setdefault(episode.fault.name, []).append(episode.fault)
+        if not episode.prepares:
+            by_family.setdefault(episode.fault.name, []).append(episode.fault)
     return RandomSchedule(
         schedule.name,
         list(by_family.values()),
