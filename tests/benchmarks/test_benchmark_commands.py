@@ -76,13 +76,10 @@ SMOKE = [
     smoke("recorder", "memory # # # 0", "file # # # [1-9]", "read # # # [1-9]"),
     smoke("timeline", "2,000 log lines: # MB", "opened in # s", marks=(pytest.mark.browser,)),
     smoke("report", "5,000 operations: # MB", "generated in # s", "opened in # s", marks=(pytest.mark.browser,)),
-    smoke(
-        "search", r"local-reads 21001 \S+ (found|missed) # runs # s", "mutants: [01] of 1 bugs", marks=(needs("go"),)
-    ),
+    smoke("search", r"local-reads # \S+ (found|missed) # runs # s", "mutants: [01] of 1 bugs", marks=(needs("go"),)),
     smoke(
         "search --schedules",
-        "local-reads 2 samples #% # s",
-        "fitted / priors: 1.00",
+        r"local-reads # \S+ 1 runs; hits:",
         marks=(needs("go"),),
     ),
     smoke("search nsq-1", "ledger: [01] of 1 bugs found", marks=(pytest.mark.network,)),
