@@ -51,7 +51,7 @@ class Candidate:
         depth: The number of earlier runs of its schedule.
         likelihood: The likelihood of finding something, if all of its experiments are untried.
         promise: That likelihood per unit of cost, with some jitter.
-        own_families: The families of its faults, without those that were added at random.
+        own_families: The fault families at which it aims, without those that were added at random.
     """
 
     part: Part
@@ -130,7 +130,7 @@ class Candidates:
             likelihood = priors.likelihood(self.space, self._kind, draft)
             promise = likelihood / cost * random.uniform(1 - _JITTER, 1 + _JITTER)
             aims = aims_of(self.space, self.profile, draft)
-            own_families = frozenset(draft.families).difference(draft.added)
+            own_families = frozenset(aim.family for aim in aims.disturbances if aim.family).difference(draft.added)
             candidates.append(Candidate(part, depth, draft, aims, likelihood, promise, own_families))
         return candidates
 

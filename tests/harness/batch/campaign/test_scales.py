@@ -166,6 +166,13 @@ def test_a_script_is_left_out_if_a_claim_covers_only_its_preparations(tmp_path: 
 
 
 @needs_supervisor
+def test_a_preparation_does_not_count_as_a_new_fault_family(tmp_path: Path) -> None:
+    candidate, *_ = Candidates(application(tmp_path), OF_APPLICATION).first["stragglers", 0]
+    assert set(candidate.draft.families) == {"dependency", "pause"}
+    assert candidate.own_families == {"pause"}
+
+
+@needs_supervisor
 def test_a_long_load_of_large_values_writes_no_more_than_a_short_one() -> None:
     folder = Path(__file__).parents[4] / "benchmarks" / "systems" / "log"
     space = menu(PluginSpec.of(target_files.expanded({"name": str(folder / "log.yaml")}, folder)), Bounds())
