@@ -11,8 +11,9 @@ from splitbrain.harness.batch.campaign._costs.sizing import MEASURING_MAX, cost_
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._profiling.readings import Instruments, Readings, profile_of
 from splitbrain.harness.batch.campaign._schedules import groups_of, probe
+from splitbrain.harness.batch.campaign._search.clients import CLIENTS, LARGE_VALUES
 from splitbrain.harness.batch.campaign._search.drafting import Draft, drafts
-from splitbrain.harness.batch.campaign._search.plans import CLIENTS, LARGE_VALUES, plan_of
+from splitbrain.harness.batch.campaign._search.plans import plan_of
 from splitbrain.harness.batch.campaign._search.schedule import RATES, Conditions, Load, RandomSchedule
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.contracts._load.traits import traits_of

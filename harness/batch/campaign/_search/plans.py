@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 from math import ceil
 from random import Random
 from typing import Any
 
 from splitbrain.harness.batch.campaign._costs.sizing import Allowance, fitted
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
+from splitbrain.harness.batch.campaign._search import clients
 from splitbrain.harness.batch.campaign._search.deadline import default_recovery_s
 from splitbrain.harness.batch.campaign._search.drafting import Draft
 from splitbrain.harness.batch.campaign._search.schedule import (
@@ -20,20 +20,14 @@ from splitbrain.harness.batch.campaign._search.schedule import (
     TrialSchedule,
 )
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace, measures_time
-from splitbrain.harness.contracts import payloads
 from splitbrain.harness.contracts._load.traits import traits_of
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.target import Trial
 from splitbrain.harness.contracts.units import duration_s
-from splitbrain.harness.contracts.workload import LOST_WRITES
 from splitbrain.harness.running.planning import swarm
 from splitbrain.harness.running.planning._script.entries import Entry
 from splitbrain.harness.running.planning._script.trimming import within_load
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
-
-CLIENTS = (5, 10, 15)
-CROWDS = (24, 48)
-"""The possible client counts for a crowded run. Some clients stay free while others wait for an isolated node."""
 
 RECOVERY_S = 2.0
 RECOVERIES_S = (1.0, 2.0, 4.0)
@@ -84,18 +78,6 @@ _LAST_REQUESTS_S = 2.0
 
 _FIRST_STARTS = 0.25
 """The share of the runs that test the first start of a target whose disks can be reused."""
-
-LARGE_VALUES = ("4KB", "64KB", "300KB")
-"""The value sizes for a third of the runs of a server that accepts large values."""
-
-_LARGE_BYTES_MAX = 30_000_000
-"""The amount of data that a run with large values plans to write."""
-
-_LARGE_RATE_MIN = 5
-"""The lowest rate to which large values slow a load. A longer load gets smaller values instead."""
-
-_READING = ("read", "r", "poll", "dequeue")
-"""The operations that a load which only writes leaves out."""
 
 _Generated = RandomSchedule | ScriptedSchedule
 
@@ -158,20 +140,10 @@ def _unfitted_plan(space: SearchSpace, profile: Profile, draft: Draft, seed: int
         return Plan.build(fields | {"workload": draft.workload, "await_recovery": 0})
     load = schedule.load
     if draft.workload in profile.large_values and draft.faults and (load.sizes or not random.randrange(3)):
-        load = _with_few_reads(space, draft.workload, load)
-        sizes = load.sizes or LARGE_VALUES
-        wanted_size = Plan.build(fields | {"value_size": random.choice(sizes)}).value_size
-        bytes_per_s = max(_LARGE_BYTES_MAX / time_s, _LARGE_RATE_MIN * payloads.SIZE_MIN)
-        fields["value_size"] = size = min(wanted_size, int(bytes_per_s / _LARGE_RATE_MIN))
-        rate = min(rate, round(bytes_per_s / size))
-    return Plan.build(fields | _load(space, draft, load, rate, is_crowded, random))
-
-
-def _with_few_reads(space: SearchSpace, workload: str, load: Load) -> Load:
-    """Adapts a load to large values if each of its reads returns all writes. The cost would grow with their square."""
-    if "read" not in _without_reads(space, workload).get("mix", ()):
-        return load
-    return replace(load, writes_only=True, clients=CLIENTS[:1])
+        load = clients.with_few_reads(space, draft.workload, load)
+        wanted_size = Plan.build(fields | {"value_size": random.choice(load.sizes or clients.LARGE_VALUES)}).value_size
+        fields["value_size"], rate = clients.affordable_size_and_rate(wanted_size, rate, time_s)
+    return Plan.build(fields | clients.plan_fields(space, draft, load, rate, is_crowded, random))
 
 
 def _fast_enough_to_start(conditions: dict[str, Any], space: SearchSpace, profile: Profile) -> dict[str, Any]:
@@ -309,38 +281,6 @@ def _timeout_s(
         return min(usual_s, max(recovery_s / 2, TIMEOUT_S_MIN, 2 * (profile.latency_s or 0)))
     # With a long timeout, clients still wait for the response that a deposed leader sends after the heal.
     return max(usual_s, ROOM * recovery_s) if random.random() < load.patience else usual_s
-
-
-def _load(
-    space: SearchSpace, draft: Draft, load: Load, rate: float, is_crowded: bool, random: Random
-) -> dict[str, Any]:
-    """Returns the workload with its options, and the number of clients."""
-    usual, *_ = variants = space.loads[draft.workload]
-    options = random.choice(_with_fewest_keys(variants) if is_crowded else [usual, random.choice(variants)])
-    revealing = space.revealing.get(draft.workload)
-    usual_share = 0.75 if load.symptom else 0.5
-    if revealing and random.random() < (usual_share if load.reveals is None else load.reveals):
-        options = {**options, **random.choice(revealing)}
-    if load.writes_only and not any(map(measures_time, draft.checked)):
-        options = {**options, **_without_reads(space, draft.workload)}
-    return {
-        "workload": PluginSpec(name=draft.workload, options={**options, "rate": rate}),
-        "concurrency": random.choice(CROWDS if is_crowded else load.clients or CLIENTS),
-    }
-
-
-def _without_reads(space: SearchSpace, workload: str) -> dict[str, Any]:
-    """Returns the options of a load that only writes. There are none unless the final reads show every lost write."""
-    mixes = [options["mix"] for options in space.loads[workload] if "mix" in options]
-    if not mixes or LOST_WRITES not in space.detects.get(workload, ()):
-        return {}
-    mix = {operation: int(operation not in _READING) for operation in mixes[0]}
-    return {"mix": mix} if any(mix.values()) else {}
-
-
-def _with_fewest_keys(variants: Sequence[Mapping[str, Any]]) -> Sequence[Mapping[str, Any]]:
-    fewest = min((options["keys"] for options in variants if "keys" in options), default=None)
-    return [options for options in variants if options.get("keys") == fewest]
 
 
 def _of_trial(space: SearchSpace, draft: Draft, trial: Trial, depth: int, random: Random) -> dict[str, Any]:

@@ -1,0 +1,79 @@
+"""Chooses what the clients of a plan do: their number, the options of their workload, and the size of their values."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from random import Random
+from typing import Any
+
+from splitbrain.harness.batch.campaign._search.drafting import Draft
+from splitbrain.harness.batch.campaign._search.schedule import (
+    Load,
+)
+from splitbrain.harness.batch.campaign._search.search_space import SearchSpace, measures_time
+from splitbrain.harness.contracts import payloads
+from splitbrain.harness.contracts.workload import LOST_WRITES
+from splitbrain.harness.running.planning.plan import PluginSpec
+
+CLIENTS = (5, 10, 15)
+CROWDS = (24, 48)
+"""The possible client counts for a crowded run. Some clients stay free while others wait for an isolated node."""
+
+LARGE_VALUES = ("4KB", "64KB", "300KB")
+"""The value sizes for a third of the runs of a server that accepts large values."""
+
+_LARGE_BYTES_MAX = 30_000_000
+"""The amount of data that a run with large values plans to write."""
+
+_LARGE_RATE_MIN = 5
+"""The lowest rate to which large values slow a load. A longer load gets smaller values instead."""
+
+_READING = ("read", "r", "poll", "dequeue")
+"""The operations that a load which only writes leaves out."""
+
+
+def plan_fields(
+    space: SearchSpace, draft: Draft, load: Load, rate: float, is_crowded: bool, random: Random
+) -> dict[str, Any]:
+    """Returns the workload with its options, and the number of clients."""
+    usual, *_ = variants = space.loads[draft.workload]
+    options = random.choice(_with_fewest_keys(variants) if is_crowded else [usual, random.choice(variants)])
+    revealing = space.revealing.get(draft.workload)
+    usual_share = 0.75 if load.symptom else 0.5
+    if revealing and random.random() < (usual_share if load.reveals is None else load.reveals):
+        options = {**options, **random.choice(revealing)}
+    if load.writes_only and not any(map(measures_time, draft.checked)):
+        options = {**options, **_without_reads(space, draft.workload)}
+    return {
+        "workload": PluginSpec(name=draft.workload, options={**options, "rate": rate}),
+        "concurrency": random.choice(CROWDS if is_crowded else load.clients or CLIENTS),
+    }
+
+
+def _without_reads(space: SearchSpace, workload: str) -> dict[str, Any]:
+    """Returns the options of a load that only writes. There are none unless the final reads show every lost write."""
+    mixes = [options["mix"] for options in space.loads[workload] if "mix" in options]
+    if not mixes or LOST_WRITES not in space.detects.get(workload, ()):
+        return {}
+    mix = {operation: int(operation not in _READING) for operation in mixes[0]}
+    return {"mix": mix} if any(mix.values()) else {}
+
+
+def _with_fewest_keys(variants: Sequence[Mapping[str, Any]]) -> Sequence[Mapping[str, Any]]:
+    fewest = min((options["keys"] for options in variants if "keys" in options), default=None)
+    return [options for options in variants if options.get("keys") == fewest]
+
+
+def with_few_reads(space: SearchSpace, workload: str, load: Load) -> Load:
+    """Adapts a load to large values if each of its reads returns all writes. The cost would grow with their square."""
+    if "read" not in _without_reads(space, workload).get("mix", ()):
+        return load
+    return replace(load, writes_only=True, clients=CLIENTS[:1])
+
+
+def affordable_size_and_rate(wanted_size: int, rate: float, time_s: float) -> tuple[int, float]:
+    """Lowers the rate, and then the size of the values, until a load of `time_s` writes little enough."""
+    bytes_per_s = max(_LARGE_BYTES_MAX / time_s, _LARGE_RATE_MIN * payloads.SIZE_MIN)
+    size = min(wanted_size, int(bytes_per_s / _LARGE_RATE_MIN))
+    return size, min(rate, round(bytes_per_s / size))
