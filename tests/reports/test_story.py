@@ -64,6 +64,14 @@ def test_the_id_is_told_from_other_things_with_its_number(tmp_path: Path, text: 
     ]
 
 
+def test_a_bare_number_means_an_issued_id_rather_than_a_common_value(tmp_path: Path) -> None:
+    calls = [
+        call(1, "web db", "INSERT INTO tickets (seat) VALUES (7) RETURNING id", "id=7"),
+        call(2, "user web", "GET /seats/7", **LOST),
+    ]
+    assert told(failed(tmp_path, "unfinished: [7]", calls))[0] == "What happened to ticket 7:"
+
+
 @pytest.mark.parametrize(("text", "id"), [("lost order-3f2a.", "order-3f2a"), ("no seat for 'ann'", "ann")])
 def test_an_id_need_not_be_a_number(tmp_path: Path, text: str, id: str) -> None:
     assert told(failed(tmp_path, text, BOOKINGS))[0] == f"What happened to {id}:"
@@ -175,7 +183,7 @@ def test_a_request_that_other_ids_got_is_missed_unless_the_recording_has_gaps(tm
     calls += [call(id + 0.1, "web bank", f"POST /credit?ticket={id}") for id in (5, 6)]
     assert "never sent" not in told(failed(tmp_path, "ticket 6", calls))[-1]
     run = failed(tmp_path, "ticket 7", calls)
-    assert told(run)[-1].endswith("never sent for ticket 7, but next for ticket 5: web → bank POST /credit?ticket=5")
+    assert told(run)[-1].endswith("never sent for ticket 7, unlike for ticket 5: web → bank POST /credit?ticket=5")
     exchanges.write(RunFolder(tmp_path), calls, ["9 messages exceed the limit."])
     assert "never sent" not in told(run)[-1]
 

@@ -13,7 +13,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from splitbrain.harness.running._timeline.story.calls import Call, nested_in
-from splitbrain.harness.running._timeline.story.clues import Clue, stem, values_in
+from splitbrain.harness.running._timeline.story.clues import Clue, stem
 
 _CONSTANT_SHARE, _CONSTANT_CALLS_MIN = 0.8, 5
 """A number that nearly all calls of a kind contain is a constant, as in `LIMIT 100`."""
@@ -38,7 +38,7 @@ def mentions(calls: Sequence[Call], clue: Clue) -> Mentions:
     found = _without_constants(found, calls)
     by_meaning: defaultdict[str, list[Call]] = defaultdict(list)
     for call in found:
-        for meaning in dict.fromkeys(_meanings(call, pattern)):
+        for meaning in dict.fromkeys(_meanings(call, pattern, call.text, call.reply)):
             by_meaning[meaning].append(call)
     best = clue.noun or max(by_meaning, key=lambda meaning: _fit(meaning, by_meaning[meaning], clue), default="")
     meant = set(by_meaning[best])
@@ -58,8 +58,8 @@ def _without_constants(found: Sequence[Call], calls: Sequence[Call]) -> list[Cal
     return [call for call in found if having[call.kind] < max(_CONSTANT_CALLS_MIN, _CONSTANT_SHARE * total[call.kind])]
 
 
-def _meanings(call: Call, pattern: re.Pattern[str]) -> Iterator[str]:
-    for text in (call.text, call.reply):
+def _meanings(call: Call, pattern: re.Pattern[str], *texts: str) -> Iterator[str]:
+    for text in texts:
         for occurrence in pattern.finditer(text):
             is_node = text.endswith((call.entry.node, call.entry.peer), 0, occurrence.end())
             if not is_node and (name := _field_after(text[: occurrence.start()])):
@@ -79,12 +79,11 @@ def _field_after(text: str) -> str:
     return field[1] if field else ""
 
 
-def _fit(meaning: str, calls: Sequence[Call], clue: Clue) -> tuple[bool, int, int]:
-    """Rates a meaning: first by whether the failure names it, then by what else its calls share with the failure."""
-    signs = (
-        2 * any(call.words & clue.words for call in calls),
-        2 * any(call.values & clue.values for call in calls),
-        any(call.is_disturbed for call in calls),
-        clue.id not in values_in(calls[0].text),  # the system has issued the ID in a reply
-    )
-    return meaning in clue.words, sum(signs), len({call.kind for call in calls})
+def _fit(meaning: str, calls: Sequence[Call], clue: Clue) -> tuple[int, ...]:
+    """Rates a meaning by its signs, the strongest first. A disturbance is weak: any common value has one by chance."""
+    is_named = meaning in clue.words
+    shares_word = any(call.words & clue.words for call in calls)
+    shares_value = any(call.values & clue.values for call in calls)
+    is_issued_in_reply = meaning not in _meanings(calls[0], clue.pattern, calls[0].text)
+    is_disturbed = any(call.is_disturbed for call in calls)
+    return is_named, shares_word + shares_value, is_issued_in_reply, is_disturbed, len({call.kind for call in calls})

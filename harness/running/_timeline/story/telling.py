@@ -113,7 +113,7 @@ class Stories:
         if not has_gaps and (missing := missing_request(traffic, found, clue)):
             call, other = missing
             example = f"{call.entry.node} → {call.entry.peer} {shortened(call.text, _TEXT_CHARS_MAX, other.id)}"
-            yield Step(end_ns, trouble=f"never sent for {clue.label}, but next for {other.label}: {example}")
+            yield Step(end_ns, trouble=f"never sent for {clue.label}, unlike for {other.label}: {example}")
 
 
 def first_story(run: RunFolder, history: History | None, claims: Sequence[ClaimVerdict]) -> list[str]:
