@@ -33,6 +33,7 @@ class Cart(BaseWorkload):
     """
 
     name: ClassVar[str] = "cart"
+    model: ClassVar[str] = "cart"
     asks_for: ClassVar[Mapping[str, str]] = {"add": "additions", "remove": "removals"}
     invariants: ClassVar[Mapping[str, str]] = {"cart": "no item is lost, doubled or brought back"}
     expectations: ClassVar[Sequence[str]] = (

@@ -39,7 +39,8 @@ def rule_of(workload: Workload) -> Rule:
 
 def shows_losses(workload: Workload) -> bool:
     """Returns whether a lost write would break the workload's rule, even if no client read it in time."""
-    if LOST_WRITES in OfWorkload(workload).detects or workload.model == "list-append":  # a list keeps every write
+    keeps_every_write = getattr(workload, "model", None) == "list-append"  # a plugin may lack a model
+    if keeps_every_write or LOST_WRITES in OfWorkload(workload).detects:
         return True
     return any(OfChecker(checker_factory(name)).judges_final_reads for name in rule_of(workload).checkers)
 

@@ -13,6 +13,7 @@ import pytest
 from splitbrain.harness.batch._comparing import cells, conditions, contenders, tradeoff
 from splitbrain.harness.batch._comparing.comparison import columns, judged_on_something
 from splitbrain.harness.batch._comparing.pooling import pooled
+from splitbrain.harness.batch._comparing.rules import needs_loss_workload
 from splitbrain.harness.cli._comparing import cap_table, csv_rows
 from splitbrain.harness.contracts._load.arrivals import SPARE_PROCESS, UNSERVED
 from splitbrain.harness.contracts.errors import PlanError, UsageError
@@ -21,6 +22,8 @@ from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.reports.compare import ComparisonRow, comparison
+from splitbrain.workloads.bank import Bank
+from splitbrain.workloads.cart import Cart
 from splitbrain.workloads.checkout import Checkout
 from tests.histories import FAIL, INFO, Script
 from tests.reports.markup import parse
@@ -282,3 +285,10 @@ def test_an_outage_is_shown_without_regions_and_partitions() -> None:
 def test_a_python_store_gets_no_more_clients_than_a_program_beside_it() -> None:
     plans = [conditions.for_measuring(Plan.build({"target": target})) for target in ("raft", "etcd")]
     assert [plan.concurrency for plan in conditions.with_spare_clients(list(map(resolve, plans)))] == [50, 50]
+
+
+def test_only_a_rule_that_hides_losses_needs_a_second_workload(monkeypatch: pytest.MonkeyPatch) -> None:
+    assert needs_loss_workload(Bank())
+    assert not needs_loss_workload(Cart())
+    monkeypatch.delattr(Cart, "model")
+    assert not needs_loss_workload(Cart())
