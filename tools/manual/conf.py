@@ -5,8 +5,10 @@ The pages are plain Markdown that must also read well in the repository. What on
 
 from __future__ import annotations
 
+import os
 import re
 import shutil
+import tarfile
 import tomllib
 from pathlib import Path
 
@@ -31,6 +33,8 @@ html_copy_source = False
 html_show_copyright = False
 html_use_index = False
 
+GENERATED = frozenset({"runs", "__pycache__", ".pytest_cache", ".venv", "node_modules", "target", "build"})
+
 INDEX_ROW = re.compile(r"^\| \[([^\]]+)\]\(([\w/-]+)\.md\)", re.MULTILINE)
 UPWARD_LINK = re.compile(r"\[([^\]]+)\]\((\.\./[^)#]+)[^)]*\)")
 
@@ -50,16 +54,30 @@ def add_navigation(_app: Sphinx, page: str, source: list[str]) -> None:
         source[0] += toctree(":glob:", "", "*")
 
 
-def include_linked_files(_app: Sphinx, page: str, source: list[str]) -> None:
-    """Turns a link to a file outside the manual into a download. A link to a directory keeps only its text."""
+def archive_of(directory: Path, app: Sphinx) -> Path:
+    """Packs a directory without what running its programs has left there."""
+
+    def source_only(member: tarfile.TarInfo) -> tarfile.TarInfo | None:
+        return None if Path(member.name).name in GENERATED else member
+
+    path = Path(app.doctreedir, "archives", f"{directory.relative_to(ROOT)}.tar.gz")
+    path.parent.mkdir(parents=True, exist_ok=True)
+    with tarfile.open(path, "w:gz") as archive:
+        archive.add(directory, directory.name, filter=source_only)
+    return path
+
+
+def include_linked_files(app: Sphinx, page: str, source: list[str]) -> None:
+    """Turns a link to a file or a directory outside the manual into a download."""
+    folder = (DOCS / page).parent
 
     def replacement(link: re.Match[str]) -> str:
         text, path = link.groups()
-        linked = ((DOCS / page).parent / path).resolve()
+        linked = (folder / path).resolve()
         if linked.is_relative_to(DOCS):
             return link[0]
         if linked.is_dir():
-            return text
+            path = os.path.relpath(archive_of(linked, app), folder)
         return f"[{text}](path:{path})"
 
     source[0] = UPWARD_LINK.sub(replacement, source[0])
