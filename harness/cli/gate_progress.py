@@ -26,10 +26,14 @@ class GateProgress(Ticker):
         settled = ", ".join(f"{count[verdict]} {verdict.value}" for verdict in reversed(Verdict) if count[verdict])
         runs = sum(standing.tally.runs for standing in standings)
         left = sum(max(0, standing.wants) for standing in standings)
-        running = ", ".join(dict.fromkeys(f"{plan.target.name} {plan.workload.name}" for plan in plans))
+        running = ", ".join(dict.fromkeys(map(_label, plans)))
         self._status = f"{settled or 'no claim decided yet'} · {runs} runs done, at least {left} left · {running}"
 
     def line(self) -> str:
         elapsed_s = time.monotonic() - self._began
         of = "" if self._budget_s == float("inf") else f" of {self._budget_s:g} s"
         return f"gate: {elapsed_s:.0f} s{of} · {self._status}"
+
+
+def _label(plan: Plan) -> str:
+    return f"{plan.target.name} {plan.workload.name} ({plan.time:g} s of load)"

@@ -187,7 +187,7 @@ def _exit_code() -> int:
     except (KeyboardInterrupt, click.Abort) as stop:
         if isinstance(stop.__cause__, EOFError):  # click treats EOFError as Ctrl-D, but there are no prompts
             return _defect()
-        output.echo("splitbrain: interrupted: the cluster was removed, the recorded history is kept", err=True)
+        output.echo("splitbrain: interrupted: the cluster was removed; any saved run is kept", err=True)
         return _INTERRUPTED
     except SystemExit as stop:
         if _COMPLETING in os.environ:
