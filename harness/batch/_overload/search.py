@@ -149,7 +149,7 @@ class Search:
     def _run(self, step: Step) -> Reading:
         reading = self._execute(step)
         if reading is None:
-            raise _Stopped("the search ended early")
+            raise _Stopped("a budget or a request to stop ended the search early")
         if reading.verdict is Verdict.ERROR:
             raise _Stopped("a run of the search ended in an error")
         return reading

@@ -75,7 +75,9 @@ def _loads(found: Mapping[str, Any]) -> Iterator[str]:
 
 def _coverage(found: Mapping[str, Any]) -> str:
     tried, total = (sum(account[name] for account in found["experiments"].values()) for name in ("tried", "total"))
-    parts = [f"{tried:,} of {total:,} experiments tried" if total else "no experiments were counted"]
+    parts = [f"{tried:,} of {total:,} experiments tried"]
+    if not total:
+        parts = ["only overload, at the loads above" if found["overload"] else "no experiments were counted"]
     if families := sorted({fault["family"] for fault in found["untried"] if fault.get("is_possible")}):
         more = f" and {len(families) - _FAMILIES_MAX} more" if families[_FAMILIES_MAX:] else ""
         parts.append(f"untried faults: {', '.join(families[:_FAMILIES_MAX])}{more}")
@@ -103,5 +105,7 @@ def _others(items: Sequence[object]) -> str:
 
 
 def _first_line(text: str) -> str:
-    line = text.partition("\n")[0][:_MESSAGE_CHARS_MAX]
+    line = text.partition("\n")[0]
+    if len(line) > _MESSAGE_CHARS_MAX:
+        line = line[:_MESSAGE_CHARS_MAX].rsplit(" ", 1)[0]
     return line if line == text else f"{line} …"

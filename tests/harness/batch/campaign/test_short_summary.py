@@ -51,3 +51,14 @@ def test_an_inconclusive_campaign_says_why(capsys: Capture) -> None:
     lines = printed(answer([ran(1, UNSURE, doubt="nothing was served")]), capsys)
     assert lines[0] == "not proven: raft, seed 1: nothing was served"
     assert "--keep all" in lines[-2]
+
+
+def test_a_campaign_of_overload_alone_refers_to_its_loads(capsys: Capture) -> None:
+    found = answer([ran(1, FAIL)]) | {"overload": [{"target": "web", "text": "serves 19/s"}]}
+    lines = printed(found, capsys)
+    assert lines.index("load: web: serves 19/s") < lines.index("coverage: only overload, at the loads above")
+
+
+def test_a_long_reason_is_cut_between_words(capsys: Capture) -> None:
+    lines = printed(answer([ran(1, UNSURE, doubt="unanswered " * 40)]), capsys)
+    assert lines[0].endswith(" unanswered …")
