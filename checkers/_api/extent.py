@@ -92,7 +92,8 @@ class Extent:
         lacking = [name for name in names if name in self.without_content]
         if not lacking or self.is_legacy:
             return ""
-        return f"the content of {listed(lacking)} was not compared (to learn it, delete `digest` in {self.file})"
+        advice = f"to learn it, delete `digest` in {self.file}; a corrected resource is not learned again"
+        return f"the content of {listed(lacking)} was not compared ({advice})"
 
     def omissions(self, anomaly: str, accepted: Collection[str]) -> str:
         """Names the resources in which a failed experiment hides an anomaly that is not accepted there."""
