@@ -15,7 +15,6 @@ from splitbrain.harness.cli._options.options import (
     quota_option,
     ray_option,
     runs_option,
-    value_size_option,
 )
 from splitbrain.harness.cli._options.repeated_options import CommaList
 from splitbrain.harness.cli.completion import names, names_with_commas
@@ -75,7 +74,7 @@ from splitbrain.harness.cli.completion import names, names_with_commas
     "time_text",
     metavar="DURATION",
     help="How long clients and faults are active in each run; a run that lacks coverage is extended.  "
-    "[default: set by the target, or 12s to 30s]",
+    "[default: as suits each plan]",
 )
 @click.option(
     "--interval",
@@ -95,7 +94,11 @@ from splitbrain.harness.cli.completion import names, names_with_commas
 @click.option("--jobs", type=click.IntRange(1), help="Number of parallel runs.  [default: number of cores]")
 @ray_option
 @quota_option
-@value_size_option
+@click.option(
+    "--value-size",
+    metavar="SIZE",
+    help="Pad the written values of every run to this size, such as 64KB.  [default: as suits each plan]",
+)
 @click.option(
     "--keep", type=click.Choice(["failures", "all"]), default="failures", show_default=True, help="Which runs to save."
 )

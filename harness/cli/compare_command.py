@@ -25,7 +25,8 @@ from splitbrain.harness.cli.completion import names
 @click.option(
     "--no-extra-runs",
     is_flag=True,
-    help='Do not add runs that cut off the leader. A label that needs them then says "not tested".',
+    help="Do not add runs that cut off the leader or overload the system. "
+    'A label that needs them then says "not tested".',
 )
 @batch_options(scope="Every target still runs the first seed, and each seed that has begun.")
 @click.option(

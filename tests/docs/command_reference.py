@@ -89,7 +89,7 @@ def _row(option: click.Option) -> str:
         default = stated[1]
         meaning = meaning[: stated.start()]
     elif option.show_default:
-        default = str(option.default)
+        default = ", ".join(option.default) if option.multiple else str(option.default)
     elif option.required:
         default = "required"
     if isinstance(option.type, click.Choice):
