@@ -30,7 +30,7 @@ class Distances:
         self._delays_ms[node.name] = delays_ms
 
     def confirm(self, node: ServiceNode, *, share: float, spare_s: float) -> None:
-        """Raises `ClusterError` if a probe from `node` returns within `share` of the delay of its way out.
+        """Raises `ClusterError` if a test packet from `node` returns within `share` of the delay of its way out.
 
         The way back does not count, because the peer may have another agent that has not started its daemon yet.
         """
@@ -38,7 +38,7 @@ class Distances:
         wait_s = self.longest_round_trip_ms(node.name) / 1000 + spare_s
         for address, took_ms in echo.round_trips(node, list(delays_ms), wait_s).items():
             if took_ms < share * delays_ms[address]:
-                raise ClusterError(f"a probe from {node.name} to {address} took only {took_ms:g} ms")
+                raise ClusterError(f"a test packet from {node.name} to {address} took only {took_ms:g} ms")
 
     def round_trip_ms(self, node: str, address: str) -> float:
         """Returns the round trip from a node to an address, without faults. It is 0 within a region."""

@@ -264,7 +264,7 @@ class HostNetwork:
         least_ms = PROOF * max(0.0, active.delay_ms - active.jitter_ms)
         added_ms = {address: ms - self._distances.round_trip_ms(node, address) for address, ms in after.items()}
         if fast := [name for name, ms in self._by_name(added_ms).items() if ms < least_ms]:
-            return Evidence(Status.INDETERMINATE, measured, f"a probe to {', '.join(fast)} was not delayed")
+            return Evidence(Status.INDETERMINATE, measured, f"a test packet to {', '.join(fast)} was not delayed")
         return Evidence(Status.APPLIED, measured)
 
     def _unshaped(
