@@ -27,6 +27,7 @@ from splitbrain.harness.batch.campaign._search.search_space import Bounds, Searc
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.planning._reading import earlier_plans
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning._resolving.factories import make
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
@@ -133,7 +134,8 @@ def restored(choice: Mapping[str, Any], stated: Stated) -> Plan | None:
     if choice.get("claim") != stated.digest:
         return None
     try:
-        plan = runnable(stated.imposed_on(Plan.model_validate(choice.get("plan"))), stated)
+        chosen = earlier_plans.as_stored(Plan.model_validate(choice.get("plan")))
+        plan = runnable(stated.imposed_on(chosen), stated)
         resolve(plan.model_copy(update={"expect": [stated.expect.to_json()]}))
     except (UsageError, ValueError):
         return None

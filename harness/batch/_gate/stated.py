@@ -11,6 +11,7 @@ from splitbrain.harness.batch.campaign._search.plans import ROOM
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.running.planning._script.entries import Entry
+from splitbrain.harness.running.planning._script.layout import plan_text
 from splitbrain.harness.running.planning._targets import target_files
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
@@ -64,9 +65,13 @@ class Stated:
 
     @property
     def digest(self) -> str:
-        """A hash of the statements. It omits the seed and the target, so that it stays the same for a new build."""
+        """A hash of the statements. It omits the seed and the target, so that it stays the same for a new build.
+
+        It also omits `patience`, which the hashes in the records of earlier releases lack.
+        """
         plan = self.plan.model_copy(update={"seed": 0, "target": PluginSpec(name=self.plan.target.name)})
-        return hashlib.sha256(f"{sorted(self.fields)} {plan.to_yaml()}".encode()).hexdigest()[:16]
+        text = plan_text(plan.model_dump(exclude={"patience"}))
+        return hashlib.sha256(f"{sorted(self.fields - {'patience'})} {text}".encode()).hexdigest()[:16]
 
     def admits(self, fault: PluginSpec) -> bool:
         """Returns whether a fault of the search chooses only what the claim leaves open."""

@@ -53,6 +53,8 @@ def _words(plan: Plan) -> Iterator[str]:
     for name in _DURATIONS:
         if name == "time" or getattr(plan, name) != Plan.model_fields[name].default:
             yield from (f"--{name}", format_duration(getattr(plan, name)))
+    if plan.patience == 0:
+        yield from ("--recovery", "0s")
     if plan.value_size:
         yield from ("--value-size", format_size(plan.value_size))
     for name, value in plan.quotas.unusual().items():
@@ -78,6 +80,7 @@ def _fits_in_flags(plan: Plan) -> bool:
     intervals = {json.dumps(part.options.get("interval")) for part in plan.nemeses}
     without_flag = [only(plan.target, "bug"), only(plan.cluster), only(plan.workload, "rate", "keys")]
     without_flag += [only(part, "interval") for part in plan.nemeses]
-    others = (name for name in Plan.model_fields if name not in _WITH_FLAGS)
+    implied = {"patience"} if plan.patience == plan.recovery == 0 else set()
+    others = (name for name in Plan.model_fields if name not in _WITH_FLAGS | implied)
     is_usual = all(getattr(plan, name) == Plan.model_fields[name].default for name in others)
     return is_usual and not any(without_flag) and len(intervals) <= 1

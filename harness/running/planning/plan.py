@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 import secrets
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Annotated, Any
 
@@ -32,7 +33,7 @@ from splitbrain.harness.contracts._validation import Strict
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.quotas import Quotas
-from splitbrain.harness.contracts.units import format_size, size_bytes
+from splitbrain.harness.contracts.units import duration_s, format_size, size_bytes
 from splitbrain.harness.downloads.package import Package
 from splitbrain.harness.running.planning._loads.capacity import Capacity, Origin
 from splitbrain.harness.running.planning._reading import documents, earlier_plans, overriding
@@ -126,8 +127,10 @@ class Plan(Strict):
     - `quotas`: what the nodes may use of the host.
     - `stop_on_violation`: ends the load when a claim that can be checked during the run is violated. Faults are still
       healed, and the final reads still run.
-    - `recovery`: the time after the last heal within which the system must recover. The final reads wait until it has
-      settled or that time has passed, and the claim `works-again` is checked. 0 disables both.
+    - `recovery`: the time after the last heal within which the system must recover. The claim `works-again` is checked,
+      and it is the default of `patience`. A plan that sets it to 0 has neither.
+    - `patience`: the time after the last heal for which the final reads are repeated while the system has not settled.
+      Unlike `recovery`, it claims nothing about the service. By default, it is 90 s, or more for a slow target.
     - `keep_quorum`: skips any fault that would leave no quorum, taking the active faults into account. A quorum exists
       while more than half of the nodes are up and can reach a majority.
     - `watchdog`: restarts services that crash on their own.
@@ -164,6 +167,7 @@ class Plan(Strict):
     timeout: Duration = Field(2.0, gt=0)
     settle: Duration = 5.0
     recovery: Duration = 0.0
+    patience: Duration | None = None
     seed: int = Field(ge=0, lt=1 << 63)
     load_seed: int | None = Field(None, ge=0, lt=1 << 63)
     branch: Branch | None = None
@@ -208,6 +212,11 @@ class Plan(Strict):
             return fields
         nodes = len(_machines(fields.get("cluster"))) or _regions.node_count(fields.get("regions"))
         return {"nodes": nodes, **fields} if nodes else fields
+
+    @model_validator(mode="before")
+    @classmethod
+    def _default_patience(cls, fields: Any) -> Any:
+        return _with_implied_patience(fields) if isinstance(fields, Mapping) else fields
 
     @field_validator("nemeses")
     @classmethod
@@ -272,7 +281,7 @@ class Plan(Strict):
             raise document.error("a plan is a mapping of fields, such as target: raft")
         recorded = target_paths.recorded_inputs(document) if document else None
         document = document and target_paths.relocated(document)
-        fields = overriding.fields_of(document, overrides)
+        fields = overriding.fields_of(document, _with_implied_patience(overrides))
         if document and earlier_plans.is_complete(document.value):
             fields = earlier_plans.DEFAULTS | fields
         if recorded and recorded.secrets:
@@ -295,6 +304,14 @@ class Plan(Strict):
     def to_yaml(self) -> str:
         """Returns the complete plan as YAML, without the pins of its secrets. `build` parses the YAML."""
         return layout.plan_text(self.model_dump())
+
+
+def _with_implied_patience(fields: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Turns off the wait for the final reads if the fields set `recovery` to 0."""
+    with suppress(UsageError):  # the field reports its own error
+        if "recovery" in fields and not duration_s(fields["recovery"]):
+            return {"patience": 0, **fields}
+    return fields
 
 
 def _check_overridden_script(plan: Plan) -> None:

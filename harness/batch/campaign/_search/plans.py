@@ -10,7 +10,6 @@ from typing import Any
 from splitbrain.harness.batch.campaign._costs.sizing import Allowance, fitted
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._search import clients
-from splitbrain.harness.batch.campaign._search.deadline import default_recovery_s
 from splitbrain.harness.batch.campaign._search.drafting import Draft
 from splitbrain.harness.batch.campaign._search.schedule import (
     PACES,
@@ -24,6 +23,7 @@ from splitbrain.harness.contracts._load.traits import traits_of
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.target import Trial
 from splitbrain.harness.contracts.units import duration_s
+from splitbrain.harness.running.execution._settling.patience import default_patience_s
 from splitbrain.harness.running.planning import swarm
 from splitbrain.harness.running.planning._script.entries import Entry
 from splitbrain.harness.running.planning._script.trimming import within_load
@@ -151,7 +151,7 @@ def _fast_enough_to_start(conditions: dict[str, Any], space: SearchSpace, profil
     ends = [name for name in ("latency_ms_min", "latency_ms_max") if name in conditions]
     calls_s = profile.start_calls * sum(conditions[name] for name in ends) / 1000
     spare_s = max(space.system_with(1).ready_timeout_s - (profile.start_s or 0), 1)
-    allowed_s = min(spare_s, default_recovery_s(space.recovery_s)) / 2  # slow syncs and stalls get the other half
+    allowed_s = min(spare_s, default_patience_s(space.recovery_s)) / 2  # slow syncs and stalls get the other half
     if calls_s <= allowed_s:
         return conditions
     return conditions | {name: round(conditions[name] * allowed_s / calls_s, 3) for name in ends}
@@ -252,6 +252,7 @@ def _waits(space: SearchSpace, profile: Profile, draft: Draft, schedule: _Genera
     is_scripted = isinstance(schedule, ScriptedSchedule)
     return {
         "recovery": _recovery_bound_s(space, schedule),
+        "patience": None,
         "time": time_s,
         "extend": ROOM * recovery_s if is_scripted else EXTENSION * min(time_s, TIME_S),
         "await_recovery": 0 if space.bounds.interval_s or is_scripted else min(ROOM * recovery_s, time_s / 2),
@@ -262,7 +263,7 @@ def _waits(space: SearchSpace, profile: Profile, draft: Draft, schedule: _Genera
 def _recovery_bound_s(space: SearchSpace, schedule: _Generated) -> float:
     """Returns the plan's `recovery` if the schedule waits after its faults, or else 0, which leaves the usual one."""
     wait_s = schedule.conditions.quiet_s + (schedule.afterwards_s if isinstance(schedule, ScriptedSchedule) else 0)
-    return wait_s + default_recovery_s(space.recovery_s) if wait_s else 0
+    return wait_s + default_patience_s(space.recovery_s) if wait_s else 0
 
 
 def _timeout_s(
