@@ -102,13 +102,15 @@ pub fn invocations_by_key<'a>(events: &'a impl Events) -> Vec<(Option<&'a str>, 
 }
 
 /// Returns the row at which the harness marked the start of a phase, if any.
+///
+/// The final reads are repeated until a system has settled, so the last mark counts.
 pub fn phase_mark(events: &impl Events, phase: &str) -> Option<usize> {
     let is_mark = |&row: &usize| {
         events.process(row) < 0
             && events.f(row) == "phase"
             && events.value(row).is_some_and(|v| v.trim_matches('"') == phase)
     };
-    (0..events.len()).find(is_mark)
+    (0..events.len()).rfind(is_mark)
 }
 
 /// Formats the time of a row in milliseconds. Uses the event number instead if the history has no timestamps.
