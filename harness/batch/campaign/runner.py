@@ -259,6 +259,7 @@ class Runner:
             return False
         recovery_s = self._recovery_s(plan) if settings.recovery_s is None else _after_quiet(plan, settings.recovery_s)
         fields = {"value_size": settings.value_size or plan.value_size, "recovery": recovery_s}
+        fields["patience"] = None if recovery_s else 0.0
         plan = plan.with_quotas(settings.quotas).model_copy(update=fields)
         observer = partial(EffectsObserver, observe)
         arguments = plan, started.expects, settings.runs_root, settings.keeping, observer, study, None
