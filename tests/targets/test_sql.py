@@ -241,7 +241,7 @@ def test_what_it_cannot_do_is_refused() -> None:
     made = postgresql()
     with pytest.raises(UnknownName, match="no client for workload 'lock'"):
         made.client("lock", None, "n1")  # type: ignore[arg-type]
-    with pytest.raises(UsageError, match="--nodes 1"):
+    with pytest.raises(UsageError, match="set `nodes` to 1"):
         resolve(Plan.build({"target": "mariadb", "workload": "append", "nodes": 2}))
 
 

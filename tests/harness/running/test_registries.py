@@ -106,7 +106,7 @@ def test_a_version_names_a_package(target: Any) -> None:
         ({"target": "etcd@latest"}, "a release number"),
         ({"target": {"name": "etcd", "version": 3.10}}, "in quotes"),
         ({"target": "raft@1"}, "version"),
-        ({"target": "etcd@3.5.1", "cluster": "docker"}, "use --cluster sim or process"),
+        ({"target": "etcd@3.5.1", "cluster": "docker"}, "use the cluster `sim` or `process`"),
         ({"target": "etcd", "packages": [{"pypi": "--index-url", "version": "1"}]}, "pypi"),
         (
             {"target": "etcd", "packages": [{"conda": "etcd", "version": "1", "sha256": "0" * 64}]},

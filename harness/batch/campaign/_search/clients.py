@@ -45,9 +45,10 @@ def plan_fields(
         options = {**options, **random.choice(revealing)}
     if load.writes_only and not any(map(measures_time, draft.checked)):
         options = {**options, **_without_reads(space, draft.workload)}
+    clients = random.choice(CROWDS if is_crowded else load.clients or CLIENTS)
     return {
         "workload": PluginSpec(name=draft.workload, options={**options, "rate": rate}),
-        "concurrency": random.choice(CROWDS if is_crowded else load.clients or CLIENTS),
+        "concurrency": max(clients, len(space.system_with(draft.nodes).serving)),
     }
 
 

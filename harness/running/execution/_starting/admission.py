@@ -17,8 +17,8 @@ from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning.plan import Plan
 
 _ONLY_SIMULATED = {
-    EXCHANGES: "only the simulator sees single requests: use --cluster sim",
-    CLOCK_RATE: "only the simulator can change the rate of monotonic clocks: use --cluster sim",
+    EXCHANGES: "only the simulator sees single requests: use the cluster `sim`",
+    CLOCK_RATE: "only the simulator can change the rate of monotonic clocks: use the cluster `sim`",
 }
 
 

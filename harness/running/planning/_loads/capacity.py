@@ -96,5 +96,5 @@ def check_cluster(system: System, cluster: type, cluster_name: str, origin: Orig
     """Raises `PlanError` if a node has a capacity that the cluster cannot provide."""
     if of_nodes(system) and not issubclass(cluster, ProvidesCapacity):
         raise origin.error(
-            f"cluster {cluster_name} cannot provide a capacity: use --cluster sim, or set `capacity: {{}}` in the plan"
+            f"cluster {cluster_name} cannot provide a capacity: use `sim`, or set `capacity: {{}}` in the plan"
         )

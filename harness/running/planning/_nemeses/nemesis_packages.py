@@ -82,7 +82,7 @@ def _possible(part: PluginSpec, plan: Plan, target: Target, cluster: type[Cluste
     if not found:
         raise UsageError(
             f"`nemeses: all` selects nothing: none of the faults that {plan.cluster.name} supports is covered by "
-            f"a claim of {target.name}; see `splitbrain doctor`, or specify an expectation with --expect"
+            f"a claim of {target.name}; see `splitbrain doctor`, or set `expect`"
         )
     return found
 

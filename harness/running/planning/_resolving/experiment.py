@@ -265,18 +265,25 @@ def _layout(plan: Plan, system: System, cluster: type[Cluster]) -> Layout:
     layout = regions.layout_of(plan.regions, system, needs_round_trips=not is_real)
     if layout.delays_ms() and not is_real and not issubclass(cluster, DelaysLinks):
         with about("cluster", "regions"):
-            raise Unsupported(f"cluster {plan.cluster.name} cannot delay the links between regions: use --cluster sim")
+            raise Unsupported(
+                f"cluster {plan.cluster.name} cannot delay the links between regions: use the cluster `sim`"
+            )
     return layout
 
 
 def _with_workload(plan: Plan, layout: Layout, system: System, cluster: type[Cluster]) -> tuple[Plan, Workload]:
-    """Creates the workload. Fixed arrivals get the clients that they need, unless the plan sets their number."""
+    """Creates the workload. Unless the plan sets the number of clients, every node and fixed arrivals get enough."""
     workload: Workload = make("workloads", plan.workload, concurrency=plan.concurrency)
     rate = fixed_load.fixed_rate(plan, workload)
-    if rate is None or "concurrency" in plan.model_fields_set:
+    if "concurrency" in plan.model_fields_set or not traits_of(workload).has_clients:
         return plan, workload
-    are_free = plan.cluster.name == "sim" and not issubclass(cluster, SupervisedCluster)
-    concurrency = fixed_load.clients_needed(plan, rate, layout, len(system.serving), are_free=are_free)
+    if rate is not None:
+        are_free = plan.cluster.name == "sim" and not issubclass(cluster, SupervisedCluster)
+        concurrency = fixed_load.clients_needed(plan, rate, layout, len(system.serving), are_free=are_free)
+    elif len(system.serving) > plan.concurrency:
+        concurrency = len(system.serving)
+    else:
+        return plan, workload
     workload = make("workloads", plan.workload, concurrency=concurrency)
     return plan.model_copy(update={"concurrency": concurrency}), workload
 
@@ -285,7 +292,9 @@ def _check_cluster(plan: Plan, target: Target, needed: int | None) -> None:
     if needed and plan.nodes != needed:
         with about("nodes"):
             nodes = "one node" if needed == 1 else f"{needed} nodes"
-            fix = "its file sets the number of nodes, so leave out --nodes" if plan.names else f"add --nodes {needed}"
+            fix = (
+                "its file sets the number of nodes, so leave out `nodes`" if plan.names else f"set `nodes` to {needed}"
+            )
             if scenario_of(plan.target):
                 fix = "leave out the number of nodes, which the target or the test's marker sets"
             raise UsageError(f"{plan.target.name} runs on {nodes}, not on {plan.nodes}: {fix}")
@@ -293,7 +302,7 @@ def _check_cluster(plan: Plan, target: Target, needed: int | None) -> None:
         with about("cluster", "target"):
             raise Unsupported(
                 f"{plan.target.name} is a local download, which {plan.cluster.name} nodes cannot access: "
-                "use --cluster sim or process"
+                "use the cluster `sim` or `process`"
             )
 
 
