@@ -15,6 +15,8 @@ count as such requests. With `within`, the same holds once such a request was se
 A node that is down at the end of the run violates the claim, whether or not it has clients: it could not restart after
 a fault, or it exited after a fault and was not started again. A fault that was never healed prevents a pass.
 
+A system that serves nothing through several heals has an outage, even if each fault began before the limit expired.
+
 With `share`, one answer is not enough: see `checkers._liveness.served_share`.
 """
 
@@ -42,6 +44,7 @@ from splitbrain.harness.contracts.option_signatures import DURATION, OPERATION, 
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._failures.crashes import crashes
+from splitbrain.harness.judging._pass_rule import collapses
 from splitbrain.harness.judging.answers import NO_NODE, Answers, client_answers
 
 if TYPE_CHECKING:
@@ -89,7 +92,18 @@ class Recovery:
         """
         faults = [span for span in spans(history) if span.status is not Status.SKIPPED]
         answered = self._first_answers(history, faults)
-        return answered if self.share is None else self._with_share(history, faults, answered, self.share)
+        result = answered if self.share is None else self._with_share(history, faults, answered, self.share)
+        collapse = self._collapse(history, faults)
+        return result if collapse is None else _with_collapse(result, collapse)
+
+    def _collapse(self, history: History, faults: Sequence[FaultSpan]) -> collapses.Collapse | None:
+        """Returns the first collapse that outlasted the load or the time limit."""
+        answers = client_answers(history).of(self.of) if self.of else client_answers(history)
+        for collapse in collapses.until(load_end_ns(history), answers, faults):
+            is_overdue = self.within_s is not None and collapse.end_ns - collapse.healed_ns > self.within_s * 1e9
+            if collapse.is_last or is_overdue:
+                return collapse
+        return None
 
     def _with_share(self, history: History, faults: Sequence[FaultSpan], answered: Result, share: float) -> Result:
         """Judges the share, and combines that result with `answered`, the result for the first answers."""
@@ -155,6 +169,16 @@ class Recovery:
         limit = "" if self.within_s is None else f"; required: within {self.within_s:g} s"
         message = f"after {', '.join(heal.stretch.faults)} was healed, node {heal.node} {answered}{limit}"
         return Anomaly(NO_RECOVERY, message, heal.ops, details=heal.to_json())
+
+
+def _with_collapse(result: Result, collapse: collapses.Collapse) -> Result:
+    """Adds a collapse to a violation. Any other result becomes an outage."""
+    if result.verdict is not Verdict.FAIL:
+        why = f"{collapse}. Repair the system, or raise the faults' `interval` if it only needs longer"
+        return Result(Verdict.INCONCLUSIVE, "recovers", (), result.stats, why, is_outage=True)
+    first, *others = result.anomalies
+    first = replace(first, message=f"{first.message}; {collapse}")
+    return replace(result, anomalies=[first, *others], why=first.message)
 
 
 def _decisive(answered: Result, served: Result, answers: Answers) -> Result:

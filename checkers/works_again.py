@@ -118,7 +118,7 @@ class WorksAgain:
         if anomalies or doubts:
             return Result(Verdict.INCONCLUSIVE, WORKS_AGAIN, (), stats, [*unproven, *doubts][0])
         if never := sorted(set(answers.fs) - set(kinds)):
-            why = f"{' and '.join(never)} never worked: raise --time, or check that the client matches the system"
+            why = f"{' and '.join(never)} never worked: raise `time`, or check that the client matches the system"
             return Result(Verdict.INCONCLUSIVE, WORKS_AGAIN, (), stats, why)
         return Result(Verdict.PASS, WORKS_AGAIN, (), stats, f"{', '.join(kinds)} worked again after the faults")
 
@@ -126,11 +126,11 @@ class WorksAgain:
         """Describes the kinds of operation that were not seen to work within the bound."""
         for f in kinds:
             if f not in works_after_s:
-                yield f"{f} was not seen to work after the last heal: raise --time or --rate"
+                yield f"{f} was not seen to work after the last heal: raise `time` or the workload's `rate`"
             elif works_after_s[f] > self._within_s:
                 yield (
                     f"{f} was first seen to work {works_after_s[f]:.1f} s after the last heal, not within "
-                    f"{self._within_s:g} s: raise the bound, or lower --settle so that it is tried sooner"
+                    f"{self._within_s:g} s: raise the bound, or lower `settle` so that it is tried sooner"
                 )
 
     def _outages(self, attempts: Sequence[_Attempt], kinds: Collection[str]) -> Iterator[Anomaly]:

@@ -46,13 +46,13 @@ def gaps(history: History, usage: Usage, functions: Sequence[str]) -> Iterator[s
 def unexercised(anomaly: str, lives: Sequence[Life], lists: Sequence[Request]) -> str:
     """Returns why a run has not put one resource to the test for an anomaly, if it has not."""
     if anomaly == anomalies.LOST_UPDATE and not concurrent_updates(lives):
-        return "no two updates of an item overlapped: raise --time or --concurrency"
+        return "no two updates of an item overlapped: raise `time` or `concurrency`"
     if anomaly == anomalies.PARTIAL_WRITE and not any(life.interrupted and _is_examined(life, lists) for life in lives):
-        return "no interrupted create or delete could be examined: raise --time, or add faults"
+        return "no interrupted create or delete could be examined: raise `time`, or add faults"
     if anomaly == anomalies.WRONG_LIST and (omitted := sum(_is_cut_off(life, lists) for life in lives)):
         return (
             f"the list omits {count(omitted, 'item')}, but may have reached a limit: "
-            "add its `paging` to the learned file, or lower --time"
+            "add its `paging` to the learned file, or lower `time`"
         )
     return ""
 

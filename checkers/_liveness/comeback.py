@@ -82,16 +82,16 @@ def _outage(baseline: Baseline, due: Interval, turn_ns: int) -> Interval | None:
 def _doubt(baseline: Baseline, held: Interval, due: Interval) -> str:
     windows = _windows(baseline, held)
     if not windows:
-        return f"the service was not seen to hold for {window_ns(baseline) / SECOND_NS:.0f} s: raise --time"
+        return f"the service was not seen to hold for {window_ns(baseline) / SECOND_NS:.0f} s: raise `time`"
     if idle := next((part for part in (held, *windows) if not baseline.has_load(part)), None):
         return f"the clients offered less than their usual load {idle}: set `arrivals: fixed`"
     if baseline.may_be_held_back(held):
         return f"slow answers may have lowered the load {held}: set `arrivals: fixed`, or begin the faults later"
     for part in (held, due) if baseline.demand(due) >= REQUESTS_MIN else (held,):
         if baseline.deficit(part) > 0:
-            return f"the system served {100 * baseline.level(part):.0f} % {part}, which may be chance: raise --time"
+            return f"the system served {100 * baseline.level(part):.0f} % {part}, which may be chance: raise `time`"
     if growth := baseline.service.growth(held) or baseline.service.growth(held.parts(2)[1]):
-        return f"{growth}, so a backlog is growing: raise --time"
+        return f"{growth}, so a backlog is growing: raise `time`"
     return ""
 
 

@@ -85,10 +85,10 @@ class ServedShare:
         if (offered := service.offered(before)) < calm.REQUESTS_MIN:
             raise Untested(
                 f"only {offered} requests were completed before the first fault, and {calm.REQUESTS_MIN} are needed "
-                "for a comparison: begin the faults later, or raise --rate"
+                "for a comparison: begin the faults later, or raise the workload's `rate`"
             )
         if sign := calm.overload(self._history, service, before, tolerated=_TOLERATED):
-            raise Overloaded(f"the system was overloaded before any fault ({sign}): lower --rate")
+            raise Overloaded(f"the system was overloaded before any fault ({sign}): lower the workload's `rate`")
         return calm.warmed_up(service, before)
 
     def _comeback(self, stretch: Stretch) -> Comeback:
@@ -124,9 +124,8 @@ class ServedShare:
         deadline_ns = max(after.parts(3)[-1].start_ns, after.start_ns + window_ns(self._baseline))
         heal = comeback(self._baseline, stretch.faults, after, deadline_ns)
         if heal.outage and (not stretch.last or self._is_ending(heal, heal.outage)):
-            return heal.suspected(
-                f"the system was still recovering: raise {'--time' if stretch.last else '--interval'}"
-            )
+            setting = "`time`" if stretch.last else "the faults' `interval`"
+            return heal.suspected(f"the system was still recovering: raise {setting}")
         return heal
 
     def _is_ending(self, heal: Comeback, outage: Interval) -> bool:

@@ -88,7 +88,7 @@ DOUBTS: dict[str, tuple[dict[str, Any], str]] = {
     "a backlog before": ({"latency": lambda at: at / 20}, "overloaded before"),
     "a backlog afterwards": ({"latency": lambda at: max(at - 10, 0.1) / 30}, "a backlog is growing"),
     "a short load": ({"end": 14}, "leave more time"),
-    "a load that ends before the deadline": ({"chance": down((10, 50)), "end": 20}, "raise --time"),
+    "a load that ends before the deadline": ({"chance": down((10, 50)), "end": 20}, "raise `time`"),
     "a load that falls": ({"rate": lambda at: 20 if at < 12 else 2}, "less than their usual load"),
     "a load that falls while no client waits": (
         {"rate": lambda at: 20 if at < 12 else 5, "latency": lambda at: 0.001 if at < 12 else 0.005},
@@ -101,10 +101,13 @@ DOUBTS: dict[str, tuple[dict[str, Any], str]] = {
     "a few too few after the deadline": ({"chance": down((25, 25.6)), "end": 27}, "may be chance"),
     "an outage that only the next fault ends": (
         {"chance": down((10, 40), level=0.1), "pauses": (10, 40), "end": 60, "within": None},
-        "raise --interval",
+        "raise the faults' `interval`",
     ),
     "silence under too much load": ({"chance": down((8, 50))}, "overloaded before"),
-    "an outage between later faults": ({"chance": down((30, 50)), "pauses": (10, 30, 36, 42, 48)}, "raise --time"),
+    "a trickle between later faults": (
+        {"chance": down((30, 50), level=0.2), "pauses": (10, 30, 36, 42, 48)},
+        "raise `time`",
+    ),
 }
 
 
@@ -120,6 +123,23 @@ def test_missing_evidence(case: str) -> None:
     result = judged(**load)
     assert result.verdict is Verdict.INCONCLUSIVE
     assert why in result.why
+
+
+@pytest.mark.parametrize("share", [None, 0.9])
+@pytest.mark.parametrize("within", [None, 30])
+@pytest.mark.parametrize("interval", [2.5, 4, 10])
+def test_silence_through_several_heals_is_an_outage(interval: float, within: int | None, share: float | None) -> None:
+    pauses = [10 + interval * number for number in range(int(38 / interval) + 1)]
+    history = scripted(down((10, 50)), pauses=pauses).steady(55, 56, ["n1"]).history()
+    result = Recovery(within=within, share=share).check(history, budget=Budget())
+    assert result.is_outage or result.verdict is Verdict.FAIL
+    assert "nothing was served from 10.0 s to 50.0 s, through " in result.why
+
+
+@pytest.mark.parametrize(("back_at", "is_outage"), [(25, False), (45, True)])
+def test_silence_that_ends_is_an_outage_only_if_it_outlasts_the_limit(back_at: int, is_outage: bool) -> None:
+    result = judged(down((10, back_at)), within=30, pauses=range(10, 50, 5), end=90)
+    assert (result.is_outage, result.verdict is Verdict.PASS) == (is_outage, not is_outage)
 
 
 @pytest.mark.parametrize("seed", range(10))

@@ -3,11 +3,16 @@
 from __future__ import annotations
 
 import asyncio
+from collections import Counter
+from collections.abc import Sequence
+from math import inf
 from typing import Any
 
+from splitbrain.harness.contracts.target import NodeService
 from splitbrain.harness.node import Body, Node, RpcError
 from splitbrain.harness.node.host import Host
 from splitbrain.targets.bundled.servers.values import Step, is_read_only, transact
+from splitbrain.targets.toy import EVERYTHING, Toy
 
 EFFECTS = ("refuses", "declines", "hangs", "diverges")
 EXTENTS = ("everything", "node", "key", "writes", "node-writes", "node-key", "key-writes", "busy-reads")
@@ -16,6 +21,8 @@ ROLES = ("equal", "read-replicas", "leader-only", "moved-leader", "moved-shards"
 
 MOVE_S = 2.0
 """The time at which leaders move and a key sells out. It lies within the fault of a run that has one."""
+
+TOO_MANY, READ_ONLY = "too many requests", "read-only for maintenance"
 
 _HEALTHY_REQUESTS = 20
 _FORWARDING_S = 0.1
@@ -28,6 +35,9 @@ class Store(Node):
 
     A defect has its `effect` on the requests within its `extent`, from its `beginning`, for `lasts_s`. Apart from that,
     nodes refuse the requests that their `roles` leave to others, with the error `role_code`.
+
+    Each node admits `quota` requests in each `window_s`. It refuses updates between the two ages of `read_only_s`.
+    The `terse` nodes omit the current value if they refuse an operation because of its condition.
     """
 
     def __init__(
@@ -39,11 +49,19 @@ class Store(Node):
         lasts_s: float = 1e6,
         roles: str = "equal",
         role_code: int = 11,
+        quota: float = inf,
+        window_s: float = 60,
+        read_only_s: Sequence[float] = (0, 0),
+        terse: Sequence[str] = (),
     ) -> None:
         super().__init__(host)
         self._effect, self._extent, self._beginning = effect, extent, beginning
         self._lasts_s, self._roles = lasts_s, roles
         self._role_code = role_code
+        self._quota, self._window_s = quota, window_s
+        self._read_only_s = read_only_s
+        self._is_terse = self.name in terse
+        self._requests_by_window = Counter[float]()
         self._values: dict[Any, Any] = {}
         self._own_values: dict[Any, Any] = {}
         self._requests = 0
@@ -64,9 +82,18 @@ class Store(Node):
             return _apply(self._values, body)
         steps = _steps(body)
         self._refuse_by_role(steps)
+        self._admit(steps)
         self._count(steps)
         if self._is_defective() and self._is_within(steps):
             return await self._misbehave(body)
+        try:
+            return await self._perform(body, steps)
+        except RpcError as refusal:
+            if self._is_terse and refusal.code == 22:
+                raise RpcError(22, "conflict") from None
+            raise
+
+    async def _perform(self, body: Body, steps: list[Step]) -> Body:
         if self.name == self.nodes[0]:
             return _apply(self._values, body)
         try:
@@ -82,6 +109,15 @@ class Store(Node):
 
     def _age_s(self) -> float:
         return (self.clock.monotonic() - self._started_ns) / 1e9
+
+    def _admit(self, steps: list[Step]) -> None:
+        window = self._age_s() // self._window_s
+        self._requests_by_window[window] += 1
+        if self._requests_by_window[window] > self._quota:
+            raise RpcError(11, TOO_MANY)
+        begins_s, ends_s = self._read_only_s
+        if begins_s <= self._age_s() < ends_s and not is_read_only(steps):
+            raise RpcError(11, READ_ONLY)
 
     def _count(self, steps: list[Step]) -> None:
         self._requests += 1
@@ -100,6 +136,7 @@ class Store(Node):
             "key": _has_the_key(steps),
             "writes": not is_read_only(steps),
             "reads": is_read_only(steps),
+            "cas": steps[0][0] == "is",
             "busy": self._age_s() < self._written_s + _BUSY_S,
         }
         return all(conditions[word] for word in self._extent.split("-"))
@@ -128,6 +165,11 @@ class Store(Node):
         }
         if owners.get(self._roles, self.name) != self.name:
             raise RpcError(self._role_code, "ask another node")
+
+
+def target(store: dict[str, Any]) -> Toy:
+    """The generated store with the given options."""
+    return Toy("generated", NodeService(f"{__name__}:Store", packages=(), options=store), (), EVERYTHING)
 
 
 def _has_the_key(steps: list[Step]) -> bool:

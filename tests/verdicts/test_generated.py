@@ -12,14 +12,13 @@ from typing import Any, get_args
 import pytest
 
 from splitbrain.harness.contracts._load.arrivals import Arrivals
-from splitbrain.harness.contracts.target import NodeService
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running._launch.run import attempt
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run_directory import RunFolder
-from splitbrain.targets.toy import EVERYTHING, Toy
+from splitbrain.targets.toy import EVERYTHING
 from tests.tiers import examples
 from tests.verdicts import stores
 from tests.verdicts.stores import BEGINNINGS, EFFECTS, EXTENTS, ROLES
@@ -65,8 +64,11 @@ PARTITIONABLE = ("queue", "bank")
 FEEDS = ("chat", "timeline", "orders")
 """The workloads whose entries need not count as lost while one node has them. Divergence breaks `converges` instead."""
 
-WITHOUT_WITNESSES = ("lock", "bank", "checkout", "orders", "shop", "dns", "long-fork")
-"""The workloads whose updates have a condition, or whose keys have one writer. No other node can refute a refusal."""
+WITHOUT_WITNESSES = ("lock", "dns", "long-fork")
+"""The workloads whose updates are for one client only. No other node can refute a refusal."""
+
+WITH_CONDITIONS = ("bank", "checkout", "orders", "shop")
+"""The workloads in which another node can refute only the refusals of all updates, and only by serving them."""
 
 LOAD_S = 4
 
@@ -79,8 +81,7 @@ def judged(folder: Path, workload: str, store: dict[str, Any], **fields: Any) ->
     usual = {"target": "raft", "nodes": 3, "concurrency": 3, "time": LOAD_S, "timeout": 0.2, "settle": 1, "seed": 1}
     usual |= {"script": [] if store.get("beginning") == "requests" else script, "expect": [claim]}
     usual["workload"] = {"name": workload, "rate": 40, **options, **fields.pop("options", {})}
-    service = NodeService(f"{stores.__name__}:Store", packages=(), options=store)
-    experiment = replace(resolve(Plan.build(usual | fields)), target=Toy("generated", service, (), EVERYTHING))
+    experiment = replace(resolve(Plan.build(usual | fields)), target=stores.target(store))
     outcome = attempt(experiment, RunFolder.create(folder, "generated", 1))
     assert not outcome.problem
     return outcome.claims
@@ -93,6 +94,8 @@ def applies(extent: str, workload: str) -> bool:
 def may_be_about_data(extent: str, beginning: str, workload: str) -> bool:
     """Returns whether a correct store could decline the same requests. The first node never notices a fault."""
     is_on_every_node = beginning in ("always", "requests")
+    if workload in WITH_CONDITIONS:
+        return extent not in ("node", "node-writes") and (is_on_every_node or extent not in ("everything", "writes"))
     return workload in WITHOUT_WITNESSES or (extent in ("key", "key-writes", "busy-reads") and is_on_every_node)
 
 

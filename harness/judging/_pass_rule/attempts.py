@@ -28,6 +28,9 @@ PATIENCE_NS = 1_900_000_000
 _CONFLICT_CODES = (20, 21, 22)
 """The same as `CONFLICTS` in Maelstrom's protocol: the key is absent, exists, or has another value."""
 
+_GATEWAY_FAILURES = (502, 504)
+"""The HTTP statuses with which a server reports that another server did not answer."""
+
 _UNCONDITIONAL = ("read", "write", "add", "enqueue", "send", "post", "generate", "echo", TXN)
 """The functions that can succeed whatever the data is. An unknown error of any other may mean "sold out"."""
 
@@ -63,6 +66,30 @@ class Attempt(NamedTuple):
     reply: Reply
     invoked_ns: int
     completed_ns: int
+    is_ok: bool = False
+    is_definite: bool = True
+    error: Any = None
+
+    @property
+    def is_refusal(self) -> bool:
+        """Whether the node itself turned the operation away, for another reason than its condition."""
+        if self.reply is Reply.DECLINED:
+            return function_of(self.kind) in _UNCONDITIONAL
+        if self.reply is not Reply.FAILED or self.has_hung or self._field("type") in ("not-sent", "no-client"):
+            return False
+        return self.is_definite or self._field("status") is not None
+
+    @property
+    def has_hung(self) -> bool:
+        return self.reply is Reply.TIMED_OUT or self._field("status") in _GATEWAY_FAILURES
+
+    def _field(self, name: str) -> Any:
+        return self.error.get(name) if isinstance(self.error, Mapping) else None
+
+
+def are_most(conditions: Iterable[bool]) -> bool:
+    """Returns whether more than half of the conditions hold."""
+    return sum(1 if holds else -1 for holds in conditions) > 0
 
 
 def subject_of(op: Operation) -> tuple[str, list[str]]:
@@ -88,24 +115,26 @@ def of_rows(history: History, rows: Iterable[int]) -> Iterator[Attempt]:
     answers, indices = client_answers(history), history.column("index")
     for row in rows:
         kind, key, reply = answers.fs[answers.f[row]], answers.key[row], Reply.SERVED
+        outcome, error = answers.outcome[row], None
         if kind == COMMAND or answers.node[row] == NO_NODE or answers.completed_ns[row] == OPEN:
             continue
         if not answers.served[row]:
             completed = history[history.completion(bisect_left(indices, answers.index[row])) or 0]
-            if is_unserved(completed.error):
+            if is_unserved(error := completed.error):
                 continue
-            reply = _unserved_reply(kind, completed.type, completed.error)
-        elif answers.outcome[row] == Type.FAIL:
+            reply = _unserved_reply(kind, completed.type, error)
+        elif outcome == Type.FAIL:
             reply = _reply_with_current_value(kind)
         keys = [answers.keys[key]] if key >= 0 else []
         if kind == TXN:
             kind, keys = subject_of(history[bisect_left(indices, answers.index[row])])
         node = answers.nodes[answers.node[row]]
-        yield Attempt(kind, node, keys, reply, answers.invoked_ns[row], answers.completed_ns[row])
+        times_ns = answers.invoked_ns[row], answers.completed_ns[row]
+        yield Attempt(kind, node, keys, reply, *times_ns, outcome == Type.OK, outcome != Type.INFO, error)
 
 
 def of_probe(marker: Operation) -> Attempt:
-    """Returns the attempt that a probe's marker records. Only the second round records its kinds and all keys."""
+    """Returns the attempt that a probe's marker records. Only the second round records kinds, all keys and `ok`."""
     value = marker.value
     f, reply = str(value.get("f")), Reply.SERVED
     if not value.get("served"):
@@ -114,7 +143,11 @@ def of_probe(marker: Operation) -> Attempt:
     elif value.get("type") == Type.FAIL.label:
         reply = _reply_with_current_value(f)
     keys = [value["key"]] if "key" in value else value.get("keys", [])
-    return Attempt(value.get("kind", f), str(marker.node), keys, reply, value.get("at_ns", marker.time), marker.time)
+    times_ns = value.get("at_ns", marker.time), marker.time
+    is_ok, is_definite = value.get("type") == Type.OK.label, value.get("type") != Type.INFO.label
+    return Attempt(
+        value.get("kind", f), str(marker.node), keys, reply, *times_ns, is_ok, is_definite, value.get("error")
+    )
 
 
 def _are_steps(value: Any) -> bool:

@@ -5,7 +5,8 @@ before, and at least one, and no node may let it time out. The nodes need not be
 
 A node may decline an operation because of the data. If the operation has no condition, the other nodes must then
 decline it too. A node that still serves it is a *witness* against that excuse, and the refusal counts as a failure.
-Nor does the data excuse a system that declines all such operations of a kind.
+Nor does the data excuse a system that declines all such operations of a kind. If the operation has a condition, it
+takes many successes of a witness to refute the excuse (`conditions`).
 
 `Breadth.doubted` tells the probes where evidence is missing. Only probes that keep failing turn a doubt into a `Loss`.
 """
@@ -23,6 +24,7 @@ from splitbrain.harness.contracts.observations import PROBE, PROBES_MIN, markers
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.judging._pass_rule import attempts
 from splitbrain.harness.judging._pass_rule.attempts import ANSWERS, READS, Attempt, Reply, Scope, function_of
+from splitbrain.harness.judging._pass_rule.conditions import COMPARED, Trials
 from splitbrain.harness.judging._pass_rule.coverage import TRIED
 from splitbrain.harness.judging._pass_rule.members import removed_nodes
 from splitbrain.harness.judging._pass_rule.widths import Widths
@@ -34,6 +36,9 @@ if TYPE_CHECKING:
 
 SOUGHT = "sought"
 """The field of a probe's marker that lists the keys of the scopes for which it was sent."""
+
+TRIAL = "trial"
+"""The field of a probe's marker which says that operations with a condition were compared. Stored runs may lack it."""
 
 
 @dataclass(slots=True)
@@ -82,14 +87,14 @@ def losses(history: History) -> list[Loss]:
     failed = [probe for probe in aimed if attempts.of_probe(probe).reply is not Reply.SERVED]
     if len(failed) < PROBES_MIN:
         return []
-    breadth = Breadth(history)
+    breadth = Breadth(history, compares_conditions=any(probe.value.get(TRIAL) for probe in aimed))
     return [loss for scope in breadth.places if (loss := breadth.loss(scope))]
 
 
 class Breadth:
     """Where each scope was served before the faults, and where it is served now."""
 
-    def __init__(self, history: History) -> None:
+    def __init__(self, history: History, *, compares_conditions: bool = True) -> None:
         answers, settle = client_answers(history), phases(history).get("settle")
         faults = [fault for fault in spans(history) if fault.status is not Status.SKIPPED]
         self._first_fault_ns = min((fault.injected_at_ns for fault in faults), default=sys.maxsize)
@@ -99,6 +104,7 @@ class Breadth:
         self._nodes = sorted(set(answers.nodes) - self._removed)
         self._unconditional = attempts.unconditional(answers.fs)
         self._declined_in_a_row = Counter[str]()
+        self.trials = {Scope(f): Trials() for f in COMPARED if compares_conditions}
         self.places: defaultdict[Scope, defaultdict[str, Place]] = defaultdict(lambda: defaultdict(Place))
         self._before = Widths()
         self.last_failure_ns: dict[str, int] = {}
@@ -142,6 +148,8 @@ class Breadth:
                 place.failures += 1  # which raises a doubt about the key, but proves nothing
 
     def _count_declines(self, attempt: Attempt) -> None:
+        if trials := self.trials.get(Scope(attempt.kind)):
+            trials.add(attempt, is_before_faults=attempt.completed_ns < min(self._first_fault_ns, self._load_end_ns))
         if attempt.reply is Reply.DECLINED:
             self._declined_in_a_row[attempt.kind] += 1
         elif attempt.reply is Reply.SERVED:
@@ -149,8 +157,12 @@ class Breadth:
 
     def _compared(self, attempt: Attempt, key: str | None) -> Reply:
         """Returns what a reply means for one scope, given the replies of the other nodes on the same keys."""
-        if attempt.reply is not Reply.DECLINED or function_of(attempt.kind) not in self._unconditional:
+        if attempt.reply is not Reply.DECLINED:
             return attempt.reply
+        if trials := self.trials.get(Scope(attempt.kind, key)):
+            return Reply.DISPUTED if trials.witnesses - {attempt.node} else Reply.DECLINED
+        if function_of(attempt.kind) not in self._unconditional:
+            return Reply.DECLINED
         if key is None and self._declined_in_a_row[attempt.kind] >= TRIED:
             return Reply.FAILED
         if key is None and attempt.keys:
@@ -161,6 +173,8 @@ class Breadth:
 
     def _witnesses(self, scope: Scope, since_ns: int = 0) -> set[str]:
         """Returns the nodes that served their last attempt, if that was made since the given time."""
+        if trials := self.trials.get(scope):
+            return trials.witnesses - self._removed
         places = self.places[scope].items() if scope in self.places else ()
         serving = {node for node, place in places if place.reply is Reply.SERVED and place.answered_ns >= since_ns}
         return serving - self._removed
@@ -170,7 +184,16 @@ class Breadth:
         place = self.place(scope, node)
         if place.reply is not Reply.DISPUTED or not place.failed_probes:
             return False
+        if trials := self.trials.get(scope):
+            return not (trials.is_refuted(node) and trials.is_confirmed(node))
         return not self._witnesses(scope, place.failed_probes[-1].time)
+
+    def is_on_trial(self, scope: Scope, node: str) -> bool:
+        """Returns whether a node declines an operation with a condition, and the data may yet explain that."""
+        trials = self.trials.get(scope)
+        if trials is None or self.place(scope, node).reply is not Reply.DISPUTED:
+            return False
+        return not trials.is_refuted(node)
 
     def place(self, scope: Scope, node: str) -> Place:
         return self.places[scope].get(node) or Place()
@@ -216,4 +239,5 @@ class Breadth:
 
     def _width(self, scope: Scope) -> int:
         """Returns the number of nodes that must serve a scope."""
-        return max(self._before.of(scope) - len(self._removed), 1)
+        side_by_side = self.trials[scope].width if scope in self.trials else 0
+        return max(max(self._before.of(scope), side_by_side) - len(self._removed), 1)

@@ -80,7 +80,8 @@ class Coverage:
     `requests` and `unconnected` are as in `FamilyCoverage`, for the whole load. `lapsed` maps each kind of work that
     did not succeed again after a fault to that fault. `is_outage` is true if such work still failed after the
     system's time to settle. `is_cut_short` is true if the run did not reach its end. `losses` describes the nodes
-    and keys that no longer serve, which is an outage too. The module `under_load` explains the remaining fields.
+    and keys that no longer serve, which is an outage too. The modules `under_load`, `extra_reads`, `collapses` and
+    `refusals` explain the remaining fields.
     """
 
     ops: int
@@ -99,6 +100,9 @@ class Coverage:
     stops: Mapping[str, int] = field(default_factory=dict)
     unserved_reads: int = 0
     uncommitted_updates: int = 0
+    unlike_node: str = ""
+    collapse: str = ""
+    refusals: str = ""
 
     def missing(self, *, answered: bool = True) -> str:
         """Returns why the coverage is insufficient for a pass, or an empty string if the coverage is sufficient.
@@ -117,7 +121,9 @@ class Coverage:
         """Returns the `coverage` object of a claim in verdict.json."""
         why = self.missing(answered=answered)
         families = {name: one.to_json() for name, one in self.families.items()}
-        counts = {"ops": self.ops, "ok_ops": self.ok_ops, "families": families}
+        counts: dict[str, Any] = {"ops": self.ops, "ok_ops": self.ok_ops, "families": families}
+        if answered and self.refusals:
+            counts["refusals"] = self.refusals
         return {"complete": not why, "why": why, **counts} | ({"outage": True} if answered and self.is_outage else {})
 
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from splitbrain.harness.contracts.faults import phases, spans
 from splitbrain.harness.contracts.observations import REQUESTS, command_requests, markers
-from splitbrain.harness.judging._pass_rule import breadth, outcomes, under_load
+from splitbrain.harness.judging._pass_rule import breadth, collapses, extra_reads, outcomes, refusals, under_load
 from splitbrain.harness.judging._pass_rule.coverage import Coverage, coverage
 from splitbrain.harness.judging._pass_rule.planned import Planned
 from splitbrain.harness.judging.answers import Answers, client_answers
@@ -34,7 +34,10 @@ def of_run(history: History, families: Collection[str], planned: Planned, whole:
     latest = operations | outcomes.of_commands(history)
     faults, marks = spans(history), phases(history)
     lapsed = outcomes.lapsed(latest, faults)
-    stops = under_load.stops(history, faults, marks)
+    every_stop = under_load.stops(history, faults, marks)
+    stops = {kind: stop.since_ns for kind, stop in every_stop.items() if not stop.ended_refusals}
+    ended_refusals = [refusal for stop in every_stop.values() for refusal in stop.ended_refusals]
+    collapse = collapses.lasting(history)
     unserved = [*tested.vain, *({*lapsed, *stops} & operations.keys()), *([] if tested.ok_ops else [None])]
     has_lapsed = "final" in marks and any(latest[kind].tried_ns >= marks["final"].time for kind in lapsed)
     losses = [str(loss) for loss in breadth.losses(whole or history)]
@@ -47,7 +50,10 @@ def of_run(history: History, families: Collection[str], planned: Planned, whole:
         stops=stops,
         unserved_reads=under_load.unserved_reads(history, marks),
         uncommitted_updates=under_load.uncommitted_updates(history),
-        is_outage=has_lapsed or bool(losses) or bool(stops),
+        unlike_node=extra_reads.objection(whole or history),
+        collapse=str(collapse or ""),
+        refusals=refusals.description(history, ended_refusals),
+        is_outage=has_lapsed or bool(losses or stops or collapse),
         is_cut_short=planned.marks_end and "load" in marks and "end" not in marks,
     )
 

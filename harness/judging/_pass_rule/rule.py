@@ -5,7 +5,7 @@ A violation fails a claim, whatever else happened. Without one, a claim passes o
 1. The run reached its end, and the checker reached its verdict.
 2. Every planned kind of fault took effect, under load.
 3. The system served: each kind of operation succeeded, an update took effect, operations succeeded with each kind of
-   fault, no service stopped by itself, and in the end the system served as widely as before the faults.
+   fault, no service stopped for good, and in the end the system served as widely as before the faults.
 
 A claim that judges unanswered requests too, such as `availability` or `no-crash`, does not need the third. Neither does
 a known limit, whose evidence is the violation. Missing evidence makes the claim inconclusive.
@@ -24,10 +24,12 @@ from splitbrain.harness.judging._pass_rule.outcomes import REQUEST
 if TYPE_CHECKING:
     from splitbrain.harness.judging._pass_rule.coverage import Coverage, FamilyCoverage
 
-_MORE_LOAD = "raise --time or --rate"
-_MORE_FAULTS = "raise --time, or lower --interval"
+# Advice names the settings of a plan, because commands differ in their options.
+_MORE_LOAD = "raise `time` or the workload's `rate`"
+_MORE_FAULTS = "raise `time`, or lower the faults' `interval`"
 _CHECK_THE_LOAD = "check that the system starts, and that the client or test command matches it"
-_CHECK_RECOVERY = "repair the system, or raise --settle or --recovery if it only needs longer"
+_CHECK_OVERLOAD = "repair the system, or lower the workload's `rate` if it is overloaded"
+_CHECK_RECOVERY = "repair the system, or raise `settle` or `recovery` if it only needs longer"
 
 _REASONS_SHOWN = 3
 
@@ -44,8 +46,11 @@ def decide(checked: Verdict, why: str, tested: Coverage, *, needs_service: bool)
     lacking = gaps(tested, needs_service=needs_service)
     if checked is Verdict.PASS and lacking:
         return Verdict.INCONCLUSIVE, f"too little was tested for a pass: {_explained(lacking)}"
-    if checked is Verdict.INCONCLUSIVE and lacking and not tested.ok_ops:
+    is_unserved = not tested.ok_ops or (needs_service and tested.is_outage)
+    if checked is Verdict.INCONCLUSIVE and lacking and is_unserved:
         return checked, f"{why}: {_explained(lacking)}"
+    if checked in (Verdict.PASS, Verdict.INCONCLUSIVE) and needs_service and tested.refusals:
+        return checked, f"{why}; {tested.refusals}"
     return checked, why
 
 
@@ -65,9 +70,15 @@ def gaps(tested: Coverage, *, needs_service: bool) -> list[Gap]:
             found += faults_gaps
         elif needs_service:
             found += _served_with_faults(name, family)
-    if needs_service and not found:  # each of the gaps above already implies an outage, or makes one meaningless
-        found += _served_under_load(tested)
-        found += _worked_again(tested)
+    if not needs_service:
+        return found
+    service = [*_served_under_load(tested), *_worked_again(tested)]
+    if tested.is_outage:  # it is the usual cause of the other gaps, unless a kind of work has never succeeded
+        return found if tested.vain or tested.vain_commands else [*service, *found]
+    found = found or service
+    if found and tested.refusals:
+        advice = f"lower the workload's `rate` if the system has a rate limit; otherwise, {found[0].advice}"
+        return [Gap(tested.refusals, advice), *found]
     return found
 
 
@@ -78,13 +89,13 @@ def _faults_happened(name: str, family: FamilyCoverage) -> Iterator[Gap]:
         return
     if not family.applied:
         reasons = f" ({'; '.join(family.whys[:_REASONS_SHOWN])})" if family.whys else ""
-        advice = "raise --time, or aim the faults at nodes that they can affect"
+        advice = "raise `time`, or aim the faults at nodes that they can affect"
         yield Gap(f"none of {tried} {name} faults is known to have been applied{reasons}", advice)
         return
     for command, why in family.failed_commands.items():
         yield Gap(f"the {name} command {command} never succeeded ({why})", "correct the command, or leave it out")
     if family.unreached:
-        advice = "raise --time, make the tests last as long, or shorten the earlier faults"
+        advice = "raise `time`, make the tests last as long, or shorten the earlier faults"
         yield Gap(f"the load ended before {', '.join(family.unreached)} of the script could begin", advice)
     if family.remaining:
         yield Gap(f"the {name} did not reach {', '.join(family.remaining)}", _MORE_FAULTS)
@@ -103,14 +114,14 @@ def _each_kind_succeeded(tested: Coverage) -> Iterator[Gap]:
         advice = _MORE_LOAD if tested.may_be_bad_luck(kind) else _CHECK_THE_LOAD
         yield Gap(f"none of {count:,} {kind} operations ended ok{_error(tested, kind)}", advice)
     for command, ending in tested.vain_commands.items():
-        advice = "find out why in its log, or raise test_timeout if it only needs longer"
+        advice = "find out why in its log, or raise `test_timeout` if it only needs longer"
         yield Gap(f"the test command {command} never exited with 0 ({ending})", advice)
 
 
 def _served_with_faults(name: str, family: FamilyCoverage) -> Iterator[Gap]:
     if not family.ok_ops:
         fact = f"none of {family.ops} client operations invoked inside {name} windows ended ok before the window closed"
-        yield Gap(fact, "raise --time or --interval, or aim the faults at fewer nodes")
+        yield Gap(fact, "raise `time` or the faults' `interval`, or aim the faults at fewer nodes")
     elif family.requests and not family.requests[1]:
         yield _unserved(family.requests[0], family.unconnected, f" since the first {name}")
 
@@ -130,16 +141,20 @@ def _served_under_load(tested: Coverage) -> Iterator[Gap]:
         yield Gap(f"none of {tested.unserved_reads:,} reads during the load ended ok", _CHECK_THE_LOAD)
     for kind, since_ns in tested.stops.items():
         fact = f"no {kind} succeeded from {since_ns / 1e9:.1f} s, before any fault, to the end of the load"
-        yield Gap(fact + _error(tested, kind), "repair the system, or lower --rate if it is overloaded")
+        yield Gap(fact + _error(tested, kind), _CHECK_OVERLOAD)
 
 
 def _worked_again(tested: Coverage) -> Iterator[Gap]:
+    if tested.collapse:
+        yield Gap(tested.collapse, _CHECK_OVERLOAD)
     for kind, fault in tested.lapsed.items():
         is_untried = kind == REQUEST and not tested.is_outage
         advice = "make the tests outlast the faults, or add a `final` command" if is_untried else _CHECK_RECOVERY
         yield Gap(f"no {kind} succeeded after {fault}{_error(tested, kind)}", advice)
     for loss in tested.losses:
         yield Gap(loss, _CHECK_RECOVERY)
+    if tested.unlike_node:
+        yield Gap(tested.unlike_node, "raise `concurrency` to the number of nodes, so that the checkers see each")
 
 
 def _error(tested: Coverage, kind: str | None) -> str:

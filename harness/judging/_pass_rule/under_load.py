@@ -1,15 +1,18 @@
-"""Whether the system served for as long as the load lasted. A success on an idle system cannot make up for that."""
+"""Whether the system served for as long as the load lasted.
+
+A success on an idle system cannot make up for requests that hung. It does show that a period of refusals has ended.
+"""
 
 from __future__ import annotations
 
 import sys
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import takewhile
 from typing import TYPE_CHECKING, NamedTuple
 
 from splitbrain.harness.contracts.faults import FaultSpan, Status
-from splitbrain.harness.contracts.observations import COMMAND, command_requests
+from splitbrain.harness.contracts.observations import COMMAND, PROBE, command_requests, markers
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging._pass_rule import attempts, outcomes
 from splitbrain.harness.judging._pass_rule.attempts import PATIENCE_NS, READS, Attempt, Reply, function_of
@@ -32,10 +35,18 @@ class _Tail(NamedTuple):
     kind: str
     failures: Sequence[tuple[int, int]]
     needed: int
+    ended_refusals: Sequence[Attempt] = ()
 
 
-def stops(history: History, faults: Sequence[FaultSpan], marks: Mapping[str, Operation]) -> dict[str, int]:
-    """Returns the kinds of work that stopped before any fault, and for the rest of the load, each with that time."""
+class Stop(NamedTuple):
+    """The time at which a kind of work stopped. If it was refused, and served again after the load, the refusals."""
+
+    since_ns: int
+    ended_refusals: Sequence[Attempt]
+
+
+def stops(history: History, faults: Sequence[FaultSpan], marks: Mapping[str, Operation]) -> dict[str, Stop]:
+    """Returns the kinds of work that stopped before any fault, and for the rest of the load."""
     if not marks.keys() >= {"load", "heal"}:
         return {}
     end_ns = marks["heal"].time
@@ -46,7 +57,7 @@ def stops(history: History, faults: Sequence[FaultSpan], marks: Mapping[str, Ope
     for tail in (*_of_operations(history, first_fault_ns, end_ns), *_of_commands(history), *_of_requests(history)):
         unprovoked_ns = [start_ns for start_ns, failed_ns in tail.failures if failed_ns < first_fault_ns]
         if len(unprovoked_ns) >= tail.needed and min(unprovoked_ns) <= latest_ns:
-            found[tail.kind] = min(unprovoked_ns)
+            found[tail.kind] = Stop(min(unprovoked_ns), tail.ended_refusals)
     return found
 
 
@@ -81,15 +92,28 @@ def _of_operations(history: History, first_fault_ns: int, end_ns: int) -> Iterat
         return
     unconditional = attempts.unconditional(answers.fs)
     servers: set[tuple[str, str]] = set()
-    failures: defaultdict[str, list[tuple[int, int]]] = defaultdict(list)
+    failures: defaultdict[str, list[Attempt]] = defaultdict(list)
     for attempt in attempts.of_rows(history, answers.between(0, end_ns)):
-        has_condition = function_of(attempt.kind) not in unconditional
-        if attempt.reply is Reply.SERVED or (attempt.reply is Reply.DECLINED and has_condition):
+        if _is_service(attempt, unconditional):
             servers.add((attempt.kind, attempt.node))
             failures[attempt.kind].clear()
         elif (attempt.kind, attempt.node) in servers and not _gave_up_early(attempt):
-            failures[attempt.kind].append((attempt.invoked_ns, attempt.completed_ns))
-    yield from (_Tail(kind, times, TRIED) for kind, times in failures.items())
+            failures[attempt.kind].append(attempt)
+    later = [
+        *attempts.of_rows(history, answers.between(end_ns, None)),
+        *map(attempts.of_probe, markers(history, PROBE)),
+    ]
+    served_again = {attempt.kind for attempt in later if _is_service(attempt, unconditional)}
+    for kind, failed in failures.items():
+        unprovoked = [attempt for attempt in failed if attempt.completed_ns < first_fault_ns]
+        has_ended = kind in served_again and attempts.are_most(attempt.is_refusal for attempt in unprovoked)
+        times = [(attempt.invoked_ns, attempt.completed_ns) for attempt in failed]
+        yield _Tail(kind, times, TRIED, unprovoked if has_ended else ())
+
+
+def _is_service(attempt: Attempt, unconditional: Collection[str]) -> bool:
+    has_condition = function_of(attempt.kind) not in unconditional
+    return attempt.reply is Reply.SERVED or (attempt.reply is Reply.DECLINED and has_condition)
 
 
 def _gave_up_early(attempt: Attempt) -> bool:

@@ -59,7 +59,7 @@ def test_a_pass_needs_coverage_of_its_own_flow() -> None:
     one = verdict(script, {"converges": {"flow": "browse"}}, ("pause",))
     assert one.verdict is Verdict.INCONCLUSIVE
     assert one.why.endswith(
-        "no client operation was invoked inside a pause window. To change that, raise --time or --rate"
+        "no client operation was invoked inside a pause window. To change that, raise `time` or the workload's `rate`"
     )
     assert one.coverage["ops"] == 3
     assert Convergence().check(flows.select(script.history(), "browse"), budget=Budget()).verdict is Verdict.PASS

@@ -106,7 +106,7 @@ def test_a_pass_without_coverage_is_inconclusive_with_the_reason() -> None:
     assert one.verdict is Verdict.INCONCLUSIVE
     assert one.why == (
         "too little was tested for a pass: none of 1 kill faults is known to have been applied (n1: not running). "
-        "To change that, raise --time, or aim the faults at nodes that they can affect"
+        "To change that, raise `time`, or aim the faults at nodes that they can affect"
     )
     assert not one.coverage["complete"]
     assert "no clock was injected. " in verdict("holds", TESTED, ["kill", "clock"]).why

@@ -7,10 +7,13 @@ from typing import Any
 
 import pytest
 
+from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule import measuring, rule
 from splitbrain.harness.judging._pass_rule.planned import Planned
 from tests.histories import FAIL, INFO, OK, Script, applied, indeterminate
+
+TIMEOUT = {"type": "timeout"}
 
 APPLICATION = Planned([["web1", "web2"], ["db"]])
 
@@ -19,8 +22,8 @@ def why_not(script: Script, *families: str, planned: Planned = APPLICATION) -> s
     """Returns why a claim whose checker found nothing does not pass, or an empty string."""
     tested = measuring.of_run(script.history(), families, planned)
     verdict, why = rule.decide(Verdict.PASS, "", tested, needs_service=True)
-    assert (verdict is Verdict.PASS) == (why == "")
-    return why
+    assert verdict is Verdict.PASS or why
+    return "" if verdict is Verdict.PASS else why
 
 
 def mark(script: Script, at: float, f: str, value: Any) -> Script:
@@ -135,7 +138,7 @@ def test_an_operator_command_that_never_works_is_named_with_its_error() -> None:
 
 def test_an_upgrade_must_reach_every_node_unless_the_plan_lists_its_steps() -> None:
     script = fault(Script().steady(0, 9, ["web1"]), "upgrade-1", 1, {"remaining": ["web2", "db"]})
-    assert "the upgrade did not reach web2, db. To change that, raise --time" in why_not(script, "upgrade")
+    assert "the upgrade did not reach web2, db. To change that, raise `time`" in why_not(script, "upgrade")
     assert why_not(script, "upgrade", planned=Planned(listed=["upgrade"])) == ""
     assert "did not reach" in why_not(script, "upgrade", planned=Planned(listed=["kill"]))
     assert why_not(fault(script, "upgrade-2", 3, {"remaining": []}), "upgrade") == ""
@@ -154,6 +157,16 @@ def test_every_entry_of_a_script_must_begin() -> None:
     assert "ended before kill-2 of the script" in why
 
 
+def stopping(f: str, since: float, node: str, type: Type, error: Any) -> Script:
+    """Returns a load of 10 s in which an operation succeeds once, and then fails 30 times."""
+    script = Script().phase("load", 0).phase("heal", 10).op(1, "web1", f=f)
+    for number in range(30):
+        script.op(
+            since + number * (10 - since) / 30, node, type, f=f, error=error, took=2 if error == TIMEOUT else 0.01
+        )
+    return script
+
+
 @pytest.mark.parametrize(
     ("f", "since", "node", "error", "is_outage"),
     [
@@ -164,12 +177,55 @@ def test_every_entry_of_a_script_must_begin() -> None:
         ("order", 2, "web1", {"type": "refused", "status": 409}, False),
     ],
 )
-def test_service_must_last_as_long_as_the_load(f: str, since: int, node: str, error: Any, is_outage: bool) -> None:
-    script = Script().phase("load", 0).phase("heal", 10).op(1, "web1", f=f).op(15, "web1", f=f)
-    for number in range(30):
-        script.op(since + number * (10 - since) / 30, node, FAIL, f=f, error=error)
+def test_a_service_must_not_stop_for_good(f: str, since: int, node: str, error: Any, is_outage: bool) -> None:
+    script = stopping(f, since, node, FAIL, error)
     assert measuring.of_run(script.history(), (), APPLICATION).is_outage is is_outage
     assert (f"no {f} succeeded from 2.0 s, before any fault" in why_not(script)) is is_outage
+
+
+@pytest.mark.parametrize(
+    ("type", "error", "words"),
+    [
+        (FAIL, "read-only for maintenance", "read-only for maintenance"),
+        (FAIL, {"type": "refused", "status": 409}, '"status": 409'),
+        (INFO, {"type": "http", "status": 429, "text": "slow down"}, "slow down"),
+    ],
+)
+def test_refusals_that_end_are_named_and_are_no_outage(type: Type, error: Any, words: str) -> None:
+    tested = measuring.of_run(
+        stopping("write", 2, "web1", type, error).op(40, "web1", f="write").history(), (), APPLICATION
+    )
+    verdict, why = rule.decide(Verdict.PASS, "nothing was found", tested, needs_service=True)
+    assert (verdict, tested.is_outage) == (Verdict.PASS, False)
+    assert "the system refused 30 of 31 requests" in why and words in why
+
+
+@pytest.mark.parametrize(
+    ("type", "error"),
+    [(INFO, TIMEOUT), (INFO, {"type": "http", "status": 504}), (FAIL, {"type": "no-client"})],
+)
+def test_a_success_without_load_does_not_make_up_for_silence(type: Type, error: Any) -> None:
+    script = stopping("write", 2, "web1", type, error).op(40, "web1", f="write")
+    assert measuring.of_run(script.history(), (), APPLICATION).is_outage
+
+
+def test_refusals_are_the_first_reason_why_too_little_was_tested() -> None:
+    script = stopping("write", 2, "web1", FAIL, "too many requests").fault("kill-1", 9, 9.9, ["web2"])
+    assert why_not(script, "kill").startswith("too little was tested for a pass: no write succeeded from 2.0 s")
+    why = why_not(script.op(40, "web1", f="write"), "kill", planned=Planned(scripted=["kill-1", "kill-2"]))
+    assert why.startswith("too little was tested for a pass: the system refused 30 of 31 requests")
+    assert "lower the workload's `rate`" in why
+
+
+def test_an_election_and_a_replica_are_not_named() -> None:
+    script = Script().phase("heal", 10).steady(0, 10, ["web1"])
+    for number in range(100):
+        script.op(5 + number / 1000, "web1", FAIL, f="write", error="no leader").op(
+            number / 10, "web2", FAIL, error="no"
+        )
+    for number in range(200):
+        script.op(6 + number / 100, "web1", f="write")
+    assert not measuring.of_run(script.history(), (), APPLICATION).refusals
 
 
 def test_final_reads_do_not_replace_reads_under_load() -> None:

@@ -8,7 +8,7 @@ from collections.abc import Collection
 from splitbrain.harness.contracts.observations import PROBE, PROBES_MIN
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging._pass_rule.attempts import READS, Scope, function_of, subject_of
-from splitbrain.harness.judging._pass_rule.breadth import SOUGHT, Breadth
+from splitbrain.harness.judging._pass_rule.breadth import SOUGHT, TRIAL, Breadth
 from splitbrain.harness.running.execution._probes.agenda import DETOURS_MAX, Agenda, Worth, marker_value
 from splitbrain.harness.running.execution.journal import Journal
 
@@ -39,8 +39,12 @@ class Doubts(Agenda):
 
     def worth(self, at: str, op: Operation) -> Worth:
         kind, keys = subject_of(op)
-        is_wanted = kind not in READS if self._must_prepare(at) else _matching(self._goals.get(at, ()), kind, keys)
-        return Worth.IDEAL if is_wanted else Worth.USELESS
+        if self._must_prepare(at):
+            return Worth.IDEAL if (kind in READS) == (at not in self._needing_load) else Worth.USELESS
+        if not _matching(self._goals.get(at, ()), kind, keys):
+            return Worth.USELESS
+        is_outdated = at in self._needing_value and str(op.key) != str(self.preparations[at].key)
+        return Worth.USEFUL if is_outdated else Worth.IDEAL
 
     def take(self, event: Operation) -> None:
         if event.type is Type.INVOKE:  # the reply of another node may change the goals before this probe ends
@@ -53,6 +57,8 @@ class Doubts(Agenda):
         goals = self._purposes.pop(at)
         sought = _matching(goals, kind, keys)
         value = marker_value(invoked, event) | {"kind": kind, "keys": keys, SOUGHT: [scope.key for scope in sought]}
+        if Scope(kind) in self._breadth.trials:
+            value |= {TRIAL: True, "type": event.type.label}
         self._journal.mark(PROBE, value, at)
         self._breadth.add_probe(event._replace(f=PROBE, value=value))
         self.preparations.pop(at, None)
@@ -65,21 +71,27 @@ class Doubts(Agenda):
             self._vain_searches[at] += not any(map(self._is_pursued, goals))
         for scope in sought:
             self._detours[scope, at] = 0
-            if failed := self._breadth.place(scope, at).failed_probes:
+            failed = self._breadth.place(scope, at).failed_probes
+            if failed and not self._breadth.is_on_trial(scope, at):
                 self._pause(at, event.time, len(failed) - 1)
         self._choose_goals()
 
     def _must_prepare(self, at: str) -> bool:
-        return at in self._needing_load and at not in self.preparations
+        return at in self._needing_load | self._needing_value and at not in self.preparations
 
     def _choose_goals(self) -> None:
         places = self._next_places()
         self._needing_load = {node for scope, node in places if self._breadth.place(scope, node).needs_load}
+        self._needing_value = {node for scope, node in places if self._needs_value(scope)}
         self._goals: dict[str, list[Scope]] = {}
         for scope, node in places:
             self._goals.setdefault(node, []).append(scope)
-        for node in self.preparations.keys() - self._needing_load:  # it would be stale by the node's next turn
-            del self.preparations[node]
+        for node in self.preparations.keys() - self._needing_load - self._needing_value:
+            del self.preparations[node]  # it would be stale by the node's next turn
+
+    def _needs_value(self, scope: Scope) -> bool:
+        """Returns whether a client must read first, because its compare-and-set would fail with an outdated value."""
+        return scope.kind == "cas" and scope in self._breadth.trials and self._has_failed_probes(scope)
 
     def _next_places(self) -> list[tuple[Scope, str]]:
         """Returns what to probe next. A scope that fails gets all probes, so that its loss is proved in time."""
@@ -115,6 +127,8 @@ class Doubts(Agenda):
             return False
         if self._detours[scope, node] >= DETOURS_MAX:
             return False
+        if self._breadth.is_on_trial(scope, node):
+            return True
         if not self._is_pursued(scope):  # the key may be retired, so it gets one search, and another for each failure
             return self._vain_searches[node] <= place.failures
         return len(place.failed_probes) < PROBES_MIN or place.failed_probes[-1].value["at_ns"] < self._deadline_ns

@@ -19,7 +19,7 @@ from typing import Any
 
 from splitbrain.harness._core import Recorder
 from splitbrain.harness.contracts import generators
-from splitbrain.harness.contracts.faults import Effect, Status, phases, spans
+from splitbrain.harness.contracts.faults import Effect, Status, load_end_ns, phases, spans
 from splitbrain.harness.contracts.generators import Context, Generator, nemesis, sleep, time_limit
 from splitbrain.harness.contracts.generators.protocol import Liftable
 from splitbrain.harness.contracts.history import History
@@ -27,7 +27,7 @@ from splitbrain.harness.contracts.observations import PROBE_TIMEOUT_S, PROBES_MI
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.optional_attributes import OfTarget, OfWorkload
 from splitbrain.harness.contracts.units import duration_s
-from splitbrain.harness.judging._pass_rule import extra_reads, outcomes
+from splitbrain.harness.judging._pass_rule import collapses, extra_reads, outcomes
 from splitbrain.harness.judging._pass_rule.breadth import Breadth
 from splitbrain.harness.judging._pass_rule.coverage import coverage
 from splitbrain.harness.judging.answers import Answers, client_answers
@@ -39,6 +39,7 @@ from splitbrain.harness.running.execution._probes.needs import Needs
 from splitbrain.harness.running.execution._probes.probing import Probing
 from splitbrain.harness.running.execution._probes.resuming import Deferred, Load, Remembering, UntilServed
 from splitbrain.harness.running.execution._probes.unread_nodes import UnreadNodes
+from splitbrain.harness.running.execution._settling.patience import is_patient, patience_s
 from splitbrain.harness.running.execution.background import Spawn
 from splitbrain.harness.running.execution.interpreter import interpret
 from splitbrain.harness.running.execution.journal import Journal
@@ -64,18 +65,19 @@ _SHORT_LOAD = 5000
 _OVERTIME_S = 120.0
 """The time that the probes get beyond the bound, for their pauses and for a workload with a low rate."""
 
-
 _RECOVERIES = 10
-"""Without a bound, a node gets this multiple of the target's recovery time to serve again, as in a campaign."""
+"""Without a bound, a plan without `patience` allows this multiple of the target's recovery time, or `RECOVERY_S`."""
 
 
 def longest_s(experiment: Experiment) -> float:
     """Returns the time that one round of probes may take."""
-    return _patience_s(experiment) + PROBES_MIN * max(experiment.plan.timeout, PROBE_TIMEOUT_S) + _OVERTIME_S
+    return _time_to_serve_s(experiment) + PROBES_MIN * max(experiment.plan.timeout, PROBE_TIMEOUT_S) + _OVERTIME_S
 
 
-def _patience_s(experiment: Experiment) -> float:
+def _time_to_serve_s(experiment: Experiment) -> float:
     """Returns the time after the last heal by which the system must serve as widely as before."""
+    if is_patient(experiment.plan):
+        return bound_s(experiment) or patience_s(experiment)
     usual_s = _RECOVERIES * (OfTarget(experiment.target).recovery_s or 0)
     return bound_s(experiment) or max(RECOVERY_S, usual_s, experiment.plan.recovery)
 
@@ -99,6 +101,8 @@ class Probes:
     def __init__(self, experiment: Experiment, journal: Journal, spawn: Spawn, clients: Callable[[str], Any]) -> None:
         self._experiment = experiment
         self._bound_s = bound_s(experiment)
+        self._is_patient = is_patient(experiment.plan)
+        self._first_round_s = _time_to_serve_s(experiment) if self._is_patient else self._bound_s
         self._timeout_s = max(experiment.plan.timeout, PROBE_TIMEOUT_S)
         self._journal = journal
         self._spawn = spawn
@@ -118,14 +122,15 @@ class Probes:
     def after_heal(self) -> list[Generator]:
         """Returns the phases that continue the load, as ordinary operations, for evidence that probes cannot give.
 
-        That is the first success of a rare kind of operation, and a success within a bound that passes before the
-        probes can begin.
+        That is a success within a bound that passes before the probes can begin, the end of a collapse under load, and
+        the first success of a rare kind of operation.
         """
         plan = self._experiment.plan
-        probes_begin_s = max(plan.settle, plan.recovery) + PROBE_TIMEOUT_S
+        probes_begin_s = max(plan.settle, patience_s(self._experiment)) + PROBE_TIMEOUT_S
         early = [within_s for within_s in _claimed_bounds_s(self._experiment) if within_s < probes_begin_s]
         in_time = [self._until_served(self._not_served_since_heal, max(early) + _OVERDUE_S)] if early else []
-        return [*in_time, self._until_served(_unlucky, _SECOND_CHANCE_S)] if self._is_active else []
+        under_load = [self._until_served(_collapsed, _time_to_serve_s(self._experiment))] if self._is_patient else []
+        return [*in_time, *under_load, self._until_served(_unlucky, _SECOND_CHANCE_S)] if self._is_active else []
 
     def _until_served(self, kinds_of: Callable[[History], Collection[str]], limit_s: float) -> Generator:
         def continued(ctx: Context) -> Liftable:
@@ -142,7 +147,7 @@ class Probes:
 
     def final(self, thread: str) -> list[Generator]:
         """Returns the phases that run the probes. `thread` is the harness's thread."""
-        limit_s = self._bound_s + PROBES_MIN * self._timeout_s + _OVERTIME_S
+        limit_s = self._first_round_s + PROBES_MIN * self._timeout_s + _OVERTIME_S
         return [
             self._if_needed(thread, self._extra_reads, longest_s(self._experiment), extra_reads.START),
             self._if_needed(thread, self._first_round, limit_s),
@@ -190,7 +195,7 @@ class Probes:
             if not unconfirmed:
                 return None
             pairs, suspects = {(at, f) for at in nodes for f in unconfirmed}, {}
-        deadline_ns = phases(history)["settle"].time + round(self._bound_s * 1e9)
+        deadline_ns = phases(history)["settle"].time + round(self._first_round_s * 1e9)
         return partial(self._probe, Needs(pairs, suspects, self._journal, deadline_ns, each_node=self._bound_s > 0))
 
     def _second_round(self) -> _Round | None:
@@ -206,8 +211,9 @@ class Probes:
         may_wait = self._experiment.plan.settle or self._bound_s
         if not may_wait and not _keeps_failing(history):
             return None
-        deadline_ns = phases(history)["settle"].time + round(_patience_s(self._experiment) * 1e9)
-        doubts = Doubts(Breadth(history), OfWorkload(self._experiment.workload).blocking, self._journal, deadline_ns)
+        deadline_ns = phases(history)["settle"].time + round(_time_to_serve_s(self._experiment) * 1e9)
+        breadth = Breadth(history, compares_conditions=self._is_patient)
+        doubts = Doubts(breadth, OfWorkload(self._experiment.workload).blocking, self._journal, deadline_ns)
         return partial(self._probe, doubts) if doubts.nodes() else None
 
     async def _probe(self, agenda: Agenda) -> None:
@@ -254,6 +260,13 @@ def _keeps_failing(history: History) -> bool:
     answers = client_answers(history)
     since_faults = answers.between(max((fault.end_ns for fault in spans(history)), default=0), None)
     return answers.served.count(0, since_faults.start) >= PROBES_MIN
+
+
+def _collapsed(history: History) -> list[str]:
+    """Returns the kinds of operation that once worked, if all requests have hung through the last heals."""
+    if not collapses.hanging_at(load_end_ns(history), history):
+        return []
+    return [f for f, last in outcomes.of_operations(history, client_answers(history)).items() if last.served_ns >= 0]
 
 
 def _unlucky(history: History) -> list[str]:

@@ -1,4 +1,4 @@
-"""Makes the final reads on the nodes that have no client, because convergence is a claim about every node."""
+"""Makes the final reads on the nodes that have no client, because a claim is about every node."""
 
 from __future__ import annotations
 
@@ -12,6 +12,9 @@ from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule import extra_reads
+from splitbrain.harness.judging._pass_rule.attempts import TXN
+from splitbrain.harness.judging.answers import client_answers
+from splitbrain.harness.running.execution._settling.patience import is_patient, patience_s
 from splitbrain.harness.running.execution.journal import Journal
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 
@@ -22,7 +25,7 @@ _Perform = Callable[[Generator, Sequence[str], int, Callable[[Operation], None]]
 
 
 class UnreadNodes:
-    """The nodes that a claim `converges` would miss. `perform` executes operations outside the history."""
+    """The nodes that the final reads have missed. `perform` executes operations outside the history."""
 
     def __init__(self, experiment: Experiment, journal: Journal, perform: _Perform) -> None:
         expectations = ((claim, claim.expect) for claim in experiment.claims)
@@ -31,19 +34,34 @@ class UnreadNodes:
         self._journal = journal
         self._perform = perform
         self._invoked_ns: dict[str | None, int] = {}
-        self.nodes = experiment.system.serving[experiment.plan.concurrency :] if claims else []
+        unread = experiment.system.serving[experiment.plan.concurrency :]
+        self.nodes = unread if unread and (claims or self._has_comparable_reads()) else []
+
+    def _has_comparable_reads(self) -> bool:
+        """Returns whether the final operations change nothing, and should have the same results on every node."""
+        if not is_patient(self._experiment.plan) or not self._experiment.load.has_clients:
+            return False
+        history = History(self._journal.recorder.history())
+        answers = client_answers(history)
+        functions = {answers.fs[answers.f[row]] for row in answers.between(phases(history)["final"].time, None)}
+        return functions == {TXN} or (functions == {"read"} and "converges" in self._experiment.workload.expectations)
 
     async def read(self) -> None:
-        """Reads the nodes until they agree with the others, or until the plan's `recovery` has passed."""
+        """Reads the nodes until they agree with the others, or until the system has had its time to recover."""
         pause_s = _PAUSE_S
         while True:
             await self._perform(clients(self._experiment.workload.final()), self.nodes, len(self.nodes), self._record)
             history = History(self._journal.recorder.history())
-            left_s = self._experiment.plan.recovery - (self._journal.now() - phases(history)["settle"].time) / 1e9
-            if left_s < _PAUSE_S or all(claim.verdict is not Verdict.FAIL for claim in self._experiment.judge(history)):
+            left_s = patience_s(self._experiment) - (self._journal.now() - phases(history)["settle"].time) / 1e9
+            if left_s < _PAUSE_S or self._agree(history):
                 return
             await asyncio.sleep(min(pause_s, left_s))
             pause_s *= 2
+
+    def _agree(self, history: History) -> bool:
+        if is_patient(self._experiment.plan) and extra_reads.objection(history):
+            return False
+        return all(claim.verdict is not Verdict.FAIL for claim in self._experiment.judge(history))
 
     def _record(self, event: Operation) -> None:
         if event.type is Type.INVOKE:

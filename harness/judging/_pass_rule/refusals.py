@@ -1,0 +1,77 @@
+"""Names the refusals that no fault explains, such as those of a rate limit or a read-only period."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
+from itertools import compress, groupby
+from typing import TYPE_CHECKING
+
+from splitbrain.harness.contracts.faults import load_end_ns, spans
+from splitbrain.harness.judging._pass_rule import attempts, calm
+from splitbrain.harness.judging._pass_rule.attempts import TXN, Attempt
+from splitbrain.harness.judging._pass_rule.coverage import TRIED
+from splitbrain.harness.judging.answers import Answers, client_answers
+from splitbrain.harness.judging.common_errors import CHARS_MAX, error_text
+
+if TYPE_CHECKING:
+    from splitbrain.harness.contracts.history import History
+
+_SERIES_NS_MIN = 2_000_000_000
+"""A shorter series of refusals is usually an election."""
+
+_NUMBER = re.compile(r"\d+")
+
+
+def description(history: History, known: Sequence[Attempt] = ()) -> str:
+    """Returns the number and the words of the refusals, or "". `known` are refusals that must be named in any case."""
+    answers = client_answers(history)
+    end_ns = load_end_ns(history)
+    periods = [answers.between(*period) for period in calm.periods(spans(history), end_ns)]
+    if not known and sum(answers.served.count(0, rows.start, rows.stop) for rows in periods) < TRIED:
+        return ""
+    conspicuous = attempts.of_rows(history, _conspicuous_failures(answers, periods))
+    unexplained = known or [attempt for attempt in conspicuous if attempt.is_refusal]
+    if len(unexplained) < TRIED:
+        return ""
+    [(wording, _)] = Counter(map(_wording, unexplained)).most_common(1)
+    load = answers.between(0, end_ns)
+    failures = attempts.of_rows(history, (row for row in load if not answers.served[row]))
+    refused = [attempt for attempt in failures if _wording(attempt) == wording]
+    words = error_text(refused[0].error)[:CHARS_MAX]
+    return f"the system refused {len(refused):,} of {len(load):,} requests, also without a fault ({words})"
+
+
+def _conspicuous_failures(answers: Answers, periods: Sequence[range]) -> list[int]:
+    """Returns the failures that form a long series, or are most of their kind. Conflicts may abort most transactions.
+
+    A node that has never served a kind of operation may be a replica, so its failures do not count.
+    """
+    servers = set(compress(zip(answers.node, answers.f, strict=True), answers.served))
+    of_kind: defaultdict[int, list[int]] = defaultdict(list)
+    conspicuous: set[int] = set()
+    for period in periods:
+        of_kind_now: defaultdict[int, list[int]] = defaultdict(list)
+        for row in period:
+            if (answers.node[row], answers.f[row]) in servers:
+                of_kind_now[answers.f[row]].append(row)
+        for f, rows in of_kind_now.items():
+            of_kind[f] += rows
+            conspicuous.update(_long_series(answers, rows))
+    for f, rows in of_kind.items():
+        if answers.fs[f] != TXN and attempts.are_most(not answers.served[row] for row in rows):
+            conspicuous.update(row for row in rows if not answers.served[row])
+    return sorted(conspicuous)
+
+
+def _long_series(answers: Answers, rows: Sequence[int]) -> Iterator[int]:
+    for is_served, grouped in groupby(rows, key=answers.served.__getitem__):
+        series = list(grouped)
+        if not is_served and answers.invoked_ns[series[-1]] - answers.invoked_ns[series[0]] >= _SERIES_NS_MIN:
+            yield from series
+
+
+def _wording(attempt: Attempt) -> str:
+    """Returns an error without its numbers, such as a key or the time until the next try."""
+    return _NUMBER.sub("", error_text(attempt.error))
