@@ -31,7 +31,8 @@ def dirty_writes(history: History) -> Anomaly | None:
     is_final = False
     for op in history:
         if op.f == PHASE:
-            is_final = is_final or op.value == "final"
+            if op.value == "final":  # only the last round of reads counts
+                is_final, finals = True, {}
         elif op.f == "txn" and op.process is not None:
             if op.type is Type.INVOKE:
                 begun[op.process] = op

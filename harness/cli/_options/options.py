@@ -131,8 +131,8 @@ _PLAN_OPTIONS = (
     click.option(
         "--recovery",
         metavar="DURATION",
-        help="Time after the faults within which the system must settle, and every kind of operation must work again.  "
-        "[default: not checked]",
+        help="Time after the faults within which the system must settle, and every kind of operation must work again; "
+        "0 turns off the wait.  [default: waits up to 90s, and sets no bound]",
     ),
     quota_option,
     click.option("--seed", type=int, help="Seed for all random choices, to replay a run.  [default: random]"),

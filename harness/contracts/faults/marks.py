@@ -5,18 +5,23 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from splitbrain.harness.contracts.operation import PHASE, Operation
+from splitbrain.harness.contracts.operation import PHASE, Operation, Type
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
 
 def phases(history: History) -> dict[str, Operation]:
-    """Maps each phase of the run to the event that marks its start. The phases are in chronological order."""
+    """Maps each phase of the run to the event that marks its start. The phases are in chronological order.
+
+    The phase "final" begins anew whenever the final reads are repeated, so its last mark counts.
+    """
     marks: dict[str, Operation] = {}
     for op in nemesis_ops(history):
         if op.f == PHASE and isinstance(op.value, str):
-            marks.setdefault(op.value, op)
+            is_completion = op.type is not Type.INVOKE and op.value in marks and marks[op.value].type is Type.INVOKE
+            if op.value not in marks or (op.value == "final" and not is_completion):
+                marks[op.value] = op
     return marks
 
 

@@ -15,6 +15,7 @@ from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._failures.crashes import crashes
 from splitbrain.harness.running._launch import clock_flaws, default_claims
+from splitbrain.harness.running.execution._settling.waited import with_time_waited
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.results import likely_mistakes, node_errors
 from splitbrain.harness.running.results.heal_failures import heal_failures
@@ -43,6 +44,7 @@ def assess(
     checked = time.monotonic()
     unfaithful = [simulated.unfaithful()] if simulated and simulated.unsupported else []
     claims, notes = ([], []) if unfaithful else default_claims.judge(experiment, history, folder.logs)
+    claims = with_time_waited(claims, experiment, history)
     crashed = default_claims.crashed_nodes(claims)
     failures = heal_failures(history, crashed)
     problem = joined(problem or (None if crashed or failures else unhealed), *failures, *unfaithful)

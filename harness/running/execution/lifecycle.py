@@ -20,7 +20,7 @@ from splitbrain.harness.contracts._abilities.changes import Pacer, Signal, chang
 from splitbrain.harness.contracts._abilities.clocks import ImitatedClocks
 from splitbrain.harness.contracts.cluster import Cluster, SupervisedCluster
 from splitbrain.harness.contracts.errors import HarnessError, HealError, NodeError, RecordingError
-from splitbrain.harness.contracts.generators import Generator, any, concat, nemesis, phases
+from splitbrain.harness.contracts.generators import Generator, any, concat, phases
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import PHASE, REPLICAS, Operation
 from splitbrain.harness.contracts.optional_attributes import OfTarget
@@ -33,13 +33,14 @@ from splitbrain.harness.running.execution._faults.active_faults import InForce
 from splitbrain.harness.running.execution._faults.after_load import AfterLoad, IfConnected
 from splitbrain.harness.running.execution._faults.injector import FaultInjector, healing
 from splitbrain.harness.running.execution._loads.clients import load_class
-from splitbrain.harness.running.execution._loads.load import HARNESS, Load, Stage
+from splitbrain.harness.running.execution._loads.load import HARNESS, Load, Stage, mark_of
 from splitbrain.harness.running.execution._loads.load_phase import injectors_of
 from splitbrain.harness.running.execution._observing.monitors import Monitors
 from splitbrain.harness.running.execution._observing.quotas import within
 from splitbrain.harness.running.execution._observing.replicas import compare_replicas
 from splitbrain.harness.running.execution._observing.watchdog import WATCHDOG, Watchdog
 from splitbrain.harness.running.execution._settling.deadline_reads import settle_time
+from splitbrain.harness.running.execution._settling.patience import time_for_replicas_s
 from splitbrain.harness.running.execution._starting.running_system import RunningSystem
 from splitbrain.harness.running.execution.background import Spawn, background
 from splitbrain.harness.running.execution.interpreter import interpret
@@ -214,19 +215,19 @@ class _Life:
         load_phase = load.generator()
         healed = concat(
             until_violation(self.watch, load_phase) if self.experiment.plan.stop_on_violation else load_phase,
-            AfterLoad(injectors, [WATCHDOG], _mark_of("heal")),
+            AfterLoad(injectors, [WATCHDOG], mark_of("heal")),
             AfterLoad(injectors, [WATCHDOG], healing(injectors)),
         )
         return phases(
-            _mark_of("load"),
+            mark_of("load"),
             healed,
             *load.after_heal(),
-            _mark_of("settle"),
+            mark_of("settle"),
             settle_time(self.experiment, injectors),
             *(IfConnected(injectors, phase) for phase in load.settling()),
-            _mark_of("final"),
+            mark_of("final"),
             IfConnected(injectors, phases(*load.final())),
-            _mark_of("end"),
+            mark_of("end"),
         )
 
     def _latest_ns(self) -> int:
@@ -249,7 +250,9 @@ class _Life:
             assert isinstance(self.experiment.target, Replicated), "only scheduled for replicated targets"
             target, system = self.experiment.target, self.experiment.system
             nodes = system.select(OfTarget(target).replica_nodes) or system.serving
-            return await compare_replicas(target, self.cluster, may_extend=self.experiment.plan.extend > 0, nodes=nodes)
+            may_extend = self.experiment.plan.extend > 0
+            left_s = time_for_replicas_s(self.experiment, History(self.recorder.history()))
+            return await compare_replicas(target, self.cluster, may_extend=may_extend, nodes=nodes, patience_s=left_s)
         if op.f == PHASE:
             self._report_phase(op.value)
         if op.value == "heal":
@@ -329,10 +332,6 @@ def _announcing(on_event: Callable[[Operation], None] | None, recorded: Signal) 
             on_event(op)
 
     return announce
-
-
-def _mark_of(phase: str) -> Generator:
-    return nemesis(HARNESS, Operation(PHASE, value=phase))
 
 
 async def _try(step: Any, problems: list[str]) -> None:

@@ -89,7 +89,7 @@ def test_a_slow_replica_is_not_a_lost_write(tmp_path: Path) -> None:
     assert claim(run(tmp_path, "lags", 20, recovery=0), "kept").verdict is Verdict.FAIL
     patient = run(tmp_path, "lags", 20)
     assert patient.verdict is Verdict.PASS
-    assert 19 < settling_s(patient) < 40
+    assert 19 < settling_s(patient) < 55
 
 
 def test_a_replica_that_never_catches_up_fails_when_the_bound_has_passed(tmp_path: Path) -> None:
@@ -103,8 +103,8 @@ def test_replicas_that_all_lag_have_not_lost_a_write(tmp_path: Path) -> None:
     assert claim(outcome, "kept").verdict is Verdict.PASS, claim(outcome, "kept").why
 
 
-def test_a_write_that_every_replica_lacks_is_lost_without_waiting_for_the_bound(tmp_path: Path) -> None:
-    outcome = run(tmp_path, "drops", 0.5, time=3)
+def test_a_stored_plan_stops_waiting_for_a_write_that_every_replica_lacks(tmp_path: Path) -> None:
+    outcome = run(tmp_path, "drops", 0.5, time=3, patience=0)
     assert {anomaly.type for anomaly in claim(outcome, "kept").anomalies} == {"lost"}
     assert 10 < settling_s(outcome) < 20
 

@@ -76,13 +76,18 @@ class _Lane:
 class Script(Generator):
     """Runs the tasks that `start` returns side by side.
 
-    The script ends early once every operation has failed for `silence_s`.
+    The script ends early once every operation has failed for `silence_s`. An operation with the mark `settled`, whose
+    answer is the last word, is sent `settling_s` after the start at the earliest.
     """
 
-    def __init__(self, start: abc.Callable[[], abc.Iterable[Task[None]]], dice: Dice, silence_s: float = 0) -> None:
+    def __init__(
+        self, start: abc.Callable[[], abc.Iterable[Task[None]]], dice: Dice, silence_s: float = 0, settling_s: float = 0
+    ) -> None:
         self._start = start
         self._dice = dice
         self._silence_ns = round(silence_s * 1e9) or NEVER
+        self._settling_ns = round(settling_s * 1e9)
+        self._settled_ns = 0
         self._failing_since_ns: int | None = None
         self._is_started = False
         self._lanes: list[_Lane] = []
@@ -91,6 +96,7 @@ class Script(Generator):
     def op(self, ctx: Context) -> Answer:
         if not self._is_started:
             self._is_started = True
+            self._settled_ns = ctx.time + self._settling_ns
             for task in self._start():
                 self._lanes.append(lane := _Lane(task))
                 self._advance(ctx, lane, None)
@@ -146,4 +152,8 @@ class Script(Generator):
             self._lanes.remove(lane)
             return
         lane.replies = {}
-        lane.due_ns = {position: ctx.time + round(call.delay_s * 1e9) for position, call in enumerate(lane.calls)}
+        lane.due_ns = {position: self._due_ns(call, ctx.time) for position, call in enumerate(lane.calls)}
+
+    def _due_ns(self, call: Call, now_ns: int) -> int:
+        is_last_word = isinstance(call.op.value, abc.Mapping) and call.op.value.get("settled")
+        return max(now_ns + round(call.delay_s * 1e9), self._settled_ns if is_last_word else 0)

@@ -25,6 +25,9 @@ from splitbrain.workloads._api.load.script import Call, Dice, Script, Task
 from splitbrain.workloads.base import BaseWorkload
 from splitbrain.workloads.final_reads import SILENCE_S_MAX
 
+_PATIENCE_S = 15.0
+"""The least time that a wrong answer gets to become right, also if it follows a write of the audit itself."""
+
 _CLIENTS_PER_EPISODE = 3
 """An episode sends up to three requests at once. With fewer clients, they would wait for each other."""
 
@@ -37,7 +40,8 @@ class Api(BaseWorkload):
 
     Args:
         resources: the resources to use, by their paths, along with their parents; all by default.
-        patience: time after which an answer that is still wrong after the load counts as a violation.
+        patience: time after which an answer that is still wrong after the load counts as a violation. By default, the
+            plan's `patience` applies, but at least 15 s.
         learn: learn the API instead of testing it; splitbrain sets this for the run that precedes the first test.
     """
 
@@ -50,14 +54,16 @@ class Api(BaseWorkload):
         self,
         *,
         resources: str | Sequence[str] = (),
-        patience: float | str = "15s",
+        patience: float | str | None = None,
         learn: bool = False,
         rate: float = 20,
         concurrency: int = 10,
     ) -> None:
         super().__init__(rate=rate, concurrency=concurrency)
         self._wanted = list(map(str, resources if isinstance(resources, list | tuple) else [resources]))
-        self._patience_s = duration(self.name, "patience", patience, min_s=0.1, max_s=120)
+        self._states_patience = patience is not None
+        own_patience = _PATIENCE_S if patience is None else patience
+        self._patience_s = duration(self.name, "patience", own_patience, min_s=0.1, max_s=120)
         self._learns = flag(self.name, "learn", learn)
         self._learned = Learned()
         self._description = ""
@@ -107,13 +113,18 @@ class Api(BaseWorkload):
         yield from cycle(self._dice.random.sample(self.resources, len(self.resources)))
 
     def final(self) -> Generator:
+        return self.audit(0)
+
+    def audit(self, settling_s: float) -> Generator:
+        """Returns the final operations. Unless the workload has its own patience, wrong answers get `settling_s`."""
         if self._learns:
             return lift(None)
 
         def start() -> list[Task[None]]:
             return [Audit(self._ledger, self._episodes, self.resources, self._patience_s).run()]
 
-        return Script(start, self._dice, SILENCE_S_MAX + self._patience_s)
+        settling_s = 0 if self._states_patience else settling_s
+        return Script(start, self._dice, SILENCE_S_MAX + max(self._patience_s, settling_s), settling_s)
 
 
 def _reading(description: str) -> Task[None]:

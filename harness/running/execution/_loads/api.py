@@ -9,15 +9,17 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
+from typing import Any, Protocol, runtime_checkable
 
 from splitbrain.harness.contracts import _steps
 from splitbrain.harness.contracts._load.learning import LEARN, Notebook
 from splitbrain.harness.contracts.errors import HarnessError, HistoryError, UsageError
+from splitbrain.harness.contracts.generators import Generator, clients
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.running.execution._loads.clients import ClientLoad
 from splitbrain.harness.running.execution._loads.load import Rehearse
+from splitbrain.harness.running.execution._settling.patience import is_patient, patience_s
 from splitbrain.harness.running.execution.live_checks import Standings
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning._targets import target_files
@@ -34,6 +36,13 @@ _LOOK_S = 1.0
 
 _SETTING, _LEARNED = "api", "learned"
 """The place in the description of a target that holds what was learned."""
+
+
+@runtime_checkable
+class _Audits(Protocol):
+    def audit(self, settling_s: float) -> Generator:
+        """Returns the final operations, in which a wrong answer gets `settling_s` to become right."""
+        ...
 
 
 class ApiLoad(ClientLoad):
@@ -65,6 +74,13 @@ class ApiLoad(ClientLoad):
         if not own or not inherited.get(_LEARNED):
             return plan
         return _with_description(plan, {**_described(plan), _SETTING: {**own, _LEARNED: inherited[_LEARNED]}})
+
+    def _final_rounds(self) -> Generator:
+        """Returns the audit. It changes the data, so it is not repeated; it asks again where an answer looks wrong."""
+        workload, plan = self._experiment.workload, self._experiment.plan
+        if not is_patient(plan) or not isinstance(workload, _Audits):
+            return self._final_reads()
+        return clients(workload.audit(max(patience_s(self._experiment) - plan.settle, 0)))
 
 
 def _notebook_of(experiment: Experiment) -> Notebook | None:

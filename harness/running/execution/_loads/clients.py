@@ -12,9 +12,11 @@ from splitbrain.harness.contracts.optional_attributes import OfWorkload
 from splitbrain.harness.running.execution._clients.guessed_client import unless_rejected, until_rejected
 from splitbrain.harness.running.execution._clients.stand_ins import StandIns
 from splitbrain.harness.running.execution._loads.commands.suite import SuiteRun
-from splitbrain.harness.running.execution._loads.load import HARNESS, Load, Stage
+from splitbrain.harness.running.execution._loads.load import HARNESS, Load, Stage, mark_of
 from splitbrain.harness.running.execution._loads.load_phase import load_of
 from splitbrain.harness.running.execution._probes.probes import Probes
+from splitbrain.harness.running.execution._settling.final_rounds import FinalRounds
+from splitbrain.harness.running.execution._settling.patience import is_patient
 from splitbrain.harness.running.execution._settling.settling import settling
 
 _FINAL_READERS_PER_NODE = 2
@@ -64,13 +66,13 @@ class ClientLoad(Load):
         return list(map(self._unless_rejected, self._probes.after_heal()))
 
     def settling(self) -> list[Generator]:
-        if not self._experiment.plan.recovery:
+        if is_patient(self._experiment.plan) or not self._experiment.plan.recovery:
             return []
         return [self._unless_rejected(settling(self._experiment, self._recorder))]
 
     def final(self) -> list[Generator]:
         return [
-            self._unless_rejected(self._final_reads()),
+            self._unless_rejected(self._final_rounds()),
             *self.replica_comparison(),
             *self._checks.final(HARNESS),
             *map(self._unless_rejected, self._probes.final(HARNESS)),
@@ -79,6 +81,11 @@ class ClientLoad(Load):
     def follow(self, op: Operation) -> None:
         self._checks.follow(op)
         self._probes.follow(op)
+
+    def _final_rounds(self) -> Generator:
+        if not is_patient(self._experiment.plan):
+            return self._final_reads()
+        return FinalRounds(self._experiment, self._recorder, self._final_reads, mark_of("final")).generator()
 
     def _final_reads(self) -> Generator:
         """Returns the final reads. The many clients of a fixed load would only repeat each other."""

@@ -10,7 +10,7 @@ from typing import Any
 from splitbrain.harness.contracts._load.traits import LoadTraits
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.generators import Generator, nemesis
-from splitbrain.harness.contracts.operation import REPLICAS, Operation
+from splitbrain.harness.contracts.operation import PHASE, REPLICAS, Operation
 from splitbrain.harness.contracts.target import Replicated
 from splitbrain.harness.running.execution._clients.stand_ins import StandIns
 from splitbrain.harness.running.execution._faults.active_faults import InForce
@@ -31,6 +31,11 @@ Rehearse = Callable[[Experiment, Callable[[RunFolder], Any]], AbstractContextMan
 
 The run's directory is removed after the `with` block, unless there was an error.
 """
+
+
+def mark_of(phase: str) -> Generator:
+    """Returns the generator that records the start of a phase."""
+    return nemesis(HARNESS, Operation(PHASE, value=phase))
 
 
 @dataclass(frozen=True, slots=True)

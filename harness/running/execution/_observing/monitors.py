@@ -27,6 +27,7 @@ from splitbrain.harness.running.execution._observing.health import HealthObserve
 from splitbrain.harness.running.execution._observing.liveness import Liveness
 from splitbrain.harness.running.execution._observing.sdk_messages import POLL_S, SdkObserver
 from splitbrain.harness.running.execution._observing.watchdog import LOOK_S
+from splitbrain.harness.running.execution._settling.patience import patience_s
 from splitbrain.harness.running.execution.background import Spawn
 from splitbrain.harness.running.execution.journal import Journal
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
@@ -44,6 +45,7 @@ class Monitors:
         self, experiment: Experiment, cluster: Cluster, journal: Journal, spawn: Spawn, epoch_ns: int, in_force: InForce
     ) -> None:
         self._plan = plan = experiment.plan
+        self._patience_s = patience_s(experiment)
         self._cluster = cluster
         self._changes = changes_of(cluster)
         self.poll_ns = IDLE_NS if self._changes else POLL_NS
@@ -128,8 +130,8 @@ class Monitors:
 
     async def _finish(self) -> None:
         health = self.spawn(self._health.check()) if self._health.has_work else None
-        if health is not None and self._plan.recovery:  # the final commands wait until the services have settled
-            await asyncio.wait([health], timeout=max(self._plan.recovery - self._plan.settle, 0))
+        if health is not None and self._patience_s:  # the final commands wait until the services have settled
+            await asyncio.wait([health], timeout=max(self._patience_s - self._plan.settle, 0))
         if self._last_checks is not None:
             await self._last_checks()
         if health is not None:

@@ -42,20 +42,21 @@ Copies = Mapping[str, Mapping[str, str] | None]
 
 
 async def compare_replicas(
-    target: Replicated, cluster: Cluster, *, may_extend: bool = False, nodes: Sequence[str] = ()
+    target: Replicated, cluster: Cluster, *, may_extend: bool = False, nodes: Sequence[str] = (), patience_s: float = 0
 ) -> dict[str, Any]:
     """Compares the replicas of `nodes`, or of all nodes, and returns the last comparison as a value for the history.
 
-    If `may_extend` is true, replicas that differ get more time to converge.
+    If `may_extend` is true, replicas that differ get more time to converge. They always get `patience_s`.
     """
     clock, nodes = asyncio.get_running_loop(), nodes or cluster.nodes
-    until_s = clock.time() + LAG_S_MAX
+    until_s, patient_until_s = clock.time() + LAG_S_MAX, clock.time() + patience_s
     for tries in count(1):
         held = await asyncio.gather(*(target.replica(cluster, node) for node in nodes))
         copies = dict(zip(nodes, map(_without_payloads, held), strict=True))
         compared = comparison(copies)
         is_pending = compared["different"] or (compared["unanswered"] and tries < TRIES)
-        if not is_pending or (clock.time() >= until_s if may_extend else tries == TRIES):
+        is_over = clock.time() >= until_s if may_extend else tries >= TRIES
+        if not is_pending or (is_over and clock.time() >= patient_until_s):
             break
         await asyncio.sleep(PAUSE_S if tries < TRIES else LAG_PAUSE_S)
     if compared["different"]:

@@ -16,7 +16,7 @@ from splitbrain.harness.running.execution._faults.after_load import IfConnected
 from splitbrain.harness.running.execution._faults.injector import FaultInjector
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 
-_JUST_AFTER_S = 0.001
+JUST_AFTER_S = 0.001
 """A read violates a time limit only if it begins after the deadline, not at it."""
 
 _POLLS_BEYOND = 1.5
@@ -27,7 +27,7 @@ def settle_time(experiment: Experiment, injectors: Sequence[FaultInjector]) -> G
     """Returns the generator of the plan's `settle` time. Deadlines that come later are observed by the final reads."""
     workload, settle_s = experiment.workload, experiment.plan.settle
     observations = [
-        concat(sleep(limit_s + _JUST_AFTER_S), clients(workload.final()))
+        concat(sleep(limit_s + JUST_AFTER_S), clients(workload.final()))
         for limit_s in sorted(set(_limits_s(experiment, "converges", "catches-up")))
         if limit_s < settle_s
     ]

@@ -1,4 +1,4 @@
-"""Delays the final reads until the system has settled, so that a slow replica is not mistaken for a lost write.
+"""The wait of a plan with a `recovery` and no `patience`, as earlier releases stored it. It keeps their histories.
 
 The final reads are rehearsed in the "settle" phase, where they are ordinary operations. The system has settled when a
 rehearsal is answered without an error, and would violate no claim if it were final. A checker whose verdict depends on

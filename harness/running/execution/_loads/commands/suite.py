@@ -21,6 +21,7 @@ from splitbrain.harness.running.execution._loads.commands.runner import Runner
 from splitbrain.harness.running.execution._loads.commands.selection import select
 from splitbrain.harness.running.execution._observing.monitors import Monitors
 from splitbrain.harness.running.execution._observing.watchdog import WATCHDOG
+from splitbrain.harness.running.execution._settling.patience import patience_s
 from splitbrain.harness.running.execution.journal import Journal
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 
@@ -38,6 +39,7 @@ class SuiteRun:
         self, experiment: Experiment, cluster: Cluster, journal: Journal, monitors: Monitors, *, is_load: bool
     ) -> None:
         self._plan = experiment.plan
+        self._confirming_s = max(patience_s(experiment) - experiment.plan.settle, _CONFIRMING_S)
         self._journal = journal
         self._monitors = monitors
         self._network: object = cluster.network
@@ -104,8 +106,7 @@ class SuiteRun:
         await runner.drain()
         senders = {node for command in self._selection.load for node in command.nodes}
         if self._has_faults:
-            patience_s = max(self._plan.recovery - self._plan.settle, _CONFIRMING_S)
-            await runner.confirm(patience_s, partial(requests.all_failed, self._network, senders))
+            await runner.confirm(self._confirming_s, partial(requests.all_failed, self._network, senders))
         if counted := await requests.observed(self._network, senders, self._journal.now()):
             self._journal.mark(REQUESTS, counted)
         await runner.finish()

@@ -1,0 +1,184 @@
+"""The wait for a slow system: what it costs, how stated bounds limit it, and which plans keep their old histories."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+
+from splitbrain.harness.batch._gate import search
+from splitbrain.harness.batch._gate.stated import Stated
+from splitbrain.harness.contracts._validation import as_list
+from splitbrain.harness.contracts.claims import Expectation
+from splitbrain.harness.contracts.faults import nemesis_ops, phases
+from splitbrain.harness.contracts.operation import PHASE, Type
+from splitbrain.harness.contracts.target import NodeService
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running._launch.run import Outcome, attempt
+from splitbrain.harness.running.execution._settling.patience import patience_s
+from splitbrain.harness.running.planning import command_line
+from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.run_directory import RunFolder
+from splitbrain.targets.toy import EVERYTHING, Toy
+from tests.verdicts import slow_stores, stores
+from tests.verdicts.slow_stores import NEVER_S
+
+_USUAL = {"nodes": 3, "concurrency": 3, "time": 3, "timeout": 1, "seed": 1}
+_CUT = {"script": [{"at": 1, "lasts": 5, "partition": {"targets": ["n1"]}}]}
+_WORKLOAD = {"workload": {"name": "read-write", "keys": 3, "rate": 30}}
+
+
+def slow(
+    folder: Path, delay_s: float, expect: Any = "lost_writes", kind: str = "catching-up", **fields: Any
+) -> Outcome:
+    """Runs a store that is cut off until the load ends."""
+    target = {"name": f"{slow_stores.__name__}:make", "kind": kind, "delay_s": delay_s}
+    plan = Plan.build(_USUAL | _CUT | _WORKLOAD | {"target": target, "expect": as_list(expect)} | fields)
+    return attempt(resolve(plan), RunFolder.create(folder, "slow", 1))
+
+
+def generated(folder: Path, store: dict[str, Any], **fields: Any) -> Outcome:
+    plan = Plan.build(_USUAL | _CUT | _WORKLOAD | {"target": "raft", "expect": ["lost_writes"]} | fields)
+    service = NodeService(f"{stores.__name__}:Store", packages=(), options=store)
+    experiment = replace(resolve(plan), target=Toy("generated", service, (), EVERYTHING))
+    return attempt(experiment, RunFolder.create(folder, "generated", 1))
+
+
+def rounds_s(outcome: Outcome) -> list[float]:
+    """Returns the time after the last heal at which each round of final reads began."""
+    assert outcome.history
+    healed_ns = phases(outcome.history)["settle"].time
+    marks = (op for op in nemesis_ops(outcome.history) if (op.f, op.value, op.type) == (PHASE, "final", Type.INVOKE))
+    return [round((mark.time - healed_ns) / 1e9, 1) for mark in marks]
+
+
+@pytest.mark.parametrize(
+    ("workload", "expect"),
+    [
+        ("read-write", ["lost_writes", "converges"]),
+        ("register", ["linearizable"]),
+        ("set", ["set-full"]),
+        ("queue", ["total-queue"]),
+        ("checkout", ["no_lost_order"]),
+        ("lock", ["linearizable"]),
+        ("log", ["log"]),
+    ],
+)
+def test_a_settled_system_has_the_history_that_it_has_without_the_wait(
+    tmp_path: Path, workload: str, expect: list[str]
+) -> None:
+    fields = {"workload": {"name": workload, "rate": 30}, "expect": expect}
+    patient, hurried = (generated(tmp_path, {}, **fields, **more) for more in ({}, {"recovery": 0}))
+    assert patient.history and hurried.history
+    assert list(patient.history) == list(hurried.history)
+
+
+@pytest.mark.parametrize("settle", [0, 5])
+@pytest.mark.parametrize("expect", ["lost_writes", "converges"])
+def test_the_wait_ends_soon_after_the_system_has_settled(tmp_path: Path, expect: str, settle: int) -> None:
+    outcome = slow(tmp_path, 25, expect, settle=settle)
+    assert outcome.verdict is Verdict.PASS
+    assert 25 < rounds_s(outcome)[-1] < 25 + 32
+
+
+def test_the_default_wait_is_no_claim_that_the_service_works_again(tmp_path: Path) -> None:
+    outcome = generated(tmp_path, {"effect": "refuses", "extent": "writes", "beginning": "last-fault"})
+    assert outcome.verdict is Verdict.INCONCLUSIVE and not outcome.notes
+
+
+def test_a_cache_converges_once_it_has_expired(tmp_path: Path) -> None:
+    assert slow(tmp_path, 10, "converges", "cache", recovery=0).verdict is Verdict.FAIL
+    assert slow(tmp_path, 10, "converges", "cache").verdict is Verdict.PASS
+
+
+@pytest.mark.parametrize(
+    ("fields", "delay_s", "waited_s"),
+    [({}, NEVER_S, 90), ({"recovery": 15}, 25, 15), ({"patience": 15}, 25, 15), ({"settle": 60}, NEVER_S, 120)],
+)
+def test_a_violation_says_how_long_the_run_waited(
+    tmp_path: Path, fields: dict[str, Any], delay_s: float, waited_s: int
+) -> None:
+    outcome = slow(tmp_path, delay_s, **fields)
+    assert outcome.verdict is Verdict.FAIL
+    assert rounds_s(outcome)[-1] == waited_s
+    assert outcome.claims[0].why.endswith(f"; splitbrain waited {waited_s} s for the system to settle")
+
+
+@pytest.mark.parametrize("field", ["patience", "recovery"])
+def test_a_plan_may_allow_more_time(tmp_path: Path, field: str) -> None:
+    assert slow(tmp_path, 150, **{field: "200s"}).verdict is Verdict.PASS
+
+
+@pytest.mark.parametrize(
+    ("within_s", "delay_s", "verdict"),
+    [(2, 3, "fail"), (2, 20, "fail"), (30, 28, "pass"), (30, 32, "fail"), (150, 140, "pass"), (150, NEVER_S, "fail")],
+)
+def test_a_claim_with_a_bound_is_decided_at_that_bound(
+    tmp_path: Path, within_s: int, delay_s: float, verdict: str
+) -> None:
+    outcome = slow(tmp_path, delay_s, {"converges": {"within": within_s}})
+    assert outcome.verdict.value == verdict, outcome.claims[0].why
+    assert rounds_s(outcome)[-1] < max(within_s, 5) + 1
+
+
+def test_the_wait_for_one_claim_does_not_weaken_the_bound_of_another(tmp_path: Path) -> None:
+    claims = slow(tmp_path, 25, ["lost_writes", {"converges": {"within": 15}}]).claims
+    assert [claim.verdict for claim in claims] == [Verdict.PASS, Verdict.FAIL]
+
+
+@pytest.mark.parametrize(("delay_s", "verdict"), [(25, Verdict.INCONCLUSIVE), (NEVER_S, Verdict.PASS)])
+def test_slowness_does_not_confirm_a_known_loss(tmp_path: Path, delay_s: float, verdict: Verdict) -> None:
+    assert slow(tmp_path, delay_s, {"not": {"lost_writes": 0}}).verdict is verdict
+
+
+def test_a_stated_patience_also_waits_for_the_checks_that_no_claim_names(tmp_path: Path) -> None:
+    no_claim = {"availability": {"min": 0}}
+    assert rounds_s(slow(tmp_path, 25, no_claim)) == [5]
+    assert rounds_s(slow(tmp_path, 25, no_claim, patience=90))[-1] > 25
+
+
+@pytest.mark.parametrize("effect", ["refuses", "hangs"])
+def test_reads_that_fail_for_a_while_are_repeated(tmp_path: Path, effect: str) -> None:
+    store = {"effect": effect, "extent": "node", "beginning": "last-fault", "lasts_s": 70}
+    outcome = generated(tmp_path, store, expect=["converges"])
+    assert outcome.verdict is Verdict.PASS, outcome.claims[0].why
+
+
+def test_a_node_whose_role_is_to_refuse_reads_is_not_waited_for(tmp_path: Path) -> None:
+    assert rounds_s(generated(tmp_path, {"roles": "leader-only"})) == [5]
+
+
+def test_one_right_round_does_not_outweigh_a_wrong_one(tmp_path: Path) -> None:
+    *_, first_right, _, last = rounds_s(slow(tmp_path, 25))
+    assert 25 < first_right <= last < first_right + 1
+
+
+@pytest.mark.parametrize(
+    ("fields", "expected_s"),
+    [({}, 90), ({"recovery": 0}, 0), ({"recovery": "20s"}, 20), ({"recovery": "0s", "patience": "20s"}, 20)],
+)
+def test_a_stored_plan_keeps_its_patience(tmp_path: Path, fields: dict[str, Any], expected_s: float) -> None:
+    (file := tmp_path / "plan.yaml").write_text(Plan.build({"target": "raft", **fields}).to_yaml())
+    assert patience_s(resolve(Plan.build({}, file))) == expected_s
+    assert patience_s(resolve(Plan.build({"recovery": "0s"}, file))) == 0
+
+
+@pytest.mark.parametrize("omitted", [{"patience"}, {"patience", "recovery"}])
+def test_the_plan_of_an_earlier_release_does_not_wait(tmp_path: Path, omitted: set[str]) -> None:
+    fields = Plan.build({"target": "raft"}).model_dump(exclude=omitted)
+    (file := tmp_path / "plan.yaml").write_text(yaml.safe_dump(fields))
+    plan = Plan.build({}, file)
+    assert patience_s(resolve(plan)) == 0
+    assert "--recovery 0s" in command_line.command(plan)
+
+
+def test_a_gate_restores_the_choice_of_an_earlier_release() -> None:
+    plan = Plan.build({"target": "raft", "nemeses": ["kill"]})
+    stated = Stated(plan, frozenset({"target", "nemeses"}), Expectation.parse("linearizable"))
+    chosen = plan.model_copy(update={"recovery": 90.0}).model_dump(mode="json", exclude={"patience"})
+    restored = search.restored({"claim": "9e888d3aad2e01fa", "plan": chosen}, stated)
+    assert restored and (restored.recovery, restored.patience) == (90, 0)
