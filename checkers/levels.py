@@ -17,6 +17,8 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from functools import cache, lru_cache
 
+from splitbrain.harness.contracts._spelling import spelled
+
 WEAKER: Mapping[str, tuple[str, ...]] = {
     "strong-serializable": (
         "serializable",
@@ -218,6 +220,7 @@ LEVELS = tuple(sorted({*WEAKER, *ALIASES} - {"linearizable"}))
 
 def canonical(level: str) -> str:
     """Returns the canonical name of a level. Raises KeyError if the level is unknown."""
+    level = spelled(level, [*ALIASES, *WEAKER])
     level = ALIASES.get(level, level)
     if level not in WEAKER or level == "linearizable":
         raise KeyError(level)

@@ -20,6 +20,7 @@ from __future__ import annotations
 import re
 import signal
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import TYPE_CHECKING, Annotated, Any
 
 from splitbrain.checkers._failures.excuses import excused
@@ -69,7 +70,7 @@ def _is_family(value: Any) -> bool:
     return isinstance(value, str)
 
 
-FAMILIES = list_of("fault families", _is_family)
+FAMILIES = replace(list_of("fault families", _is_family), words=lambda: plugins.names("nemeses"))
 _PATTERNS = list_of("regular expressions", _is_pattern)
 
 

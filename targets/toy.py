@@ -13,6 +13,7 @@ from importlib import import_module
 from typing import Any
 
 from splitbrain.harness.contracts._layout import Layout
+from splitbrain.harness.contracts._spelling import is_same_name
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.client import Client
 from splitbrain.harness.contracts.cluster import Cluster
@@ -123,7 +124,7 @@ class Toy:
         """
         if name is None:
             return self
-        found = next((bug for bug in self.bugs if bug.name == name), None)
+        found = next((bug for bug in self.bugs if is_same_name(bug.name, name)), None)
         if found is None:
             available = ", ".join(bug.name for bug in self.bugs) or "none"
             raise UnknownName(f"{self.name} has no bug called {name!r}; available bugs: {available}")

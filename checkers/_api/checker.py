@@ -30,7 +30,7 @@ def _are_anomalies(value: Any) -> bool:
     return bool(names) and all(name in anomalies.ALL for name in names)
 
 
-_ANOMALIES = Kind(f"one or more of {', '.join(anomalies.ALL)}", _are_anomalies)
+_ANOMALIES = Kind(f"one or more of {', '.join(anomalies.ALL)}", _are_anomalies, words=lambda: anomalies.ALL)
 _ACCEPTED = Kind(
     "a map from anomalies to lists of resources",
     lambda value: isinstance(value, Mapping) and all(isinstance(names, list | tuple) for names in value.values()),

@@ -13,9 +13,10 @@ A guarantee also covers the faults that declare themselves no harsher than the l
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
+from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults.description import covers
 
@@ -73,6 +74,12 @@ class Claim:
     expect: Expectation
     workload: str
     nemeses: frozenset[str]
+
+    def __post_init__(self) -> None:
+        """Spells the names as the installed plugins do, because hyphens and underscores are interchangeable."""
+        object.__setattr__(self, "expect", replace(self.expect, name=plugins.spelled("checkers", self.expect.name)))
+        object.__setattr__(self, "workload", plugins.spelled("workloads", self.workload))
+        object.__setattr__(self, "nemeses", frozenset(plugins.spelled("nemeses", name) for name in self.nemeses))
 
     @classmethod
     def of(cls, id: str, expect: Any, *, workload: str, nemeses: Collection[str] = ()) -> Claim:

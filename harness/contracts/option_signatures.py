@@ -32,12 +32,14 @@ class Kind:
     """The type of an option: a test for valid values, and a description for error messages.
 
     Error messages read "<option> <verb> <expected>, not <value>". `fits` returns whether a value is valid. To give a
-    more specific message, `fits` may instead raise `UsageError`.
+    more specific message, `fits` may instead raise `UsageError`. `words` returns the names that a value may consist of,
+    in which hyphens and underscores are interchangeable.
     """
 
     expected: str
     fits: Callable[[Any], bool]
     verb: str = "must be"
+    words: Callable[[], Collection[str]] = tuple
 
 
 @dataclass(frozen=True, slots=True)
@@ -172,7 +174,8 @@ def _option(parameter: inspect.Parameter, documented: str) -> Option:
 
 def one_of(*words: str) -> Kind:
     """Returns a `Kind` for an option whose value must be one of `words`."""
-    return Kind(f"{', '.join(words[:-1])} or {words[-1]}", lambda value: isinstance(value, str) and value in words)
+    expected = f"{', '.join(words[:-1])} or {words[-1]}"
+    return Kind(expected, lambda value: isinstance(value, str) and value in words, words=lambda: words)
 
 
 def list_of(items: str, fits: Callable[[Any], bool]) -> Kind:

@@ -10,6 +10,7 @@ import math
 from collections.abc import Collection, Mapping
 from typing import Any
 
+from splitbrain.harness.contracts._spelling import spelled
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.option_signatures import misfit as misfit
 from splitbrain.harness.contracts.scalars import Numeral
@@ -69,9 +70,9 @@ def chance(owner: str, name: str, value: Any) -> float:
 def choices(owner: str, name: str, value: Any, allowed: Collection[str]) -> tuple[str, ...]:
     """Returns one or more names from `allowed`, given a single name or a list."""
     raw = [value] if isinstance(value, str) else value
-    if not isinstance(raw, list | tuple) or not raw or not all(item in allowed for item in raw):
+    if not isinstance(raw, list | tuple) or not raw or not all(spelled(item, allowed) in allowed for item in raw):
         raise UsageError(f"{owner}: {name} must be one or more of {', '.join(allowed)}, not {value!r}")
-    return tuple(raw)
+    return tuple(spelled(item, allowed) for item in raw)
 
 
 def weights(owner: str, name: str, value: Any, allowed: Collection[str]) -> dict[str, int]:

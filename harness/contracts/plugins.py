@@ -10,6 +10,7 @@ from functools import cache
 from importlib.metadata import EntryPoint, entry_points
 from typing import Any
 
+from splitbrain.harness.contracts import _spelling
 from splitbrain.harness.contracts.errors import HarnessError, UnknownName
 from splitbrain.harness.contracts.suggestions import no_such
 
@@ -34,7 +35,7 @@ def load(kind: str, name: str) -> Any:
     """
     points = _points(kind)
     is_reference = ":" in name and EntryPoint.pattern.match(name)
-    point = EntryPoint(name, name, f"splitbrain.{kind}") if is_reference else points.get(name)
+    point = EntryPoint(name, name, f"splitbrain.{kind}") if is_reference else points.get(spelled(kind, name))
     if point is None:
         raise UnknownName(no_such(_singular(kind), name, points))
     try:
@@ -72,6 +73,4 @@ def _installed() -> dict[str, dict[str, EntryPoint]]:
 def spelled(kind: str, name: str) -> str:
     """Returns the installed plugin name that equals `name`, treating hyphens and underscores as the same character.
     Returns `name` itself if nothing matches."""
-    points = _points(kind)
-    alike = {each.replace("_", "-"): each for each in points}
-    return name if name in points else alike.get(name.replace("_", "-"), name)
+    return _spelling.spelled(name, _points(kind))

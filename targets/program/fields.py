@@ -11,6 +11,7 @@ from typing import Annotated, Any, Literal, Self
 from pydantic import AfterValidator, BeforeValidator, Field, ValidationInfo, model_validator
 
 from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts._spelling import spelled
 from splitbrain.harness.contracts._validation import with_command
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.errors import UsageError
@@ -162,8 +163,8 @@ CONVENTION: Mapping[str, Any] = {
 
 
 def _requests(described: dict[str, dict[str, Request]]) -> dict[str, dict[str, Request]]:
+    described = {_check_workload(workload): requests for workload, requests in described.items()}
     for workload, requests in described.items():
-        _check_workload(workload)
         known = OPERATIONS.get(workload, requests)
         named = [*known, DELETE] if workload in DELETING else known
         for f in requests:
@@ -176,6 +177,7 @@ def _requests(described: dict[str, dict[str, Request]]) -> dict[str, dict[str, R
 
 def _check_workload(name: str) -> str:
     known = plugins.names("workloads")
+    name = spelled(name, known)
     if name not in known:
         raise ValueError(no_such("workload", name, known))
     return name
@@ -234,6 +236,7 @@ def _expectation(raw: Any) -> Any:
 def _claimed(names: list[str], info: ValidationInfo) -> list[str]:
     """Rejects a mistyped fault, with which no run would check the claim. A stored plan may name a missing plugin."""
     known = plugins.names("nemeses")
+    names = [spelled(name, known) for name in names]
     if info.context and info.context.get(AS_TYPED) and (unknown := [name for name in names if name not in known]):
         raise ValueError(no_such("nemesis", unknown[0], known))
     return names
@@ -339,6 +342,7 @@ def _spared(raw: object) -> object:
 
 def _families(names: list[str]) -> list[str]:
     known = [*plugins.names("nemeses"), ALL_FAULTS]
+    names = [spelled(name, known) for name in names]
     if unknown := [name for name in names if name not in known]:
         raise ValueError(no_such("nemesis", unknown[0], known))
     return names

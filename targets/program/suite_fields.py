@@ -11,6 +11,7 @@ from typing import Annotated, Any, Literal, Self
 
 from pydantic import AfterValidator, BeforeValidator, Field, ValidationInfo, model_validator
 
+from splitbrain.harness.contracts._spelling import spelled
 from splitbrain.harness.contracts.observations import DEFAULT_CLAIMS
 from splitbrain.harness.contracts.suggestions import did_you_mean, listed
 from splitbrain.targets.program.field_types import Names, NodeWords, Strict, folder_of
@@ -77,6 +78,7 @@ def _entries(raw: object) -> object:
 
 
 def _droppable(names: list[str]) -> list[str]:
+    names = [spelled(name, DEFAULT_CLAIMS) for name in names]
     for name in names:
         if name not in DEFAULT_CLAIMS:
             hint = did_you_mean(name, DEFAULT_CLAIMS)

@@ -9,11 +9,12 @@ from typing import Any
 from pydantic import ValidationError
 
 from splitbrain.harness.cli.output import echo
+from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.option_signatures import Option
 from splitbrain.harness.contracts.quotas import Quotas
 from splitbrain.harness.contracts.suggestions import no_such
-from splitbrain.harness.running.planning._reading import documents, overriding, spellings
+from splitbrain.harness.running.planning._reading import documents, overriding, pipes, spellings
 from splitbrain.harness.running.planning._reading.plugin_types import EXPECTATION
 from splitbrain.harness.running.planning._resolving.factories import first_workload, needed_nodes
 from splitbrain.harness.running.planning._targets import target_files
@@ -118,7 +119,7 @@ def _note_replaced(targets: Sequence[Any], plan_file: Path | None, given: dict[s
     """Prints a note if the plan file has options for a plugin that the command line replaces."""
     if plan_file is None:
         return
-    planned, folder = _planned(plan_file), plan_file.parent
+    planned, folder = _planned(plan_file), pipes.folder_of(plan_file)
     named = {name: given[name] for name in ("cluster", "workload") if given[name]} | _nemeses(given, planned)
     if machines_from(given):
         named["cluster"] = "ssh"
@@ -163,7 +164,7 @@ def _with_machines(plan: Plan, machines: Mapping[str, Any], *, is_sized: bool) -
 
 def _with_workload(plan: Plan, given: dict[str, Any]) -> Plan:
     options = {name: given[name] for name in ("rate", "keys") if given[name] is not None}
-    name = given["workload"] or plan.workload.name
+    name = plugins.spelled("workloads", given["workload"] or plan.workload.name)
     if not options and name == plan.workload.name:
         return plan
     kept = plan.workload.options if name == plan.workload.name else {}
@@ -191,6 +192,7 @@ def options_of(words: Iterable[str], declared: Iterable[Option] = ()) -> dict[st
     options: dict[str, Any] = {}
     for word in words:
         name, separator, value = word.partition("=")
+        name = name.replace("-", "_")
         if not separator or not name.isidentifier():
             raise UsageError(f"--option {word!r}: expected NAME=VALUE, such as linearizable_keys=true")
         try:

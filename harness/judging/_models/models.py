@@ -17,6 +17,7 @@ from importlib import import_module
 from typing import Any
 
 from splitbrain.harness.contracts import option_signatures, plugins
+from splitbrain.harness.contracts._plugin_options import spelled_options
 from splitbrain.harness.contracts.checker import Checker
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.history import History
@@ -134,6 +135,7 @@ def _named(model: str) -> str:
 
 def _made(name: str, options: Mapping[str, Any]) -> Checker:
     factory = plugins.load("checkers", name)
+    options = spelled_options(factory, options)
     if why := option_signatures.misfit(name, factory, (), options):
         raise UsageError(why)
     try:

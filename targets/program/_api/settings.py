@@ -11,6 +11,7 @@ from typing import Annotated, Any
 from pydantic import AfterValidator, BeforeValidator, ValidationInfo
 
 from splitbrain.checkers._api import anomalies
+from splitbrain.harness.contracts._spelling import spelled
 from splitbrain.harness.contracts._validation import as_list
 from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.targets.program.field_types import AS_TYPED, Names, Strict, Text, check_placeholders
@@ -62,6 +63,7 @@ def _allowance(raw: object) -> object:
 
 
 def _anomalies(allowance: dict[str, list[str]]) -> dict[str, list[str]]:
+    allowance = {spelled(name, anomalies.ALL): resources for name, resources in allowance.items()}
     for name in allowance:
         if name not in anomalies.ALL:
             raise ValueError(no_such("anomaly", name, anomalies.ALL))

@@ -24,6 +24,7 @@ from pydantic import BaseModel, ValidationError
 from splitbrain.harness.contracts.errors import PlanError
 from splitbrain.harness.contracts.scalars import DuplicateKey, Numeral, Scalar, conform
 from splitbrain.harness.contracts.suggestions import did_you_mean
+from splitbrain.harness.running.planning._reading import pipes
 
 SIZE_BYTES_MAX = 1 << 20
 NODES_MAX = 50_000
@@ -68,14 +69,23 @@ class Document:
     value: Any
     lines: Mapping[Location, int]
 
+    @property
+    def folder(self) -> Path:
+        """The base of the document's relative paths."""
+        return pipes.folder_of(self.file)
+
     def line(self, location: Location) -> int:
         """Returns the line number of the value at `location`.
 
         If that value is missing, uses the nearest enclosing value.
         """
-        while location and location not in self.lines:
-            location = location[:-1]
-        return self.lines.get(location, 1)
+        found: Location = ()
+        for step in location:
+            written = [step, step.replace("_", "-")] if isinstance(step, str) else [step]
+            found = next(((*found, name) for name in written if (*found, name) in self.lines), (*found, step))
+        while found and found not in self.lines:
+            found = found[:-1]
+        return self.lines.get(found, 1)
 
     def error(self, message: str, location: Location = ()) -> PlanError:
         """Returns a `PlanError` with the file and line of `location`."""
@@ -88,13 +98,14 @@ def read(path: Path, expected: Any = Any) -> Document:
 
 
 def read_text(path: Path) -> str:
-    """Reads and decodes a text file of limited size. Raises `PlanError`."""
+    """Reads and decodes a text file or a pipe of limited size. Raises `PlanError`."""
     try:
-        text = path.read_bytes()
+        text = pipes.read_start(path, SIZE_BYTES_MAX + 1)
     except OSError as problem:
         raise PlanError(f"cannot be read: {problem.strerror}", file=str(path)) from problem
     if len(text) > SIZE_BYTES_MAX:
-        raise PlanError(f"the document is {len(text)} bytes long; the limit is {SIZE_BYTES_MAX}", file=str(path))
+        size = f"more than {SIZE_BYTES_MAX}" if pipes.is_pipe(path) else path.stat().st_size
+        raise PlanError(f"the document is {size} bytes long; the limit is {SIZE_BYTES_MAX}", file=str(path))
     return _decoded(text, str(path))
 
 

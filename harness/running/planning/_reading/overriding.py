@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
+from splitbrain.harness.contracts._spelling import spelled
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.running.planning._reading import spellings
 from splitbrain.harness.running.planning._reading.documents import Document
@@ -24,7 +25,7 @@ _Plugin = tuple[str, dict[str, Any]]
 def fields_of(document: Document | None, overrides: Mapping[str, Any]) -> dict[str, Any]:
     """Returns the combined fields, with the contents of a target file in place of its name. Raises `UsageError`."""
     planned = document.value if document else {}
-    folder = Path(document.file).parent if document else Path.cwd()
+    folder = document.folder if document else Path.cwd()
     fields = merged(planned, overrides, folder)
     if document and "contenders" in planned:
         if "target" not in fields:
@@ -103,7 +104,7 @@ def _with_planned_options(named: object, planned: list[Any]) -> Any:
 
 def _planned_claims(named: object, planned: list[Any]) -> list[Any]:
     """Returns the plan's claims of the checker `named`, which have its options, or else `named` itself."""
-    same = [claim for claim in planned if isinstance(claim, Mapping) and list(claim) == [named]]
+    same = [claim for claim in planned if isinstance(claim, Mapping) and list(claim) == [spelled(named, claim)]]
     return same or [named]
 
 

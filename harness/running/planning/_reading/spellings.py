@@ -13,6 +13,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts._spelling import spelled
 from splitbrain.harness.contracts.errors import PlanError, SplitbrainError, UsageError
 from splitbrain.harness.contracts.option_signatures import options_of
 from splitbrain.harness.running.planning._reading import documents
@@ -27,7 +28,22 @@ _EXPECTED = "expected NAME:option=value,option=value, such as quorum:r=1,w=1"
 
 
 def name_and_options(raw: object) -> tuple[str, dict[str, Any]]:
-    """Splits `raft`, `{name: raft, ...}` or `{raft: {...}}` into a name and options. Raises `ValueError`."""
+    """Splits `raft`, `{name: raft, ...}` or `{raft: {...}}` into a name and options. Raises `ValueError`.
+
+    The name of an installed plugin is returned as the plugin spells it.
+    """
+    name, options = _as_written(raw)
+    is_defined_here = "program" in options or "compose" in options
+    return name if is_defined_here else _installed(name), options
+
+
+def _installed(name: str) -> str:
+    kinds = ("targets", "clusters", "workloads", "nemeses")
+    base, at, version = name.partition("@")
+    return spelled(base, [known for kind in kinds for known in plugins.names(kind)]) + at + version
+
+
+def _as_written(raw: object) -> tuple[str, dict[str, Any]]:
     if isinstance(raw, str) and raw:
         return raw, {}
     if isinstance(raw, Mapping) and isinstance(raw.get("name"), str):
@@ -75,7 +91,7 @@ def _of_word(word: str) -> tuple[str, dict[str, Any]]:
         if colon and is_target and not _loads(word):
             raise UsageError(f"invalid target {word!r}: {_EXPECTED}")
         return word, {}
-    name = match["name"]
+    name = _installed(match["name"])
     types = _option_types(name)
     options: dict[str, Any] = {}
     for setting in _settings(match["options"]):

@@ -6,14 +6,16 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
 
-from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts._abilities.clocks import CLOCK_RATE
+from splitbrain.harness.contracts._plugin_options import spelled_options
+from splitbrain.harness.contracts._spelling import spelled
 from splitbrain.harness.contracts.claims import Claim
-from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.errors import UnknownName, UsageError
 from splitbrain.harness.contracts.nemesis import Nemesis
 from splitbrain.harness.contracts.suggestions import listed
 from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.running.planning._loads.offer import Offer
+from splitbrain.harness.running.planning._resolving.factories import checker_factory
 from splitbrain.harness.running.planning.plan import Plan
 
 
@@ -39,9 +41,10 @@ def claims_of(plan: Plan, target: Target, nemeses: Sequence[Nemesis] = ()) -> li
     offered = Offer.of(plan.target, target).claims
     claims = [claim for claim in offered if claim.speaks_for(plan.workload.name, plan.families)]
     ids = [claim.id for claim in offered]
-    if strange := [id for id in plan.skip if id not in ids]:
+    skipped = [spelled(id, ids) for id in plan.skip]
+    if strange := [id for id in skipped if id not in ids]:
         raise UsageError(f"skip: {plan.target.name} has no claim {strange[0]!r}; its claims are {listed(ids)}")
-    claims = [claim for claim in claims if claim.id not in plan.skip]
+    claims = [_spelled(claim) for claim in claims if claim.id not in skipped]
     if plan.nodes == 1:  # there are no replicas to compare
         claims = [claim for claim in claims if claim.expect.name != "replicas-agree"] or claims
     if not claims:
@@ -53,11 +56,12 @@ def claims_of(plan: Plan, target: Target, nemeses: Sequence[Nemesis] = ()) -> li
 
 
 def _spelled(claim: Claim) -> Claim:
-    """Returns the claim with its checker name spelled as in the plugin registry.
-
-    Hyphens and underscores are interchangeable, as in `lost-writes` and `lost_writes`.
-    """
-    return replace(claim, expect=replace(claim.expect, name=plugins.spelled("checkers", claim.expect.name)))
+    """Returns the claim with its options spelled as its checker declares them."""
+    try:
+        factory = checker_factory(claim.expect.name)
+    except UnknownName:  # reported later, with the expectations of the workload
+        return claim
+    return replace(claim, expect=replace(claim.expect, options=spelled_options(factory, claim.expect.options)))
 
 
 def _claim_ids(expect: Sequence[Any]) -> list[str]:

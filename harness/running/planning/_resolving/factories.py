@@ -7,6 +7,7 @@ from contextlib import contextmanager
 from typing import Any
 
 from splitbrain.harness.contracts import options, plugins
+from splitbrain.harness.contracts._plugin_options import spelled_options
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.running.planning._loads.offer import Offer
@@ -56,6 +57,7 @@ def offer_of(target: PluginSpec) -> Offer:
 
 def call(factory: Callable[..., Any], part: PluginSpec, **given: Any) -> Any:
     """Calls a plugin factory with its options from the plan. Raises `UsageError` for an invalid option."""
+    part = part.model_copy(update={"options": spelled_options(factory, part.options)})
     if why := options.misfit(part.name, factory, given, part.options):
         raise UsageError(why)
     with _revealed(part) as revealed:

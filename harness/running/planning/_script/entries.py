@@ -15,6 +15,7 @@ from typing import Any
 
 from pydantic import BaseModel, ConfigDict, PrivateAttr, model_serializer, model_validator
 
+from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts._validation import Duration
 from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.suggestions import listed
@@ -67,8 +68,9 @@ class Entry(BaseModel):
         if len(names) != 1:
             read = listed(names) if names else "none"
             raise ValueError(f"expected one nemesis next to `at` and `lasts`, as in {_EXAMPLE}, read {read}")
-        [family] = names
-        options = {} if raw.get(family) is None else raw[family]
+        [written] = names
+        family = plugins.spelled("nemeses", written)
+        options = {} if raw.get(written) is None else raw[written]
         if not isinstance(options, Mapping):
             raise ValueError(f"expected a mapping of options after {family}, as in {_EXAMPLE}, read {options!r:.80}")
         id = raw.get("id")
