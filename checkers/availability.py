@@ -15,7 +15,8 @@ when a fault of another family starts inside the window.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from copy import copy
 from functools import partial
 from operator import itemgetter
 from typing import TYPE_CHECKING, Annotated, Any
@@ -25,6 +26,7 @@ from splitbrain.checkers._liveness.interference import is_mild
 from splitbrain.checkers._liveness.service_time import Service, regular_answers
 from splitbrain.checkers.availability_counts import Survey, Window
 from splitbrain.checkers.latency_counts import Count
+from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
 from splitbrain.harness.contracts.faults import FaultSpan, Status, load_end_ns, spans
 from splitbrain.harness.contracts.option_signatures import (
@@ -44,8 +46,13 @@ from splitbrain.harness.judging.partition_sides import Side
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
-SIDES = ("majority", "minority", "all")
-
+_JUDGED_SIDES = {
+    "majority": (Side.MAJORITY,),
+    "minority": (Side.MINORITY,),
+    "running": (Side.MAJORITY, Side.MINORITY),
+    "all": tuple(Side),
+}
+SIDES = tuple(_JUDGED_SIDES)
 
 LOAD = "load"
 """With `during: load`, the checker counts every operation of the load phase, whether or not a fault was active."""
@@ -53,10 +60,19 @@ LOAD = "load"
 _HIDDEN_MAX = 0.25
 """The fraction of the time that may go unobserved in a pass. Requests often hang a little beyond a grace period."""
 
+_ELECTIONS_S = (1, 2, 3, 5, 10)
+"""The grace periods that a failure may suggest. They cover the default election timeouts of common databases."""
+
+_UNEXPLAINED_MAX = 0.05
+"""The part of a shortfall that may remain if a cause is said to explain nearly all of it."""
+
 _WAITING = "the clients were waiting for requests that do not count; shorten the timeout, or add clients"
 
 _FAMILY = Kind(
-    "a family of faults, such as partition", lambda value: isinstance(value, str) and value != "", "must name"
+    "a family of faults, such as partition",
+    lambda value: isinstance(value, str) and value != "",
+    "must name",
+    words=lambda: plugins.names("nemeses"),
 )
 
 
@@ -68,7 +84,8 @@ class Availability:
 
     Args:
         min: fraction of the operations that must be answered, from 0 to 1.
-        side: the side of a partition whose clients count: `majority`, `minority`, or `all`.
+        side: the nodes whose clients count: the `majority` or `minority` side of a partition, both (`running`), or
+            `all`, which includes the nodes that a fault has stopped.
         during: the family of faults during which operations count, such as `partition`, or `load` for the whole load;
             every family by default.
         after: grace period after the start of each fault, such as `2s`, to allow for an election.
@@ -114,9 +131,8 @@ class Availability:
             answers = answers.of(self.of)
         if not self.in_flight:
             answers = answers.decided_by(window.end_ns for window in windows)
-        side = None if self.side == "all" else Side(self.side)
-        after_ns = round(self.after_s * 1e9)
-        survey = partial(availability_counts.take, answers, faults, after_ns=after_ns, side=side, service=service)
+        take = partial(availability_counts.take, answers, faults, service=service)
+        survey = self._survey(take)
         found = survey(windows)
         stats = self._stats(found, unsure)
         note = _left_out(unsure)
@@ -125,12 +141,57 @@ class Availability:
         if (family := self._violated(found)) is not None:
             failed = [window for window in windows if family in ("", window.family)]
             summary = self._summary(found.families.get(family, found.judged.count), failed)
+            summary += self._explanation(found, take, faults, unsure)
             witnesses = (survey(failed) if family else found).unanswered
-            anomaly = Anomaly("unavailable", summary + _worst(found, side), tuple(witnesses), details=stats["judged"])
+            message = summary + _worst(_shares(found, self.side))
+            anomaly = Anomaly("unavailable", message, tuple(witnesses), details=stats["judged"])
             return Result(Verdict.FAIL, "availability", [anomaly], stats, summary + note)
         doubt = self._unobserved(found) or self._excused(survey, windows, faults, unsure)
         why = self._summary(found.judged.count, windows) + (f"; but {doubt}" if doubt else "") + note
         return Result(Verdict.INCONCLUSIVE if doubt else Verdict.PASS, "availability", (), stats, why)
+
+    def _survey(self, take: Callable[..., Survey]) -> Callable[..., Survey]:
+        return partial(take, after_ns=round(self.after_s * 1e9), side=_JUDGED_SIDES[self.side])
+
+    def _explanation(
+        self, found: Survey, take: Callable[..., Survey], faults: Sequence[FaultSpan], unsure: Sequence[FaultSpan]
+    ) -> str:
+        """Says whether stopped nodes or elections explain a violation, and names the options that leave them out."""
+        windows, nearly = [window for window, _ in found.windows], ""
+        for relaxed, causes, options in self._relaxations(found, has_faults=bool(faults)):
+            survey = relaxed._survey(take)
+            again = survey(windows)
+            if again.judged.count.share is None or not relaxed._has_returned(found, again, self.after_s):
+                continue
+            if self._violated(again) is None:
+                if not (relaxed._unobserved(again) or relaxed._excused(survey, windows, faults, unsure)):
+                    return f"; {causes} explain it: the claim holds with {options}"
+            elif not nearly and self.min - _lowest(again) <= _UNEXPLAINED_MAX * (self.min - _lowest(found)):
+                nearly = f"; {causes} explain nearly all of it: with {options}, it is {_percent(_lowest(again))}"
+        return nearly
+
+    def _relaxations(self, found: Survey, *, has_faults: bool) -> Iterator[tuple[Availability, str, str]]:
+        """Yields ever weaker claims, each with what it leaves out and with its options as the user would write them."""
+        side, causes, options = self.side, [], []
+        if self.side == "all" and found.sides[Side.DOWN].count.share not in (None, 1):
+            side, causes, options = "running", ["stopped nodes"], ["`side: running`"]
+            yield self._with(side, self.after_s), causes[0], options[0]
+        causes.append("outages at the start of faults, such as elections,")
+        for after_s in _ELECTIONS_S:
+            if has_faults and after_s > self.after_s:
+                yield self._with(side, after_s), " and ".join(causes), " and ".join([*options, f"`after: {after_s}s`"])
+
+    def _with(self, side: str, after_s: float) -> Availability:
+        changed = copy(self)
+        changed.side, changed.after_s = side, after_s
+        return changed
+
+    def _has_returned(self, found: Survey, again: Survey, claimed_after_s: float) -> bool:
+        """Returns false if a longer grace period only hides outages that last as long as their faults."""
+        if self.after_s == claimed_after_s:
+            return True
+        before, after = _shares(found, self.side), _shares(again, self.side)
+        return any(self._falls_short(before.get(window)) and not self._falls_short(after[window]) for window in after)
 
     def _concerns(self, fault: FaultSpan) -> bool:
         return self.during in (None, fault.family)
@@ -206,7 +267,7 @@ class Availability:
         return "operation" if self.of is None else f"{self.of} operation"
 
     def _where(self) -> str:
-        return "on all sides" if self.side == "all" else f"on the {self.side} side"
+        return {"all": "on all sides", "running": "on the running nodes"}.get(self.side, f"on the {self.side} side")
 
 
 def _during(windows: Sequence[Window]) -> str:
@@ -228,17 +289,27 @@ def _left_out(unsure: Sequence[FaultSpan]) -> str:
     return f"; left out, because the effect is indeterminate: {unsure[0].id} ({unsure[0].why}){more}"
 
 
-def _worst(found: Survey, side: Side | None) -> str:
-    """Describes the fault window with the lowest availability. Returns "" if fewer than two windows have operations."""
-    shares: list[tuple[float, Window]] = []
+def _lowest(found: Survey) -> float:
+    """Returns the lowest of the figures that must meet the claim: the overall one, and that of each family."""
+    return min(count.share for count in (found.judged.count, *found.families.values()) if count.share is not None)
+
+
+def _shares(found: Survey, side: str) -> dict[Window, float]:
+    """Returns the availability in each fault window that has operations on a side."""
+    shares = {}
     for window, sides in found.windows:
         count = Count()
-        for where in sides if side is None else [side]:
+        for where in _JUDGED_SIDES[side]:
             count.add(sides[where])
         if count.share is not None:
-            shares.append((count.share, window))
+            shares[window] = count.share
+    return shares
+
+
+def _worst(shares: Mapping[Window, float]) -> str:
+    """Describes the fault window with the lowest availability. Returns "" if fewer than two windows have operations."""
     if len(shares) < 2:
         return ""
-    share, window = min(shares, key=itemgetter(0))
+    window, share = min(shares.items(), key=itemgetter(1))
     span = f"{window.start_ns / 1e9:.1f} s to {window.end_ns / 1e9:.1f} s"
     return f"; the worst was {window.fault} ({span}): {_percent(share)}"

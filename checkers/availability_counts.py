@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import math
 from bisect import bisect_right
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from operator import attrgetter
 from typing import Any
@@ -92,15 +92,15 @@ def take(
     windows: Sequence[Window],
     *,
     after_ns: int,
-    side: Side | None,
+    side: Side | Collection[Side] | None,
     service: Service | None = None,
     excusing: Sequence[FaultSpan] | None = None,
 ) -> Survey:
     """Counts a run's operations by period, by fault window and by side of a partition.
 
-    The result's `judged` field counts only the operations on `side`, or on every side if `side` is None. Operations in
-    the first `after_ns` nanoseconds of the faults in `excusing`, by default of all faults, are not judged. With
-    `service`, the shares are fractions of time instead of fractions of operations.
+    The result's `judged` field counts only the operations on the sides in `side`, or on every side if it is None.
+    Operations in the first `after_ns` nanoseconds of the faults in `excusing`, by default of all faults, are not
+    judged. With `service`, the shares are fractions of time instead of fractions of operations.
     """
     found = Survey(
         judged=Tally(),
@@ -110,13 +110,14 @@ def take(
         windows=[(window, {one: Count() for one in Side}) for window in windows],
         families={window.family: Count() for window in windows},
     )
+    judged = tuple(Side) if side is None else (side,) if isinstance(side, Side) else side
     graces = _graces(faults if excusing is None else excusing, after_ns)
     pieces = _pieces(answers, faults, windows, graces, _rejoinings(faults, after_ns))
     for piece in pieces:
         tallies = _by_side(answers, piece)
         for where, lane, time in _service_times(service, pieces, piece) if service else ():
             tallies[where][0].count.time.add(time)
-            if side in (None, where) and not piece.is_excused:
+            if where in judged and not piece.is_excused:
                 for window in piece.windows:
                     found.nodes.setdefault((window, lane.rows[0]), ServiceTime()).add(time)
         for where, (tally, unanswered) in tallies.items():
@@ -127,7 +128,7 @@ def take(
             found.sides[where].add(tally)
             for window in piece.windows:
                 found.windows[window][1][where].add(tally.count)
-            if side in (None, where):
+            if where in judged:
                 found.judged.add(tally)
                 found.unanswered.extend(unanswered)
                 for family in {windows[window].family for window in piece.windows}:

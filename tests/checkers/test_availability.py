@@ -311,3 +311,50 @@ def test_the_counts_agree_with_a_naive_count(script: Script, side: str, during: 
         assert result.verdict is not Verdict.PASS
     periods = result.stats["periods"].values()
     assert sum(one["ops"] for one in periods) == result.stats["overall"]["ops"]
+
+
+def killed_n1(*, others_return_at: float = 10) -> Script:
+    """n1 is down from 10 s to 20 s. The other nodes refuse requests from 10 s until the given time."""
+    script = Script().fault("kill-1", 10, 20, {"n1": applied()}).phase("heal", 30)
+    script.steady(0, 10, NODES).steady(20, 30, NODES).steady(10, 20, ["n1"], FAIL)
+    return script.steady(10, others_return_at, NODES[1:], FAIL).steady(others_return_at, 20, NODES[1:])
+
+
+def test_the_running_side_leaves_out_stopped_nodes_but_not_a_minority() -> None:
+    running = check(killed_n1(), side="running")
+    assert running.verdict is Verdict.PASS
+    assert running.why.startswith("100 % available on the running nodes in 1 kill window")
+    assert check(minority_cut(), side="running").stats["judged"]["share"] == 0.6
+
+
+@pytest.mark.parametrize(
+    ("return_at", "options", "named", "holding"),
+    [
+        (10, {}, "stopped nodes explain it: the claim holds with `side: running`", {"side": "running"}),
+        (11.5, {"side": "majority"}, "elections, explain it: the claim holds with `after: 2s`", {"after": 2}),
+        (11.5, {}, "the claim holds with `side: running` and `after: 2s`", {"side": "running", "after": 2}),
+    ],
+)
+def test_a_failure_names_the_options_with_which_the_claim_holds(
+    return_at: float, options: dict[str, Any], named: str, holding: dict[str, Any]
+) -> None:
+    script = killed_n1(others_return_at=return_at)
+    result = check(script, **options)
+    assert result.verdict is Verdict.FAIL
+    assert named in result.why
+    assert named in result.anomalies[0].message
+    assert check(script, **options | holding).verdict is Verdict.PASS
+
+
+def test_a_cause_of_nearly_all_of_a_shortfall_is_named_with_the_remaining_figure() -> None:
+    script = killed_n1().op(15.05, "n2", FAIL)
+    assert "stopped nodes explain nearly all of it: with `side: running`, it is 99." in check(script).why
+
+
+def test_nothing_is_said_to_explain_an_outage_that_lasts_as_long_as_its_fault() -> None:
+    assert "explain" not in check(killed_n1(others_return_at=20)).why
+    assert "explain" not in check(minority_cut()).why
+    short = Script().fault("kill-1", 1, 3, {"n1": applied()}).fault("kill-2", 10, 20, {"n2": applied()})
+    short.steady(1, 3, NODES, FAIL).steady(3, 30, NODES).phase("heal", 30)
+    assert check(short, side="running", after=3).verdict is Verdict.PASS
+    assert "explain" not in check(short, side="running").why
