@@ -1,36 +1,67 @@
-"""Checks the files for `splitbrain lint` that are not claims files."""
+"""The implementation of `splitbrain lint`, which recognizes each kind of file by its fields."""
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 
 import yaml
 
 from splitbrain.harness.batch._comparing import conditions, contenders
 from splitbrain.harness.batch._comparing.comparison import judged_on_something
+from splitbrain.harness.batch._gate import baseline, claims_file
 from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.running.execution._loads.clients import load_class
 from splitbrain.harness.running.planning._reading import documents
+from splitbrain.harness.running.planning._reading.documents import Document
 from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.planning._suitability.refusal import require_suitable
 from splitbrain.harness.running.planning.plan import Plan
 
 _OF_A_TARGET = {"command", "programs", "roles", "services", "compose", "x-splitbrain"}
 
 
-def check_unless_claims(file: Path) -> bool:
-    """Checks a target file, a compose file or a plan. Returns false for any other file. Raises `UsageError`."""
-    fields = _top_level_fields(file)
-    if "contenders" in fields:
-        _check_contenders(file)
-        return True
-    if fields & _OF_A_TARGET:
-        plan = Plan.build({"target": str(file)})
-    elif "target" in fields and "claims" not in fields:
-        plan = Plan.build({}, file)
-    else:
-        return False
-    _check(plan, file)
-    return True
+def lint(files: Sequence[Path]) -> tuple[int, list[str]]:
+    """Returns the number of cases in the claims files, and a line for each mistake in any file."""
+    cases: list[claims_file.Case] = []
+    mistakes: list[str] = []
+    baselines = []
+    for file in files:
+        with _collected(mistakes):
+            fields = _top_level_fields(file)
+            if "accepted" in fields:
+                baselines.append(file)
+            elif "contenders" in fields:
+                _check_contenders(file)
+            elif fields & _OF_A_TARGET:
+                _check_target(file)
+            elif "target" in fields and "claims" not in fields:
+                _check(Plan.build({}, file), file)
+            else:
+                cases += claims_file.load(file)
+    for file in baselines:
+        with _collected(mistakes):
+            baseline.load(file, cases or None)
+    return len(cases), mistakes
+
+
+@contextmanager
+def _collected(mistakes: list[str]) -> Iterator[None]:
+    try:
+        yield
+    except UsageError as problem:
+        mistakes += str(problem).splitlines()
+
+
+def _check_target(file: Path) -> None:
+    """Checks a target file or a compose file, with its claims about every workload that it offers."""
+    plan = Plan.build({"target": str(file)})
+    with _in_file(file):
+        experiment = resolve(plan)
+        load_class(experiment.workload).lint(experiment)
+        offer = experiment.offer
+        require_suitable(experiment, claims=[claim for claim in offer.claims if claim.workload in offer.workloads])
 
 
 def _check_contenders(file: Path) -> None:
@@ -44,13 +75,22 @@ def _check_contenders(file: Path) -> None:
 
 
 def _check(plan: Plan, file: Path) -> None:
-    try:
+    with _in_file(file, documents.read(file, Plan)):
         experiment = resolve(plan)
         load_class(experiment.workload).lint(experiment)
+        require_suitable(experiment, file)
+
+
+@contextmanager
+def _in_file(file: Path, plan: Document | None = None) -> Iterator[None]:
+    """Adds the file to an error that has none, and the line of the plan's field that the error is about."""
+    try:
+        yield
     except PlanError:
         raise
     except UsageError as problem:
-        raise PlanError(str(problem), file=str(file)) from problem
+        lines = (plan.line((field,)) for field in problem.fields if plan and field in plan.value)
+        raise PlanError(str(problem), file=str(file), line=next(lines, None)) from problem
 
 
 def _top_level_fields(file: Path) -> set[str]:

@@ -15,25 +15,20 @@ from splitbrain.harness.cli.output import echo
 @click.argument("files", nargs=-1, required=True, type=click.Path(path_type=Path), metavar="FILE...")
 @json_option
 def command(files: tuple[Path, ...], as_json: bool) -> int:
-    """Check claims files, target files, compose files and plans without running them: syntax, names and options.
+    """Check claims files, baselines, target files, compose files and plans without running them.
+
+    It checks the syntax, the names and the options, and that each claim suits its workload. A baseline is checked
+    against the claims files that are given with it.
 
     \b
     Examples:
-      splitbrain lint claims.yaml
+      splitbrain lint claims.yaml known.yaml
       splitbrain lint kv.yaml plan.yaml
     """
-    from splitbrain.harness.batch._gate import claims_file
     from splitbrain.harness.cli import _linting
     from splitbrain.harness.contracts.errors import UsageError
 
-    mistakes: list[str] = []
-    cases = 0
-    for file in files:
-        try:
-            if not _linting.check_unless_claims(file):
-                cases += len(claims_file.load(file))
-        except UsageError as problem:
-            mistakes += str(problem).splitlines()
+    cases, mistakes = _linting.lint(files)
     if as_json:
         echo(json.dumps({"cases": cases, "mistakes": mistakes}))
     else:

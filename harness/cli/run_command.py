@@ -50,8 +50,10 @@ def command(target: str | None, plan_file: Path | None, runs_root: Path, as_json
     from splitbrain.harness.running import advice
     from splitbrain.harness.running._launch.run import decide
     from splitbrain.harness.running.planning._resolving.experiment import resolve
+    from splitbrain.harness.running.planning._suitability.refusal import require_suitable
 
     experiment = resolve(plan_from(target, plan_file, given))
+    require_suitable(experiment, plan_file)
     if note := advice.before_run(experiment):
         echo(f"note: {note}", err=True)
     with Live(experiment.plan) as live:

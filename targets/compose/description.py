@@ -15,6 +15,7 @@ from splitbrain.harness.running.planning._reading import documents
 from splitbrain.harness.running.planning._reading.documents import Document
 from splitbrain.harness.running.planning._secrets import withholding
 from splitbrain.harness.running.planning._secrets.literal_secrets import withheld
+from splitbrain.harness.running.planning._suitability.origins import descriptions_of_targets
 from splitbrain.harness.running.planning._targets import target_files
 from splitbrain.targets.compose import (
     planning,
@@ -110,6 +111,7 @@ def of(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
     kept = withheld(described, [*project.files, file])
     name = _name(chosen, project, file, document)
     capacity.origins_in_targets[name] = capacity.Origin.within(document)
+    descriptions_of_targets[name] = document
     target = {"name": name, target_files.COMPOSE: kept}
     return withholding.with_secrets(target, secret_mounts.of(services.values(), project.files[0].parent), origins)
 

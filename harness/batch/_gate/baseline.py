@@ -19,10 +19,15 @@ from pathlib import Path
 from typing import Annotated, Any
 
 import yaml
-from pydantic import BaseModel, ConfigDict, Field, ValidationError
+from pydantic import BaseModel, ConfigDict, Field, ValidationError, ValidatorFunctionWrapHandler, field_validator
 
 from splitbrain.harness.batch._gate import baseline_edit
-from splitbrain.harness.batch._gate.severity import Severity, worsened
+from splitbrain.harness.batch._gate.claims_file import Case
+from splitbrain.harness.batch._gate.severity import Severity, names_for, worsened
+from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts._spelling import is_same_name, spelled, with_spelled_keys
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.suggestions import did_you_mean, listed
 from splitbrain.harness.running.planning._reading import documents
 
 TERM = timedelta(days=90)
@@ -42,6 +47,14 @@ class _Entry(BaseModel):
     reason: str = Field(min_length=1)
     issue: str = ""
     expires: date | None = None
+
+    @field_validator("expires", mode="wrap")
+    @classmethod
+    def _date(cls, raw: Any, validate: ValidatorFunctionWrapHandler) -> Any:
+        try:
+            return validate(raw)
+        except ValidationError:
+            raise ValueError(f"expected a date in the form YYYY-MM-DD, read {raw!r:.80}") from None
 
 
 class _File(BaseModel):
@@ -80,20 +93,43 @@ class Accepted:
 
     def _names(self, claim: str, anomaly: str, subject: str = "", cause: str = "") -> bool:
         is_about_it = self.subject in ("", subject) and self.cause in ("", cause)
-        return (self.claim, self.anomaly) == (claim, anomaly) and is_about_it
+        return self.claim == claim and is_same_name(self.anomaly, anomaly) and is_about_it
 
 
-def load(path: Path) -> list[Accepted]:
-    """Returns the entries of a baseline file in order. Raises `PlanError` with the file and line of an error."""
+def load(path: Path, cases: Sequence[Case] | None = None) -> list[Accepted]:
+    """Returns the entries of a baseline file in order. Raises `PlanError` with the file and line of an error.
+
+    `cases` are all cases of the claims file. Without them, a severity may have the figures of any installed checker.
+    """
     document = documents.read(path, _File)
     try:
         parsed = _File.model_validate({} if document.value is None else document.value)
     except ValidationError as problem:
         raise documents.explain(problem, document, _File) from None
-    return [
-        Accepted(**entry.model_dump(), file=document.file, line=document.line(("accepted", place)))
-        for place, entry in enumerate(parsed.accepted)
-    ]
+    checkers = {case.name: plugins.spelled("checkers", case.expect.name) for case in cases or ()}
+    entries = []
+    for place, entry in enumerate(parsed.accepted):
+        claim, severity = spelled(entry.claim, checkers), entry.severity
+        try:
+            if claim in checkers:
+                severity = _with_known_figures(severity, [checkers[claim]], checkers[claim])
+            elif cases is None:  # otherwise, the gate reports that no case has this name
+                severity = _with_known_figures(severity, plugins.names("checkers"), "an installed checker")
+        except UsageError as problem:
+            raise document.error(f"severity: {problem}", ("accepted", place, "severity")) from None
+        fields = entry.model_dump() | {"claim": claim, "severity": severity}
+        entries.append(Accepted(**fields, file=document.file, line=document.line(("accepted", place))))
+    return entries
+
+
+def _with_known_figures(severity: dict[str, float], checkers: Sequence[str], owner: str) -> dict[str, float]:
+    """Spells the figures as the checkers do. Raises `UsageError` for any other figure, which would limit nothing."""
+    known = sorted({name for checker in checkers for name in names_for(checker)}) if severity else []
+    severity = with_spelled_keys(severity, known)
+    if unknown := [name for name in severity if name not in known]:
+        hint = f"{did_you_mean(unknown[0], known)}expected one of {listed(known)}"
+        raise UsageError(f"{unknown[0]!r} is not a figure of {owner}: {hint}")
+    return severity
 
 
 def renewed(

@@ -18,10 +18,13 @@ from splitbrain.harness.running.planning.plan import NamedPart, Plan
 
 SEEDS = 5
 
+_Regime = list[Annotated[NamedPart, NEMESIS]]
+
 _ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
 
 
-def _regimes(raw: object) -> object:
+def as_regimes(raw: object) -> list[Any]:
+    """Returns the lists of nemeses in the field `nemeses`, which may have one list or several."""
     if isinstance(raw, list) and any(isinstance(item, list) for item in raw):
         return raw
     return [raw]
@@ -41,7 +44,7 @@ class Settings(_PlanFields):
     """The fields of a claim that can be inherited from `defaults`: those of a plan, and the number of runs."""
 
     target: Annotated[list[Annotated[NamedPart, TARGET]], BeforeValidator(as_list)] = Field([], min_length=1)
-    nemeses: Annotated[list[list[Annotated[NamedPart, NEMESIS]]], BeforeValidator(_regimes)] = Field([[]], min_length=1)
+    nemeses: Annotated[list[_Regime], BeforeValidator(as_regimes)] = Field([[]], min_length=1)
     seed: int = Field(0, ge=0, lt=1 << 62)
     seeds: int = Field(SEEDS, ge=1, le=100_000)
     confidence: float = Field(CONFIDENCE, ge=0.5, le=0.9999)

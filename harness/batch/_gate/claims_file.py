@@ -25,7 +25,7 @@ from typing import Any
 from pydantic import Field, ValidationError
 
 from splitbrain.harness.batch._gate import labels, older_regressions
-from splitbrain.harness.batch._gate.claim_fields import Entry, Settings
+from splitbrain.harness.batch._gate.claim_fields import Entry, Settings, as_regimes
 from splitbrain.harness.batch._gate.confidence import runs_for
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts._validation import Strict
@@ -39,6 +39,7 @@ from splitbrain.harness.running.planning._regions import regions
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning._resolving.factories import first_workload, make, needed_nodes, offer_of
 from splitbrain.harness.running.planning._script import entries as script
+from splitbrain.harness.running.planning._suitability.refusal import require_suitable
 from splitbrain.harness.running.planning._targets import target_files
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from splitbrain.harness.running.planning.variations import variation
@@ -103,8 +104,10 @@ def load(path: Path, *, cluster: str | None = None, seed: int | None = None) -> 
     document = documents.read(path, _File)
     if not isinstance(document.value, dict):
         raise document.error("expected a mapping with a list of claims, such as {id: ..., target: raft, ...}")
+    if (count := _number_of_cases(document.value)) > CASES_MAX:
+        raise document.error(f"the claims expand to {count} cases; the limit is {CASES_MAX}", ("claims",))
     try:
-        parsed = _File.model_validate(_with_target_files(document, path.parent))
+        parsed = _File.model_validate(_with_target_files(document))
     except ValidationError as problem:
         raise documents.explain(problem, document, _File) from None
     mistakes: list[PlanError] = []
@@ -117,13 +120,26 @@ def load(path: Path, *, cluster: str | None = None, seed: int | None = None) -> 
     mistakes += _doubled(document, parsed.claims)
     if mistakes:
         raise _all(mistakes)
-    if len(cases) > CASES_MAX:
-        raise document.error(f"the claims expand to {len(cases)} cases; the limit is {CASES_MAX}", ("claims",))
     return cases
 
 
-def _with_target_files(document: Document, folder: Path) -> Any:
+def _number_of_cases(written: Mapping[str, Any]) -> int:
+    """Counts the cases of a file that is not yet validated. Reading its target files may already take long."""
+
+    def fields(settings: Any) -> dict[str, Any]:
+        return settings if isinstance(settings, dict) else {}
+
+    claims, count = written.get("claims"), 0
+    for claim in claims if isinstance(claims, list) else ():
+        settings = fields(written.get("defaults")) | fields(claim)
+        regimes = 1 if settings.get("plan") else len(as_regimes(settings.get("nemeses")))
+        count += regimes * (len(targets) if isinstance(targets := settings.get("target"), list) else 1)
+    return count
+
+
+def _with_target_files(document: Document) -> Any:
     """Returns the parsed claims file, with the contents of its target files inlined. Raises `PlanError`."""
+    folder = document.folder
 
     def expanded(settings: Any, location: Location) -> Any:
         if not isinstance(settings, dict) or "target" not in settings:
@@ -206,7 +222,7 @@ def _regression(claim: _Claim, name: str, target: PluginSpec) -> Case:
     """Returns the case of a claim whose runs are the variations of a plan file. Only the target is inherited."""
     if others := sorted(claim.entry.model_fields_set - _OF_A_REGRESSION):
         raise claim.error(f"{others[0]} cannot be combined with plan; set it in {claim.entry.plan}", others[0])
-    file = Path(claim.document.file).parent / str(claim.entry.plan)
+    file = claim.document.folder / str(claim.entry.plan)
     if not file.is_file():
         raise claim.error(f"plan: there is no file {file}", "plan")
     plan = earlier_plans.as_stored(Plan.build({"target": target}, file))
@@ -230,6 +246,7 @@ def _case(claim: _Claim, name: str, fields: Mapping[str, Any]) -> Case:
         plan = plan.model_copy(update={"workload": _default_workload(plan, expect)})
     try:
         experiment = resolve(plan.model_copy(update={"expect": [claim.entry.expect, *plan.expect]}))
+        require_suitable(experiment, claims=experiment.claims[:1])
         if plan.script:
             check_nodes(experiment)
     except UsageError as problem:

@@ -8,7 +8,9 @@ from math import isfinite
 from statistics import fmean
 from typing import Any
 
+from splitbrain.harness.contracts._bundled import is_bundled
 from splitbrain.harness.contracts.claims import Claim, Expectation
+from splitbrain.harness.contracts.optional_attributes import OfChecker
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running.planning._resolving.factories import checker_factory
@@ -32,11 +34,22 @@ def of_run(claim: ClaimVerdict, outcome: Outcome) -> dict[str, float]:
     """Returns the figures that the claim's checker declares, or else the number of violations that it reported."""
     if (served := _number(claim.stats, ("judged", "share"))) is not None:
         return {_UNAVAILABLE: 1 - served}
-    checker = checker_factory(Expectation.parse(claim.expect).name)
-    paths = {key: (key,) for key in getattr(checker, "figures", {}).values()} or getattr(checker, "measures", {})
-    if not paths:
+    if not (paths := _declared(Expectation.parse(claim.expect).name)):
         return {_VIOLATIONS: len(claim.anomalies), **_stale_reads(claim, outcome)}
     return {name: value for name, path in paths.items() if (value := _number(claim.stats, path)) is not None}
+
+
+def names_for(checker: str) -> list[str]:
+    """Returns the names of the figures that `of_run` may return for a claim of a checker."""
+    names = list(_declared(checker)) or [_VIOLATIONS, _STALE_READS]
+    may_report_a_share = checker == "availability" or not is_bundled(checker_factory(checker))
+    return [_UNAVAILABLE, *names] if may_report_a_share else names
+
+
+def _declared(checker: str) -> Mapping[str, Sequence[str]]:
+    """Returns the figures that a checker declares, each with its path in the checker's statistics."""
+    optional = OfChecker(checker_factory(checker))
+    return {key: (key,) for key in optional.figures.values()} or optional.measures
 
 
 def _stale_reads(claim: ClaimVerdict, outcome: Outcome) -> dict[str, float]:

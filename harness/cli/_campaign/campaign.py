@@ -33,6 +33,7 @@ from splitbrain.harness.cli._options.options import CAMPAIGN_RUNS
 from splitbrain.harness.cli._options.plan_from_options import quotas_from
 from splitbrain.harness.cli._preparing import prepared_target
 from splitbrain.harness.cli.output import echo, saving
+from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.errors import HarnessError, UsageError
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.verdict import Verdict
@@ -43,6 +44,7 @@ from splitbrain.harness.running.planning._loads.offer import Offer
 from splitbrain.harness.running.planning._regions import regions
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning._resolving.factories import make
+from splitbrain.harness.running.planning._suitability.refusal import require_suitable
 from splitbrain.harness.running.planning._targets import target_files
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
@@ -61,6 +63,8 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
     bounds = _bounds(targets, given)
     menus, subjects = _searches(targets, bounds, given, runs_root)
     plans = [*map(any_plan, menus), *(subject.experiment.plan for subject in subjects)]
+    for space, plan in zip(menus, plans, strict=False):
+        require_suitable(resolve(plan), claims=space.claims)
     for experiment in map(resolve, plans):
         admit(experiment)
         download(experiment)
@@ -162,11 +166,11 @@ def _bounds(targets: Sequence[str], given: dict[str, Any]) -> Bounds:
     time_s = None if given["time_text"] is None else duration_s(given["time_text"])
     if time_s is not None and time_s < 1:
         raise UsageError(f"--time {given['time_text']}: too short to inject faults; expected at least 1s")
-    families = None if given["nemeses"] is None else tuple(one for one in _words(given["nemeses"]) if one != "none")
+    families = tuple(name for name in _names("nemeses", given["nemeses"] or "") if name != "none")
     return Bounds(
         given["cluster"],
-        _words(given["workloads"] or ""),
-        families,
+        _names("workloads", given["workloads"] or ""),
+        None if given["nemeses"] is None else families,
         given["nodes"],
         time_s,
         interval_s=None if given["interval"] is None else duration_s(given["interval"]),
@@ -221,5 +225,6 @@ def _storing(spec: PluginSpec, bounds: Bounds) -> Bounds:
     return replace(bounds, workloads=workloads)
 
 
-def _words(text: str) -> tuple[str, ...]:
-    return tuple(dict.fromkeys(word.strip() for word in text.split(",") if word.strip()))
+def _names(kind: str, text: str) -> tuple[str, ...]:
+    """Returns the plugins in a list that is separated by commas."""
+    return tuple(dict.fromkeys(plugins.spelled(kind, word.strip()) for word in text.split(",") if word.strip()))

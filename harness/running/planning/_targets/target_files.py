@@ -26,17 +26,18 @@ from typing import Any
 from pydantic import ValidationError
 
 from splitbrain.harness.contracts import plugins
-from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.scalars import Numeral, Record
 from splitbrain.harness.running.planning._loads import capacity
 from splitbrain.harness.running.planning._loads.scenario import collecting
 from splitbrain.harness.running.planning._loads.scenario.description import SCENARIO
-from splitbrain.harness.running.planning._reading import documents, spellings
+from splitbrain.harness.running.planning._reading import documents, pipes, spellings
 from splitbrain.harness.running.planning._reading.documents import Document, Location
 from splitbrain.harness.running.planning._secrets import withholding
 from splitbrain.harness.running.planning._secrets.confidential import Confidential
-from splitbrain.harness.running.planning._secrets.literal_secrets import withheld
+from splitbrain.harness.running.planning._secrets.literal_secrets import replaced, withheld
+from splitbrain.harness.running.planning._suitability import origins
 from splitbrain.harness.running.planning._targets import given_options, target_paths
 
 PROGRAM = "program"
@@ -59,12 +60,21 @@ def expanded(target: Any, folder: Path, document: Document | None = None, locati
     Relative paths are resolved against `folder`. If the target is described inline, `document` and `location` give the
     position of the description. Raises `PlanError` with the line in the target file.
     """
+    if document:
+        _refuse_secrets_from_a_pipe(target, document, location)
     described = _expanded(target, folder, document, location)
     if document and target_paths.recorded_inputs(document):  # the plan of a run already refers to its secrets
         return described
     if isinstance(described, Mapping) and isinstance(fields := described.get(PROGRAM), Mapping):
         described = withholding.with_secrets(described, withholding.named_in(fields))
     return withheld(described, [Path(document.file)]) if document else described
+
+
+def _refuse_secrets_from_a_pipe(settings: Any, document: Document, location: Location = ()) -> None:
+    """A stored plan refers to the file that holds a secret. Without such a file, it would have to hold the secret."""
+    if pipes.is_pipe(Path(document.file)) and replaced(settings, lambda _secret, _location: "") != settings:
+        advice = "put it in an environment variable and write ${NAME}, or use a file"
+        raise document.error(f"a document from a pipe cannot contain a secret: {advice}", location)
 
 
 def _expanded(target: Any, folder: Path, document: Document | None, location: Location) -> Any:
@@ -76,7 +86,9 @@ def _expanded(target: Any, folder: Path, document: Document | None, location: Lo
         marked = collecting.target_of(word, folder)
         return _expanded(spellings.written(marked["name"], marked["options"] | beside), folder, None, ())
     if isinstance(described := beside.get(PROGRAM), Mapping):
-        part = _part_of(document, (*location, PROGRAM)) if document else None
+        part = _part_of(document, (*location, PROGRAM), described) if document else None
+        if part:
+            origins.descriptions_of_targets[word] = part
         return {"name": word, **beside, PROGRAM: _checked(described, folder, part)}
     if COMPOSE in beside and not is_file(word):
         return target
@@ -153,8 +165,8 @@ def usual_workload(target: Any) -> str | None:
 
 
 def is_file(word: str) -> bool:
-    """Returns whether `word` has a YAML file suffix."""
-    return word.lower().endswith(SUFFIXES)
+    """Returns whether `word` has a YAML file suffix, or names an open file such as /dev/stdin."""
+    return word.lower().endswith(SUFFIXES) or pipes.is_descriptor(word)
 
 
 def field_types() -> dict[str, Any]:
@@ -174,15 +186,19 @@ def _of_file(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
         raise document.error("this is a claims file, not a target file: try splitbrain gate")
     if "target" in document.value:
         raise document.error("this is a plan, not a target file: try splitbrain run --plan")
+    _refuse_secrets_from_a_pipe(document.value, document)
     fields = document.value | of_system(options)
-    name = fields.pop("name", file.stem)
+    name = fields.pop("name", "target" if pipes.is_descriptor(file) else file.stem)
     if not isinstance(name, str) or not name or name != Path(name).name:
         raise document.error(f"invalid name {name!r}; expected one like `kv`", ("name",))
     capacity.origins_in_targets[name] = capacity.Origin.within(document)
-    return {"name": name, PROGRAM: withheld(_checked(fields, file.parent, document), [file])}
+    origins.descriptions_of_targets[name] = document
+    return {"name": name, PROGRAM: withheld(_checked(fields, document.folder, document), [file])}
 
 
 def _of_compose_file(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
+    if pipes.is_descriptor(file):
+        raise PlanError("a compose file cannot come from a pipe, because its directory is its project", file=str(file))
     composed: dict[str, Any] = plugins.load("definitions", COMPOSE).read(file, options)
     return composed
 
@@ -235,8 +251,8 @@ def _with_numerals(dumped: Any, given: Any) -> Any:
     return given if isinstance(given, Numeral) and not isinstance(dumped, str) else dumped
 
 
-def _part_of(document: Document, location: Location) -> Document:
+def _part_of(document: Document, location: Location, value: Any) -> Document:
     """Returns the subtree of a document at `location` as a separate document."""
     depth = len(location)
     lines = {path[depth:]: line for path, line in document.lines.items() if path[:depth] == location}
-    return Document(document.file, None, lines)
+    return Document(document.file, value, lines)

@@ -1,0 +1,73 @@
+"""Decides whether a checker can judge the runs of a workload. In doubt, it can: a third party's checker always does."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from splitbrain.harness.contracts._bundled import is_bundled
+from splitbrain.harness.contracts._load.command_suite import HasCommandSuite
+from splitbrain.harness.contracts._load.traits import traits_of
+from splitbrain.harness.contracts.claims import Expectation
+from splitbrain.harness.contracts.observations import ASSERTIONS, EXIT_CODES, HEALTHY, NO_CRASH, WORKS_AGAIN
+from splitbrain.harness.contracts.target import Replicated, Target
+from splitbrain.harness.contracts.workload import Workload
+from splitbrain.harness.running.planning._resolving.factories import checker_factory
+from splitbrain.harness.running.planning._suitability import sample
+
+_OF_ANY_LOAD = (NO_CRASH, HEALTHY, ASSERTIONS, "availability", "recovers", "stats", "log-files", "protocol")
+"""The checkers that do not interpret the operations."""
+
+_SETS = ("set", "broadcast", "cart")
+_WITH_KEYS = (
+    *("api", "catalog", "chat", "checkout", "commands", "counter", "dns", "exclusive-inserts", "fenced-lock"),
+    *("lock", "orders", "queue", "scenario", "shop", "siblings", "timeline", "watch", *_SETS),
+)
+
+UNLISTED: Mapping[str, Sequence[str]] = {
+    "cart": _SETS,
+    "catches_up": ("fenced-lock",),
+    "causal-reverse": _SETS,
+    "contained": _WITH_KEYS,
+    "converges": ("api", "fenced-lock"),
+    "fresh-reads": _SETS,
+    "loss-window": _SETS,
+    "monotonic-writes": ("catalog", "dns"),
+    "read-your-writes": ("dns",),
+    "rw-register": ("long-fork",),
+    "set-final": _SETS,
+    "set-full": _SETS,
+    "stale_reads": ("read-write", "register"),
+    "writes-follow-reads": ("catalog", "dns"),
+}
+"""The bundled workloads that a bundled checker can judge, although their `expectations` omit it.
+
+A cart is a set if its `mix` has no removals. A test compares this table with the verdicts on real histories.
+"""
+
+_REINTERPRETING = ("model", "of", "read", "flow")
+"""The options with which a checker reads other operations than by default."""
+
+
+def objection(expect: Expectation, workload: Workload, target: Target, nodes: Sequence[str]) -> str:
+    """Returns the reason why no run could decide a valid expectation, or "". `workload` must be unused."""
+    name, has_clients = expect.name, traits_of(workload).has_clients
+    if name in _OF_ANY_LOAD or not is_bundled(checker_factory(name)):
+        return ""
+    if name == WORKS_AGAIN:
+        return "" if has_clients else "it has no clients whose operations could be tried again after the faults"
+    if name == EXIT_CODES:
+        has_commands = isinstance(target, HasCommandSuite) and target.command_suite(nodes).commands
+        return "" if has_commands or not has_clients else "the target has no test commands"
+    if name == "replicas-agree":
+        return "" if isinstance(target, Replicated) else "the target cannot read the local copy of a node"
+    return _objection_to_operations(expect, workload)
+
+
+def _objection_to_operations(expect: Expectation, workload: Workload) -> str:
+    is_listed = expect.name in getattr(workload, "expectations", ())
+    is_reinterpreted = traits_of(workload).has_clients and not expect.options.keys().isdisjoint(_REINTERPRETING)
+    if is_listed and not is_reinterpreted:
+        return ""
+    if is_bundled(type(workload)) and not is_reinterpreted and workload.name not in UNLISTED.get(expect.name, ()):
+        return "the checker cannot judge its operations"
+    return sample.rejection(expect, workload)
