@@ -212,7 +212,7 @@ def _crash_loop(exits: Sequence[Failure], history: History, faults: Sequence[Fau
         if len(loop) >= LOOP_EXITS and times[-1] > settle.time and end_ns < steady_at_ns(times, 0):
             return (
                 f"{_describe(loop[0])}; it was still failing at {at(times[-1])}, after {len(loop)} attempts: "
-                "repair the node, or raise --settle if it only needs longer"
+                "repair the node, or raise `settle` if it only needs longer"
             )
     return ""
 

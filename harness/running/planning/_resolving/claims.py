@@ -36,7 +36,7 @@ def claims_of(plan: Plan, target: Target, nemeses: Sequence[Nemesis] = ()) -> li
     if exceeds_claims(nemeses):
         raise UsageError(
             f"the claims of {plan.target.name} do not cover a drift of monotonic clocks: "
-            "specify an expectation, for example --expect linearizable"
+            "specify an expectation, such as `expect: linearizable`"
         )
     offered = Offer.of(plan.target, target).claims
     claims = [claim for claim in offered if claim.speaks_for(plan.workload.name, plan.families)]
@@ -50,7 +50,7 @@ def claims_of(plan: Plan, target: Target, nemeses: Sequence[Nemesis] = ()) -> li
     if not claims:
         raise UsageError(
             f"{plan.target.name} has no claim for workload {plan.workload.name!r} "
-            f"(faults: {', '.join(plan.families) or 'none'}): specify an expectation, for example --expect linearizable"
+            f"(faults: {', '.join(plan.families) or 'none'}): specify an expectation, such as `expect: linearizable`"
         )
     return claims
 
