@@ -22,6 +22,7 @@ from splitbrain.checkers.model import ILLEGAL, UNKNOWN, Model
 from splitbrain.checkers.online import RegisterStream
 from splitbrain.checkers.prefixes import PrefixStream
 from splitbrain.harness import _core
+from splitbrain.harness.contracts._spelling import spelled
 from splitbrain.harness.contracts.checker import Budget, Result
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.option_signatures import ANY, Takes, declared, options_of
@@ -82,6 +83,7 @@ class Linearizable:
         given = {"initial": initial, "failed_cas": failed_cas, "permits": permits}
         asked = {option.name: given[option.name] for option in _OF_TYPES if given[option.name] != option.default}
         if isinstance(model, str):
+            model = spelled(model, TYPES)
             if model not in TYPES:
                 raise UsageError(f"linearizable: there is no model {model!r}; choose one of {', '.join(TYPES)}")
             self._start = start_of(model, asked)
