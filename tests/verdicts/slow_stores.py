@@ -129,6 +129,13 @@ class Outbox(_Forwarding):
     Meanwhile, all nodes agree, and show the latest updates.
     """
 
+    async def on_read(self, source: str, body: Body) -> Body:
+        [[what, key, element]] = _steps(body)
+        is_delivered = source in self.nodes and what != "r" and element in self.values.get(key, ())
+        return _apply({}, body) if is_delivered else await super().on_read(source, body)
+
+    on_txn = on_read
+
     async def update(self, body: Body) -> Body:
         try:
             return await self.forward(body)
