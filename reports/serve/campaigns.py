@@ -15,6 +15,7 @@ from typing import Any
 
 from splitbrain.harness.batch.campaign._recording.record import FILE, FOLDER, Record, Run, lines
 from splitbrain.harness.batch.campaign._results.findings import document, findings, unchecked_in, verdict
+from splitbrain.harness.batch.campaign._results.uninjected import uninjected
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.renamed import renamed_attributes
 from splitbrain.reports.serve import links
@@ -178,6 +179,6 @@ def _calls(record: Record) -> list[CallFacts]:
     for place in reversed(range(max(0, len(record.calls) - CALLS_MAX), len(record.calls))):
         mine = runs.get(place, [])
         count = Counter(run.verdict.value for run in mine)
-        worst = verdict(mine, place, unchecked_in(record, place))
+        worst = verdict(mine, place, [*unchecked_in(record, place), *uninjected(record, place)])
         found.append(CallFacts(record.calls[place].at_s, worst.value, len(mine), count, seen[place], new[place]))
     return found

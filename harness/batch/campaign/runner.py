@@ -141,7 +141,8 @@ def running(menus: Sequence[SearchSpace], recorder: Recorder, settings: Settings
     with settings.pool(settings.workers if all(menu.bounds.cluster == "sim" for menu in menus) else 1) as workers:
         yield (runner := Runner(menus, recorder, settings, watch, workers))
     if failed := {run.folder for run in runner.ended if run.failures and run.folder}:
-        replay_smallest(recorder.read(), failed, settings.runs_root, min(settings.workers, processors()))
+        jobs = min(settings.workers, processors())
+        runner.foreign_cpu_s += replay_smallest(recorder.read(), failed, settings.runs_root, jobs)
 
 
 class Runner:
@@ -167,6 +168,10 @@ class Runner:
         self._has_abandoned = False
         self.unfinished = 0
         """The number of measuring runs that yielded nothing, because of a limit or an error."""
+        self.unrecorded = 0
+        """The number of measuring runs that ended, but are not in the record."""
+        self.foreign_cpu_s = 0.0
+        """The CPU time that the kernel charges to no child of this process: simulated programs, and other machines."""
         self.runs_left = settings.runs_max
         self._errors = 0
         self._is_stopped = False
@@ -194,6 +199,7 @@ class Runner:
         """Like `measure`, but the runs are neither recorded nor saved, and do not wait for a recovery."""
         seen: list[Any] = [None] * len(plans)
         for done in self._each(plans, observe, replace(self._settings, keeping=Keep.NONE, recovery_s=0)):
+            self.unrecorded += 1
             seen[done.tag.seed] = _effects(done).seen
         return seen
 
@@ -213,6 +219,8 @@ class Runner:
                 self._record(accounted(run), done)
             elif run.verdict is Verdict.ERROR:
                 self._record(replace(run, is_measuring=True, schedule=_MEASURING), done)
+            else:
+                self.unrecorded += 1
         return seen
 
     def _each(self, plans: Sequence[Plan], observe: Observe, settings: Settings) -> Iterator[Done]:
@@ -275,7 +283,9 @@ class Runner:
             self._watch(self.ended, [one.plan for one in self._workers.tags])
 
         for done in () if self._is_stopped else self._workers.results(begin_next, waits):
-            self.cpu.spend(done.result.cpu_s if done.result else 0)
+            cpu_s = done.result.cpu_s if done.result else 0
+            self.cpu.spend(cpu_s)
+            self.foreign_cpu_s += _effects(done).programs_cpu_s if isinstance(self._workers, WorkerPool) else cpu_s
             if done.result and done.result.is_abandoned:
                 self._has_abandoned = True
                 continue

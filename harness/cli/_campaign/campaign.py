@@ -16,13 +16,15 @@ from zlib import crc32
 from splitbrain.harness.batch._gate.judged_run import Keep
 from splitbrain.harness.batch._overload.subject import Subject
 from splitbrain.harness.batch._workers import machines
+from splitbrain.harness.batch._workers.spending import process_cpu_s
 from splitbrain.harness.batch.campaign import runner
 from splitbrain.harness.batch.campaign._profiling import stored_profiles
-from splitbrain.harness.batch.campaign._recording.record import Recorder
+from splitbrain.harness.batch.campaign._recording.record import Record, Recorder
 from splitbrain.harness.batch.campaign._results import findings
 from splitbrain.harness.batch.campaign._search import overloading
 from splitbrain.harness.batch.campaign._search.candidates import any_plan
 from splitbrain.harness.batch.campaign._search.chooser import Chooser
+from splitbrain.harness.batch.campaign._search.named_faults import named_faults
 from splitbrain.harness.batch.campaign._search.owed_claims import required_claims
 from splitbrain.harness.batch.campaign._search.search_space import Bounds, NothingClaimed, SearchSpace, menu
 from splitbrain.harness.cli._campaign import table as campaign_table
@@ -56,6 +58,7 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
 
     `given` holds the command-line options. The full results are printed unless `verbose` is false.
     """
+    began = time.monotonic()
     budget_s = float("inf") if given["budget"] is None else duration_s(given["budget"])
     cpu_budget_s = float("inf") if given.get("cpu_budget") is None else duration_s(given["cpu_budget"])
     runs_max = given["runs_max"] or (CAMPAIGN_RUNS if min(budget_s, cpu_budget_s) == float("inf") else float("inf"))
@@ -82,7 +85,8 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         cpu_budget_s=cpu_budget_s,
         stop_on_violation=bool(given.get("stop_on_violation")),
     )
-    began, ending, running = time.monotonic(), None, None
+    faults = named_faults(bounds.families, menus, subjects)
+    ending, running = None, None
     with Recorder(runs_root, name) as recorder:
         before = recorder.read()
         first = next(before.seeds(given["from_seed"]))
@@ -90,28 +94,32 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         call = {"at_s": round(time.time(), 3), "targets": list(targets), "bounds": bounds.to_json()}
         from_seed = given["from_seed"] if given["from_seed"] is not None else first
         claims = [*required_claims(menus), *overloading.claims_of(subjects)]
-        recorder.append({"call": {**call, "from_seed": from_seed, "claims": claims}})
+        recorder.append({"call": {**call, "from_seed": from_seed, "claims": claims, "faults": faults}})
         try:
             with (
                 CampaignProgress(name, runs_max, budget_s) as progress,
                 runner.running(menus, recorder, settings, progress.watch) as running,
             ):
+                progress.follow(running, _measuring_runs([] if given["blind"] else menus, subjects, before))
                 seeds = before.seeds(from_seed)
                 overloading.Overloading(running, recorder, seeds).search(subjects, is_whole_campaign=not menus)
                 profiles = {} if given["blind"] else stored_profiles.completed(menus, recorder, running, first)
+                progress.end_measuring()
                 chooser = Chooser(menus, profiles, before.runs, call=len(before.calls))
                 for scope in chooser.scopes():
                     if scope != before.scopes.get(scope.target):
                         recorder.append_scope(scope)
                 if menus:
                     running.search(seeds, chooser)
+                progress.end_search()
         except (KeyboardInterrupt, HarnessError) as stop:
             ending = stop
         record = recorder.read()
     missing = {menu.target.name: menu.missing for menu in menus}
     found = findings.document(name, record, len(record.calls) - 1, time.monotonic() - began, missing)
-    if running:  # also counts the runs that are not recorded, and this process
-        found["cpu_s"] = round(running.cpu.used_s, 3)
+    if running:  # the record lacks some runs, the replays, the start of the workers, and this process
+        found["cpu_s"] = round(process_cpu_s() + running.foreign_cpu_s, 3)
+        found["measuring"]["unrecorded"] = running.unrecorded
     measured = {} if given["blind"] else stored_profiles.stored(menus, record)
     found["profiles"] = {target: profile.to_json() for target, profile in measured.items()}
     if ending is not None:
@@ -128,6 +136,12 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
             raise ending
         echo(f"splitbrain: stopped early: {str(ending) or 'interrupted'}", err=True)
     return int(found["exit_code"])
+
+
+def _measuring_runs(menus: Sequence[SearchSpace], subjects: Sequence[Subject], record: Record) -> int:
+    """Estimates the runs that will measure: one for each workload and a probe, and two for each system to overload."""
+    known = stored_profiles.stored(menus, record)
+    return sum(len(menu.regimes) + 1 for menu in menus if menu.target.name not in known) + 2 * len(subjects)
 
 
 def _stopped_early(verdict: Verdict, ending: BaseException) -> dict[str, Any]:

@@ -9,32 +9,66 @@ from collections.abc import Sequence
 
 from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.batch.campaign._results.findings import findings
+from splitbrain.harness.batch.campaign.runner import Runner
+from splitbrain.harness.cli._campaign import wording
+from splitbrain.harness.cli._progress.time_left import share_and_time_left
 from splitbrain.harness.cli.ticker import Ticker
 from splitbrain.harness.contracts.units import format_duration
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning.plan import Plan
 
+_MEASURING_WEIGHT = 0.2
+"""The cost of a measuring run, in runs of the search. Most have a load of two seconds, and no faults."""
+
 
 class CampaignProgress(Ticker):
-    """A context manager that shows a campaign's run counts, distinct failures and current runs."""
+    """A context manager that shows a campaign's share done, time left, run counts, failures and current runs."""
 
     def __init__(self, name: str, runs_max: float, budget_s: float) -> None:
         super().__init__()
         self._name = name
-        self._of_runs = "" if math.isinf(runs_max) else f" of {runs_max:g}"
-        self._of_time = "" if math.isinf(budget_s) else f" of {format_duration(budget_s)}"
+        self._runs_max = runs_max
+        self._budget_s = budget_s
         self._began = time.monotonic()
+        self._runner: Runner | None = None
+        self._measuring_expected = 0
+        self._share = 0.0
         self._status = "starting"
+
+    def follow(self, runner: Runner, measuring_expected: int) -> None:
+        """Also counts a runner's CPU budget and its measuring runs, of which about `measuring_expected` are due."""
+        self._runner, self._measuring_expected = runner, measuring_expected
+
+    def end_measuring(self) -> None:
+        self._measuring_expected = 0
+
+    def end_search(self) -> None:
+        self._share, self._status = 1, "writing the reports"
 
     def watch(self, ended: Sequence[Run], plans: Sequence[Plan]) -> None:
         searched = [run for run in ended if not run.is_measuring]
+        measured = len(ended) - len(searched) + (self._runner.unrecorded if self._runner else 0)
+        done = len(searched) + _MEASURING_WEIGHT * measured
+        total = self._runs_max + _MEASURING_WEIGHT * max(measured, self._measuring_expected)
+        self._share = max(done / total, self._runner.cpu.used_share if self._runner else 0)
+        is_measuring = self._measuring_expected > 0 and not searched
+        distinct = len(findings(ended))
+        parts = [
+            f"measuring: {wording.runs(measured)} done" if is_measuring else self._counts(searched),
+            f"{distinct} distinct failure{'s' * (distinct > 1)}" if distinct else "",
+            ", ".join(dict.fromkeys(f"{plan.target.name} {plan.workload.name}" for plan in plans)),
+        ]
+        self._status = " · ".join(filter(None, parts))
+
+    def _counts(self, searched: Sequence[Run]) -> str:
         count = Counter(run.verdict for run in searched)
         verdicts = ", ".join(f"{count[verdict]} {verdict.value}" for verdict in reversed(Verdict) if count[verdict])
-        distinct = len(findings(ended))
-        failures = "" if not distinct else f" · {distinct} distinct failure" + ("s" if distinct > 1 else "")
-        running = ", ".join(dict.fromkeys(f"{plan.target.name} {plan.workload.name}" for plan in plans))
-        self._status = f"{len(searched)}{self._of_runs} runs{verdicts and ': '}{verdicts}{failures} · {running}"
+        is_limited = math.isfinite(self._runs_max)
+        runs = f"{len(searched)} of {wording.runs(int(self._runs_max))}" if is_limited else wording.runs(len(searched))
+        return f"{runs}: {verdicts}" if verdicts else runs
 
     def line(self) -> str:
         elapsed_s = time.monotonic() - self._began
-        return f"campaign {self._name}: {elapsed_s:.0f} s{self._of_time} · {self._status}"
+        of_budget = f" of {format_duration(self._budget_s)}" if math.isfinite(self._budget_s) else ""
+        left = share_and_time_left(self._share, elapsed_s, self._budget_s)
+        return f"campaign {self._name}: {elapsed_s:.0f} s{of_budget} · {left} · {self._status}"

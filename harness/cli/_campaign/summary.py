@@ -66,6 +66,8 @@ def _obstacles(found: Mapping[str, Any]) -> Iterator[str]:
             yield show.plain(f"{label}: {run}: {_first_line(runs[0]['why'])}{_others(runs)}")
     if claims := found["unchecked"]:
         yield show.plain(f"not checked: {claims[0]['target']}: {claims[0]['claim']}{_others(claims)}")
+    if faults := wording.uninjected(found):
+        yield show.plain(wording.not_injected(faults[0]) + _others(faults))
 
 
 def _loads(found: Mapping[str, Any]) -> Iterator[str]:

@@ -43,6 +43,8 @@ def show_answer(found: dict[str, Any], runs_root: Path) -> None:
     if found["claims"]:
         _claims(out, found)
     _unchecked(out, found["unchecked"])
+    for fault in wording.uninjected(found):
+        out.print(show.plain(wording.not_injected(fault)))
     for run in found.get("unproven", ())[:_UNPROVEN_MAX]:
         out.print(f"not proven  {show.plain(run['target'])}, seed {run['seed']}: {show.plain(run['why'])}")
     show.never_hit(out, found["never_hit"])

@@ -42,6 +42,16 @@ def findings_command(found: Mapping[str, Any], runs_root: Path) -> str:
     return shlex.join(["splitbrain", "findings", found["name"], "--runs", str(runs_root)])
 
 
+def uninjected(found: Mapping[str, Any]) -> Sequence[Mapping[str, str]]:
+    """Returns the named faults that no run has injected. After a violation, they are beside the point."""
+    return () if found["verdict"] == Verdict.FAIL.value else found.get("uninjected", ())
+
+
+def not_injected(fault: Mapping[str, str]) -> str:
+    """Returns the line of an uninjected fault, as plain text."""
+    return f"not injected: {fault['target']}: {fault['family']}: {fault['why']}"
+
+
 def totals(found: Mapping[str, Any], *, with_experiments: bool) -> str:
     """Returns the last line, which has the verdict."""
     verdicts = ", ".join(
@@ -52,6 +62,8 @@ def totals(found: Mapping[str, Any], *, with_experiments: bool) -> str:
     failures = f"; {len(seen)} distinct failure{'s' if len(seen) != 1 else ''}, {new} new" if seen else ""
     if left := len(found["unchecked"]):
         failures += f"; {left} claim{'s' if left != 1 else ''} not checked: continue the campaign"
+    if absent := dict.fromkeys(fault["family"] for fault in uninjected(found)):
+        failures += f"; not injected: {show.plain(', '.join(absent))}"
     accounts = found.get("experiments", {}).values()
     if with_experiments and (untried := sum(account["untried"] for account in accounts)):
         failures += f"; {untried:,} of {sum(account['total'] for account in accounts):,} experiments not tried"
@@ -62,7 +74,7 @@ def totals(found: Mapping[str, Any], *, with_experiments: bool) -> str:
     torn = f"; {found['torn']} lines of the record could not be read" if found["torn"] else ""
     counted = f"{runs(found['runs'])}{verdicts and ': '}{verdicts} in {found['seconds']:.1f} s"
     counted += f" ({found['cpu_s']:.1f} s of CPU)"
-    if measuring := found["measuring"]["runs"]:
+    if measuring := found["measuring"]["runs"] + found["measuring"].get("unrecorded", 0):
         counted += f", after {runs(measuring)} to measure"
     if found["skipped"]:
         failures += f"; {found['skipped']} of the seeds skipped, which would have repeated a failure"

@@ -31,6 +31,10 @@ class CpuBudget:
     def left_s(self) -> float:
         return self._budget_s - self.used_s
 
+    @property
+    def used_share(self) -> float:
+        return self.used_s / self._budget_s if self._budget_s else 1.0
+
     def spend(self, cpu_s: float) -> None:
         """Counts a run that has ended."""
         self._runs_s += cpu_s

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -24,6 +25,16 @@ _ADVICE = {
     Outcome.NO_EFFECT: "attempted, but the fault did not take effect: a longer or busier load gives it more chances",
     Outcome.UNJUDGED: "attempted, but the claim was not judged: --keep all saves such runs, whose reports say why",
 }
+
+_OPTION = re.compile(r"(?:the faults' )?`(time|interval|recovery|nodes)`")
+_CHOSEN = re.compile(r"`(rate|settle|concurrency|arrivals|timeout)\b")
+"""The settings that the advice of a run may name: those with an option, and those that a campaign chooses itself."""
+
+
+def with_own_options(why: str) -> str:
+    """Returns the reason for an inconclusive run, with its advice in the terms of `splitbrain campaign`."""
+    chosen = " and ".join(f"`{name}`" for name in dict.fromkeys(_CHOSEN.findall(why)))
+    return _OPTION.sub(r"--\1", why) + (f" (only a gate or a single run can set {chosen})" if chosen else "")
 
 
 def describe(gap: Mapping[str, Any], names_max: int) -> str:

@@ -23,7 +23,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from types import TracebackType
-from typing import Any, BinaryIO, Self
+from typing import Any, BinaryIO, NamedTuple, Self
 
 from splitbrain.harness.batch._known_failures.identity import Identity
 from splitbrain.harness.batch.campaign._recording.observations import KEPT, Observations
@@ -190,15 +190,24 @@ class Run:
             return None
 
 
+class NamedFault(NamedTuple):
+    """A fault family that the user asked for. `obstacle` is the reason why no run can inject it, if there is one."""
+
+    target: str
+    family: str
+    obstacle: str
+
+
 @dataclass(frozen=True, slots=True)
 class Call:
-    """An invocation of the command. It cannot pass unless each of `claims` has been checked."""
+    """An invocation of the command. It cannot pass unless all `claims` were checked, and all `faults` injected."""
 
     at_s: float
     targets: tuple[str, ...]
     from_seed: int
     bounds: Mapping[str, Any] = field(default_factory=dict)
     claims: tuple[ClaimKey, ...] = ()
+    faults: tuple[NamedFault, ...] = ()
 
     @classmethod
     def from_json(cls, raw: Any) -> Call | None:
@@ -211,6 +220,7 @@ class Call:
                 _integer(raw["from_seed"]),
                 bounds if isinstance(bounds, dict) else {},
                 tuple((_string(one[0]), _string(one[1]), _string(one[2])) for one in raw.get("claims", ())),
+                tuple(NamedFault(*_strings(fault)) for fault in _list(raw.get("faults", []))),
             )
         except (LookupError, TypeError, ValueError, AttributeError):
             return None

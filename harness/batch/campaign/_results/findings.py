@@ -18,11 +18,13 @@ from splitbrain.harness.batch._gate.answer import fingerprint
 from splitbrain.harness.batch._gate.confidence import bound, sentence
 from splitbrain.harness.batch._known_failures.identity import OUTAGES, Identity
 from splitbrain.harness.batch.campaign._overview.document import experiments, untried_faults
+from splitbrain.harness.batch.campaign._overview.sentences import with_own_options
 from splitbrain.harness.batch.campaign._recording.record import FORMAT, ClaimKey, Failure, Record, Run
 from splitbrain.harness.batch.campaign._results.log_notes import log_notes
 from splitbrain.harness.batch.campaign._results.overload import amplification, tipping_points
 from splitbrain.harness.batch.campaign._results.reached import never_hit
 from splitbrain.harness.batch.campaign._results.unchecked import unchecked
+from splitbrain.harness.batch.campaign._results.uninjected import uninjected
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts._load.traits import FORMER_NAMES
 from splitbrain.harness.contracts.faults.description import Effect, installed_description
@@ -196,7 +198,7 @@ class ClaimSummary:
     def to_json(self) -> dict[str, Any]:
         """Returns this summary as an item of the `claims` list in the campaign's JSON document."""
         runs, clean, violated = self.count.total(), self.count[Verdict.PASS], self.count[Verdict.FAIL]
-        share = f"violated in {violated} of {runs} runs"
+        share = f"violated in {violated} of {runs} run{'s' * (runs != 1)}"
         uncounted = f" ({self.excused} more passed, but could hide a loss)" if self.excused else ""
         return {
             "target": self.target,
@@ -258,7 +260,8 @@ def document(
     here = [run for run in record.runs if run.call == call]
     searched = [run for run in record.runs if not run.is_measuring]
     left = unchecked_in(record, call)
-    worst = verdict(here, call, left)
+    absent = uninjected(record, call)
+    worst = verdict(here, call, [*left, *absent])
     doubtful = _unproven(here) or [run for run in here if run.doubt and worst is Verdict.INCONCLUSIVE]
     distinct = findings(record.runs)
     found = [finding.to_json(call) for finding in distinct]
@@ -286,7 +289,11 @@ def document(
         "failures": found,
         "claims": [promise.to_json() for promise in promises(record.runs, call)],
         "unchecked": [{"target": target, "workload": workload, "claim": claim} for target, workload, claim in left],
-        "unproven": [{"target": run.target, "seed": run.seed, "why": run.doubt} for run in doubtful[:PROBLEMS_MAX]],
+        "uninjected": absent,
+        "unproven": [
+            {"target": run.target, "seed": run.seed, "why": with_own_options(run.doubt)}
+            for run in doubtful[:PROBLEMS_MAX]
+        ],
         "limits": _limits(searched),
         "problems": [
             {"seed": run.seed, "target": run.target, "why": run.problem, "run": run.folder}
@@ -308,10 +315,10 @@ def unchecked_in(record: Record, call: int) -> list[ClaimKey]:
     return unchecked(record.calls[call].claims, record.runs, call) if call < len(record.calls) else []
 
 
-def verdict(here: Sequence[Run], call: int, left: Sequence[ClaimKey] = ()) -> Verdict:
+def verdict(here: Sequence[Run], call: int, left: Sequence[object] = ()) -> Verdict:
     """Returns the overall verdict for the runs of one invocation of the command.
 
-    A pass needs a pass of every claim, no unchecked claim in `left`, and no unproven run.
+    A pass needs a pass of every claim, no unproven run, and no unchecked claim or uninjected fault in `left`.
     """
     claims = Verdict.worst(promise.verdict for promise in promises(here, call))
     tally = Tally.of(run for run in here if run.is_evidence)

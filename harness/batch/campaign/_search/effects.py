@@ -45,6 +45,7 @@ class Effects:
         seen: The result of the caller's own observer, if there is one.
         ratios: How many requests each role sent to others, with and without faults.
         rare: The rare kinds of request that a sweep saw, the most urgent first.
+        programs_cpu_s: The CPU time of the simulated programs, which the kernel charges to no parent process.
     """
 
     applied: tuple[AppliedFault, ...] = ()
@@ -53,6 +54,7 @@ class Effects:
     seen: Any = None
     ratios: tuple[Ratio, ...] = ()
     rare: tuple[Place, ...] = ()
+    programs_cpu_s: float = 0.0
 
 
 class EffectsObserver:
@@ -75,6 +77,7 @@ class EffectsObserver:
             seen=self._other.seen(outcome) if self._other else None,
             ratios=_ratios(outcome, system),
             rare=sweeping.rare_places(reported_kinds, system.roles),
+            programs_cpu_s=outcome.folder.simulated_cpu_s(),
         )
 
 

@@ -1,0 +1,43 @@
+"""Finds the named faults that no run of a campaign has injected. A campaign does not pass while one remains."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from splitbrain.harness.batch.campaign._recording.record import NamedFault, Record, Run
+from splitbrain.harness.batch.campaign._search.stored import Scope
+from splitbrain.harness.contracts.verdict import Verdict
+
+
+def uninjected(record: Record, call: int) -> list[dict[str, str]]:
+    """Returns the items of `uninjected` in the JSON document of invocation number `call`.
+
+    As for claims, an earlier invocation counts with its passing runs, and the runs that measure count for nothing.
+    """
+    counted = [
+        run
+        for run in record.runs
+        if not run.is_measuring and (run.call == call or (run.call < call and run.verdict is Verdict.PASS))
+    ]
+    injected = {(run.target, family) for run in counted for family in run.applied}
+    named = record.calls[call].faults if call < len(record.calls) else ()
+    return [
+        {"target": fault.target, "family": fault.family, "why": _why(fault, counted, record.scopes.get(fault.target))}
+        for fault in named
+        if (fault.target, fault.family) not in injected
+    ]
+
+
+def _why(fault: NamedFault, runs: Sequence[Run], scope: Scope | None) -> str:
+    if obstacle := fault.obstacle or _obstacle_of_schedules(fault.family, scope):
+        return f"{obstacle}: change that, or remove it from --nemesis"
+    if any(run.target == fault.target and fault.family in run.nemeses for run in runs):
+        return "it took effect in no run: continue the campaign, or raise --time"
+    return "the search ended before its turn: continue the campaign, or raise --seeds or the budget"
+
+
+def _obstacle_of_schedules(family: str, scope: Scope | None) -> str:
+    """Returns the reason why no schedule has a family, which may be known only once the target is measured."""
+    if scope is None or any(planned.family == family for planned in scope.planned):
+        return ""
+    return next((fault.why for fault in scope.impossible if fault.family == family and fault.schedules), "")
