@@ -117,7 +117,7 @@ def load(path: Path, cases: Sequence[Case] | None = None) -> list[Accepted]:
                 severity = _with_known_figures(severity, plugins.names("checkers"), "an installed checker")
         except UsageError as problem:
             raise document.error(f"severity: {problem}", ("accepted", place, "severity")) from None
-        fields = entry.model_dump() | {"claim": claim, "severity": severity}
+        fields: dict[str, Any] = entry.model_dump() | {"claim": claim, "severity": severity}
         entries.append(Accepted(**fields, file=document.file, line=document.line(("accepted", place))))
     return entries
 

@@ -266,7 +266,7 @@ class Runner:
         if self._is_over or time.monotonic() + takes_s >= self._deadline:
             return False
         recovery_s = self._recovery_s(plan) if settings.recovery_s is None else _after_quiet(plan, settings.recovery_s)
-        fields = {"value_size": settings.value_size or plan.value_size, "recovery": recovery_s}
+        fields: dict[str, Any] = {"value_size": settings.value_size or plan.value_size, "recovery": recovery_s}
         fields["patience"] = None if recovery_s else 0.0
         plan = plan.with_quotas(settings.quotas).model_copy(update=fields)
         observer = partial(EffectsObserver, observe)

@@ -16,6 +16,7 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running._launch.run import decide
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning._resolving.factories import make
+from splitbrain.harness.running.planning._suitability.operations import OPERATIONS
 from splitbrain.harness.running.planning._suitability.rule import UNLISTED, objection
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from splitbrain.workloads.set import Set
@@ -49,6 +50,7 @@ def test_a_refused_checker_never_passes_a_correct_store_and_an_accepted_one_can_
     fields |= {"workload": {"name": workload, "rate": 40}, "nemeses": [{"name": "partition", "interval": 1}]}
     experiment = resolve(Plan.build(fields | {"time": 4, "settle": 2, "expect": ["works-again"]}))
     history = decide(experiment, tmp_path).history
+    assert {op.f for op in history if op.process >= 0} <= set(OPERATIONS[workload])
     for checker in sorted(set(plugins.names("checkers")) - {"log-files"}):
         try:
             [judged] = replace(experiment, claims=[Claim.of(checker, checker, workload=workload)]).judge(history)
@@ -77,6 +79,9 @@ def test_the_table_names_only_installed_plugins() -> None:
         ("set-final", {"name": "cart", "mix": {"add": 1, "read": 1}}, True),
         ("set-final", "cart", False),
         ({"converges": {"within": "5s"}}, "append", False),
+        ({"availability": {"of": "cas"}}, "register", True),
+        ({"availability": {"of": "cas"}}, "read-write", False),
+        ({"recovers": {"of": "anything"}}, Unlisted(), True),
         ("linearizable", "commands", False),
         ("works-again", "commands", False),
         ("works-again", "scenario", False),

@@ -55,10 +55,10 @@ def _check(claim: Claim, experiment: Experiment) -> None:
         usual = dict.fromkeys([*getattr(workload(), "expectations", ()), NO_CRASH, WORKS_AGAIN])
         installed = plugins.names("checkers")
         suitable = [name for name in usual if name in installed and not objection_to(Expectation(name, {}))]
-        raise UsageError(
-            f"{claim.expect.name} does not suit the workload {claim.workload}: {reason}; "
-            f"expected one of {listed(suitable)}{_other_workloads(claim, experiment)}"
-        )
+        advice = f"; expected one of {listed(suitable)}{_other_workloads(claim, experiment)}"
+        if claim.expect.name in suitable:  # only its options are wrong
+            advice = ""
+        raise UsageError(f"{claim.expect.name} does not suit the workload {claim.workload}: {reason}{advice}")
 
 
 def _other_workloads(claim: Claim, experiment: Experiment) -> str:

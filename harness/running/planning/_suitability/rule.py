@@ -13,6 +13,7 @@ from splitbrain.harness.contracts.target import Replicated, Target
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.running.planning._resolving.factories import checker_factory
 from splitbrain.harness.running.planning._suitability import sample
+from splitbrain.harness.running.planning._suitability.operations import unknown_operation
 
 _OF_ANY_LOAD = (NO_CRASH, HEALTHY, ASSERTIONS, "availability", "recovers", "stats", "log-files", "protocol")
 """The checkers that do not interpret the operations."""
@@ -51,6 +52,8 @@ _REINTERPRETING = ("model", "of", "read", "flow")
 def objection(expect: Expectation, workload: Workload, target: Target, nodes: Sequence[str]) -> str:
     """Returns the reason why no run could decide a valid expectation, or "". `workload` must be unused."""
     name, has_clients = expect.name, traits_of(workload).has_clients
+    if reason := unknown_operation(expect, workload):
+        return reason
     if name in _OF_ANY_LOAD or not is_bundled(checker_factory(name)):
         return ""
     if name == WORKS_AGAIN:
