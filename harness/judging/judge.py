@@ -197,7 +197,8 @@ def _verdict(claim: Claim, checker: Checker, check: _Check, tested: Coverage) ->
     if claim.expect.negated:
         verdict, why = _opposite(claim.expect.name, verdict, why)
     needs_service = not (claim.expect.negated or OfChecker(checker).covered_by_invocations)
-    verdict, why = rule.decide(verdict, why, tested, needs_service=needs_service)
+    if not (claim.expect.negated and verdict is Verdict.PASS):  # the violation is all the evidence that it needs
+        verdict, why = rule.decide(verdict, why, tested, needs_service=needs_service)
     if flow := claim.expect.options.get(flows.OPTION):
         why = f"{flow}: {why}"
     covered = tested.to_json(answered=needs_service)

@@ -100,7 +100,8 @@ class Standings(Protocol):
 class Watch:
     """Checks claims while a history is being recorded.
 
-    `stop` is the first violation found during the load, or None. `standings` has the status of each claim, in order.
+    `stop` is the first violation found during the load, or None. An expected violation (`{not: X}`) counts only when
+    it leaves nothing to watch. `standings` has the status of each claim, in order.
     """
 
     def __init__(self, recorded: Recorded, watched: Mapping[str, Watched]) -> None:
@@ -149,7 +150,8 @@ class Watch:
         history = self._so_far()
         last = max((row for row in anomaly.ops if row < len(history)), default=len(history) - 1)
         self._note(claim, found=anomaly, at_ns=history[last].time)
-        if self.stop is None and not self._over and self._standings[claim].broken:
+        is_last_known_limit = all(standing.found or standing.later for standing in self._standings.values())
+        if self.stop is None and not self._over and (self._standings[claim].broken or is_last_known_limit):
             self.stop = Stop(claim, anomaly, self._fed)
 
     def _note(self, claim: str, **changes: Any) -> None:

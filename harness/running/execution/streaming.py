@@ -90,10 +90,10 @@ def _watched(claim: Claim, workload: Workload) -> Watched:
 def ending(experiment: Experiment) -> dict[str, Watched]:
     """Returns the live-check configurations for a run that stops at its first violation.
 
-    Raises `UsageError` if no claim can stop the run. A claim that expects a violation (`{not: X}`) never stops a run.
+    Raises `UsageError` if no claim can stop the run. See `live_checks.Watch` for claims that expect a violation.
     """
     found = watching(experiment)
-    if not any(each.checker and not each.negated for each in found.values()):
+    if not any(each.checker for each in found.values()):
         raise UsageError(
             f"stop_on_violation: none of the claims ({', '.join(found)}) can be checked during the run: "
             "remove the option, or add a claim that supports it, such as linearizable (register, set or mutex) or "

@@ -28,7 +28,7 @@ def test_claims_that_can_be_watched_are() -> None:
     assert not judged(resolve(plan("converges")))
 
 
-@pytest.mark.parametrize("expect", ["converges", {"not": "linearizable"}, {"linearizable": {"model": "kv"}}])
+@pytest.mark.parametrize("expect", ["converges", {"not": "converges"}, {"linearizable": {"model": "kv"}}])
 def test_nothing_to_watch_is_told_before_the_run(expect: Any) -> None:
     with pytest.raises(UsageError, match="none of the claims"):
         ending(resolve(plan(expect)))
