@@ -14,6 +14,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from splitbrain.harness.batch._gate import wording
 from splitbrain.reports.markdown import SUMMARY_BYTES_MAX, bounded, markdown
 from splitbrain.reports.sentences import worded
 from splitbrain.reports.text import clean
@@ -45,6 +46,11 @@ def commands(answer: Mapping[str, Any]) -> list[str]:
     for objection in answer.get("objections", ())[:ANNOTATIONS_MAX]:
         place = f"file={_property(objection['file'])},line={objection['line']}"
         lines.append(f"::error {place},title={_property(objection['name'])}::{_data(objection['why'])}")
+    unseen = [failure for failure in answer.get("earlier_failures", ()) if failure["state"] == "unseen"]
+    lines += [
+        f"::warning title=earlier failure::{_data(wording.earlier_failure(failure))}"
+        for failure in unseen[:ANNOTATIONS_MAX]
+    ]
     stale = [entry for entry in answer["baseline"] if entry["state"] not in ("shown", "untried")]
     lines += [
         f"::notice file={_property(entry['file'])},line={entry['line']},title=baseline::"

@@ -12,6 +12,7 @@ from typing import Any
 from xml.etree import ElementTree
 from xml.etree.ElementTree import Element, SubElement
 
+from splitbrain.harness.batch._gate import wording
 from splitbrain.harness.contracts.foreign_text import printable
 from splitbrain.reports.sentences import worded
 from splitbrain.reports.text import neutral
@@ -100,7 +101,7 @@ def _properties(element: Element, case: Mapping[str, Any]) -> None:
 def _proof(case: Mapping[str, Any]) -> str:
     shown = case["shown"]
     lines = [f"{case['file']}:{case['line']}: {case['name']} is violated", shown["message"], *shown["witness"]]
-    return "\n".join([*lines, f"replay with: {shown['command']}"])
+    return "\n".join([*lines, f"replay with: {shown['command']}", *wording.follow_up(case)])
 
 
 def _legal(value: object) -> str:

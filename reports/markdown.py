@@ -10,6 +10,7 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
+from splitbrain.harness.batch._gate import wording
 from splitbrain.harness.contracts.foreign_text import printable
 from splitbrain.harness.contracts.observations import Property
 from splitbrain.reports.sentences import worded
@@ -34,7 +35,7 @@ def markdown(answer: Mapping[str, Any]) -> str:
     lines = [
         f"## {_MARKS[answer['verdict']]} splitbrain: {answer['verdict']}",
         "",
-        f"{summary}; {answer['runs']} runs in {answer['seconds']:.0f} s, from {_code(answer['file'])}",
+        f"{summary}; {wording.runs(answer)} in {answer['seconds']:.0f} s, from {_code(answer['file'])}",
         "",
         "| claim | target | faults | verdict | evidence |",
         "| --- | --- | --- | --- | --- |",
@@ -45,6 +46,8 @@ def markdown(answer: Mapping[str, Any]) -> str:
     for case in cases:
         if case["verdict"] == "fail":
             lines += _counterexample(case)
+    if earlier := [f"- {_cell(wording.earlier_failure(failure))}" for failure in answer.get("earlier_failures", ())]:
+        lines += ["### Earlier failures", "", *earlier, ""]
     stale = [entry for entry in answer["baseline"] if entry["state"] != "shown"]
     lines += ["### Baseline", "", *map(_entry, stale), ""] if stale else []
     if missed := [str(Property(one["kind"], one["message"], one["location"])) for one in answer.get("never_hit", ())]:
@@ -82,7 +85,7 @@ def _objection(objection: Mapping[str, Any]) -> str:
 
 
 def _counterexample(case: Mapping[str, Any]) -> list[str]:
-    shown = case["shown"]
+    shown, follow_up = case["shown"], wording.follow_up(case)
     return [
         f"<details><summary>{_html(case['name'])}: {_html(shown['anomaly'])}</summary>",
         "",
@@ -92,6 +95,7 @@ def _counterexample(case: Mapping[str, Any]) -> list[str]:
         "",
         *fenced([shown["command"]], "sh"),
         "",
+        *([*fenced(follow_up), ""] if follow_up else []),
         "</details>",
         "",
     ]

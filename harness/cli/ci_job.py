@@ -41,7 +41,19 @@ jobs:
       - name: allow the user namespaces that the simulator needs
         run: sudo sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0
 {builds}\
+      # The gate tries each failure again until it is gone. A cache cannot be changed, so each build saves a new one.
+      - uses: actions/cache/restore@v5
+        id: failures
+        with:
+          path: {gates}
+          key: {name}-gates-${{{{ github.run_id }}}}-${{{{ github.run_attempt }}}}
+          restore-keys: {name}-gates-
       - run: splitbrain gate claims.yaml --budget 5m
+      - uses: actions/cache/save@v5
+        if: always() && steps.failures.outcome == 'success'
+        with:
+          path: {gates}
+          key: ${{{{ steps.failures.outputs.cache-primary-key }}}}
       - uses: actions/upload-artifact@v7
         if: always()
         with: {{name: {name}, path: {runs}, if-no-files-found: ignore}}
@@ -65,6 +77,7 @@ def write(folder: Path, builds: Sequence[str], needed: Path | None = None) -> li
         name=file.stem,
         directory=_quoted(relative.as_posix()),
         runs=_quoted((relative / "runs").as_posix()),
+        gates=_quoted((relative / "runs" / "gates").as_posix()),
         setting=SETTING,
         default=f" || '{source}'" if source else "",
         builds="".join(f"      - run: {one}\n" for one in builds),

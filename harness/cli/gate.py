@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import os
 import time
-from contextlib import suppress
 from dataclasses import replace
 from datetime import date
 from pathlib import Path
@@ -15,6 +14,8 @@ from splitbrain.harness.batch._gate import answer, baseline, claims_file, conclu
 from splitbrain.harness.batch._gate.baseline import Accepted
 from splitbrain.harness.batch._gate.case_status import CaseStatus
 from splitbrain.harness.batch._gate.claims_file import Case
+from splitbrain.harness.batch._gate.memory import Memory
+from splitbrain.harness.batch._gate.recheck import State
 from splitbrain.harness.batch._workers import machines
 from splitbrain.harness.cli import gate_table
 from splitbrain.harness.cli._options.batch_options import limit_s
@@ -26,7 +27,7 @@ from splitbrain.harness.contracts import files, plugins
 from splitbrain.harness.contracts.errors import PlanError, Unsupported, UsageError
 from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.running.execution._starting.admission import admit
-from splitbrain.harness.running.planning._reading import documents
+from splitbrain.harness.running.planning._reading import documents, pipes
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 
 _OUTPUTS = ("junit", "sarif", "markdown")
@@ -36,6 +37,8 @@ def run_gate(path: Path, budget: str | None, jobs: int | None, as_json: bool, **
     """Checks the claims in a file and returns the exit code. Raises `UsageError` for an invalid file."""
     if given["update_baseline"] and given["baseline"] is None:
         raise UsageError("--update-baseline needs --baseline FILE to name the file to update")
+    if given["update_baseline"] and pipes.is_pipe(given["baseline"]):
+        raise UsageError(f"--update-baseline needs a file to update, but {given['baseline']} is a pipe")
     if given["strict_baseline"] and given["baseline"] is None:
         echo("splitbrain: --strict-baseline has no effect without --baseline FILE", err=True)
     budget_s = limit_s(budget)
@@ -46,39 +49,70 @@ def run_gate(path: Path, budget: str | None, jobs: int | None, as_json: bool, **
     cases = [replace(case, plan=case.plan.with_quotas(quotas)) for case in _admitted(in_file, given["only"])]
     cases = [replace(case, plan=prepared_plan(case.plan, given["runs_root"])) for case in cases]
     not_run = {case.name for case in in_file} - {case.name for case in cases}
-    accepted = baseline.load(given["baseline"]) if given["baseline"] and _reads_baseline(given) else []
-    memory = given["runs_root"] / "gates" / f"{path.stem}.json"
+    record = given["runs_root"] / "gates" / f"{path.stem}.json"
+    accepted = baseline.load(given["baseline"], in_file) if given["baseline"] and _reads_baseline(given) else []
     workers, pool = machines.workers(given["ray"], jobs, [case.plan for case in cases])
-    failed_seeds, failed_choices = _remembered(memory)
+    memory = Memory(given["runs_root"], path, in_file)
+    memory.adopt(record)
     settings = gate_scheduler.Settings(
         runs_root=given["runs_root"],
         workers=workers,
         budget_s=budget_s,
         keeps_all=given["keep_all"],
         accepted=accepted,
-        remembered=failed_seeds,
-        remembered_choices=failed_choices,
+        memory=memory,
         collects=given["update_baseline"],
         has_other_runs=any(given.get(flag) is not None for flag in ("seed", "cluster")),
         pool=pool,
         cpu_budget_s=limit_s(given.get("cpu_budget")),
     )
     began = time.monotonic()
-    with GateProgress(budget_s) as progress:
-        standings = gate_scheduler.run_cases(cases, settings, progress.watch)
-    found = answer.document(str(path), standings, accepted, date.today(), time.monotonic() - began, not_run)
+    standings, is_interrupted = _run(cases, settings)
+    result = answer.document(str(path), standings, accepted, date.today(), time.monotonic() - began, not_run)
+    result[answer.EARLIER_FAILURES] += _without_runs(memory, not_run)
     conclusion.conclude(
-        found, is_baseline_strict=given["strict_baseline"], tolerates_inconclusive=given["inconclusive"] == "warn"
+        result, is_baseline_strict=given["strict_baseline"], tolerates_inconclusive=given["inconclusive"] == "warn"
     )
-    if given["update_baseline"]:
+    if is_interrupted:
+        conclusion.note_interruption(result)
+    elif given["update_baseline"]:
         with saving():
-            _update(given["baseline"], found, accepted, standings)
-    written = _write(found, {"json": memory} | {name: given[name] for name in _OUTPUTS if given[name] is not None})
-    if settled(found["exit_code"]) != found["exit_code"]:
-        conclusion.note_lost_output(found)
-        _write(found, written)
-    _show(found, as_json, given["github"])
-    return int(found["exit_code"])
+            _update(given["baseline"], result, accepted, standings)
+    _report_problems(memory)
+    written = _write(result, {"json": record} | {name: given[name] for name in _OUTPUTS if given[name] is not None})
+    if settled(result["exit_code"]) != result["exit_code"]:
+        conclusion.note_lost_output(result)
+        _write(result, written)
+    _show(result, as_json, given["github"])
+    return int(result["exit_code"])
+
+
+def _run(cases: list[Case], settings: gate_scheduler.Settings) -> tuple[list[CaseStatus], bool]:
+    """Returns the status of each case, and whether the gate was interrupted."""
+    try:
+        with GateProgress(settings.budget_s) as progress:
+            return gate_scheduler.run_cases(cases, settings, progress.watch), False
+    except gate_scheduler.Interrupted as interrupt:
+        echo("splitbrain: interrupted: the claims that were not decided are inconclusive", err=True)
+        return interrupt.standings, True
+
+
+def _without_runs(memory: Memory, not_run: set[str]) -> list[dict[str, Any]]:
+    """Lists the remembered failures whose case had no runs. Forgets those whose claim has left the file."""
+    unselected = [failure for failure in memory.failures if failure.case in not_run]
+    listed = [answer.earlier_failure(failure, State.UNSEEN, "--only left out its claim") for failure in unselected]
+    for failure in memory.orphans:
+        listed.append(answer.earlier_failure(failure, State.UNSEEN, "its claim was removed, so the gate forgets it"))
+        memory.forget(failure)
+    return listed
+
+
+def _report_problems(memory: Memory) -> None:
+    for file, why in memory.unreadable.items():
+        echo(f"splitbrain: the earlier failure in {file} was not tried, because {why}", err=True)
+    if memory.problem:
+        with saving():
+            raise memory.problem
 
 
 def _reads_baseline(given: dict[str, Any]) -> bool:
@@ -88,10 +122,8 @@ def _reads_baseline(given: dict[str, Any]) -> bool:
 
 def _admitted(cases: list[Case], only: tuple[str, ...]) -> list[Case]:
     """Returns the selected cases. Raises `UsageError` if one is invalid or cannot run here."""
-    if unknown := sorted(set(only) - {case.claim for case in cases}):
-        known = {case.claim for case in cases}
-        raise UsageError(f"--only: {no_such('claim', unknown[0], known)}")
-    cases = [case for case in cases if not only or case.claim in only]
+    selected = {claim for name in only for claim in _claims_named(name, cases)}
+    cases = [case for case in cases if not only or case.claim in selected]
     admitted: set[str] = set()
     for case in cases:
         if (plan := case.plan.to_yaml()) not in admitted:
@@ -103,15 +135,13 @@ def _admitted(cases: list[Case], only: tuple[str, ...]) -> list[Case]:
     return cases
 
 
-def _remembered(memory: Path) -> tuple[dict[str, int], dict[str, dict[str, Any]]]:
-    """Returns the seeds and the search's choices of the runs that failed in the previous `splitbrain gate`.
-
-    They are only a hint, so an unreadable file is ignored.
-    """
-    with suppress(OSError, ValueError, KeyError, TypeError, AttributeError):
-        previous = json.loads(memory.read_text(encoding="utf-8"))
-        return answer.broken_seeds(previous), answer.broken_choices(previous)
-    return {}, {}
+def _claims_named(name: str, cases: list[Case]) -> set[str]:
+    """Returns the claim with an ID, or else those whose IDs differ only in hyphens and underscores."""
+    known = {case.claim for case in cases}
+    alike = {claim for claim in known if claim.replace("_", "-") == name.replace("_", "-")}
+    if not alike:
+        raise UsageError(f"--only: {no_such('claim', name, known)}")
+    return {name} if name in known else alike
 
 
 def _update(path: Path, found: dict[str, Any], accepted: list[Accepted], standings: list[CaseStatus]) -> None:

@@ -59,8 +59,8 @@ def command(claims_file: Path, budget: str | None, jobs: int | None, as_json: bo
     """Check all claims in CLAIMS.yaml, each with several runs in parallel.
 
     The search of `campaign` chooses whatever a claim leaves open. A claim fails at its first counterexample, and that
-    run is saved. The exit code is 0 if all claims hold, 1 if one was violated,
-    3 if one was inconclusive, and 4 if splitbrain or its environment failed.
+    run is saved. Later gates try the failure again until it is gone. The exit code is 0 if all claims hold, 1 if one
+    was violated, 3 if one was inconclusive, and 4 if splitbrain or its environment failed.
 
     \b
     Examples:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from splitbrain.harness.batch._gate.wording import earlier_failure, follow_up, runs
 from splitbrain.harness.cli import show
 from splitbrain.harness.contracts.verdict import Verdict
 
@@ -30,6 +31,8 @@ def show_answer(found: dict[str, Any]) -> None:
     for case in found["cases"]:
         for violation in case.get("unclaimed", ()):
             _unclaimed(out, case, violation)
+    for failure in found.get("earlier_failures", ()):
+        out.print(show.plain(earlier_failure(failure), has_lines=True))
     for entry in found["baseline"]:
         where, what = f"{entry['file']}:{entry['line']}", f"{entry['claim']}, {entry['anomaly']}"
         out.print(f"{show.plain(where)}: {show.plain(what)}: {show.plain(entry['why'])}")
@@ -40,7 +43,7 @@ def show_answer(found: dict[str, Any]) -> None:
         verdicts += " (inconclusive claims are only warnings)"
     for objection in found.get("objections", ()):
         verdicts += f"; {objection['verdict']}: {show.plain(objection['name'])}"
-    out.print(f"{show.verdict(found['verdict'])}  {verdicts}; {found['runs']} runs in {found['seconds']:.1f} s")
+    out.print(f"{show.verdict(found['verdict'])}  {verdicts}; {runs(found)} in {found['seconds']:.1f} s")
 
 
 def _counterexample(out: Console, case: dict[str, Any]) -> None:
@@ -53,6 +56,8 @@ def _counterexample(out: Console, case: dict[str, Any]) -> None:
     out.print(f"  replay: {show.plain(shown['command'])}")
     if shown["run"]:
         out.print(f"  report: {show.plain(shown['run'])}/report.html")
+    for line in follow_up(case):
+        out.print(f"  {show.plain(line)}")
 
 
 def _unclaimed(out: Console, case: dict[str, Any], violation: dict[str, Any]) -> None:

@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from datetime import date
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch._gate import answer, baseline, claims_file, gate_scheduler
+from splitbrain.harness.batch._gate import answer, baseline, claims_file, gate_scheduler, wording
 from splitbrain.harness.batch._gate.claims_file import Case
+from splitbrain.harness.batch._gate.memory import Memory
+from splitbrain.harness.batch._gate.recheck import State
 from splitbrain.harness.batch._workers.parallel import processors
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.units import duration_s
@@ -31,7 +33,7 @@ class ClaimsFile(pytest.File):
         except UsageError as mistake:
             raise self.CollectError(str(mistake)) from None
         for case in cases:
-            yield ClaimItem.from_parent(self, name=case.name, case=case)
+            yield ClaimItem.from_parent(self, name=case.name, case=case, cases_of_file=cases)
 
 
 class ClaimFailed(Exception):
@@ -41,9 +43,10 @@ class ClaimFailed(Exception):
 class ClaimItem(pytest.Item):
     """A pytest item that executes all runs of one test case from a claims file."""
 
-    def __init__(self, *, case: Case, **more: Any) -> None:
+    def __init__(self, *, case: Case, cases_of_file: Sequence[Case] = (), **more: Any) -> None:
         super().__init__(**more)
         self.case = case
+        self._cases_of_file = cases_of_file or [case]
 
     def runtest(self) -> None:
         """Runs the case. Raises `ClaimFailed` for any verdict other than a pass, including an inconclusive verdict."""
@@ -60,14 +63,19 @@ class ClaimItem(pytest.Item):
             self.user_properties.append((name, case[name]))
         if case["shown"]:
             self.user_properties += [(name, case["shown"][name]) for name in ("seed", "fingerprint")]
+        for failure in found[answer.EARLIER_FAILURES]:
+            if failure["state"] == State.UNSEEN:
+                self.warn(pytest.PytestWarning(wording.earlier_failure(failure)))
         if case["verdict"] != Verdict.PASS.value:
             raise ClaimFailed(proof(case))
 
     def _settings(self) -> gate_scheduler.Settings:
         option = self.config.getoption
         budget, known = option("--splitbrain-budget"), option("--splitbrain-baseline")
+        runs_root = Path(option("--splitbrain-runs"))
         return gate_scheduler.Settings(
-            runs_root=Path(option("--splitbrain-runs")),
+            runs_root=runs_root,
+            memory=Memory(runs_root, self.path, self._cases_of_file),
             workers=1 if os.environ.get("PYTEST_XDIST_WORKER") else processors(),
             budget_s=float("inf") if budget is None else duration_s(budget),
             accepted=baseline.load(Path(known)) if known else (),

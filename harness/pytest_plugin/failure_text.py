@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from splitbrain.harness.batch._gate import wording
 from splitbrain.harness.contracts.foreign_text import printable
 
 
@@ -15,4 +16,5 @@ def proof(case: Mapping[str, Any]) -> str:
         lines += ["", f"{shown['anomaly']}: {shown['message']}", *(f"    {line}" for line in shown["witness"])]
         lines += [f"replay: {shown['command']}"]
         lines += [f"report: {shown['run']}/report.html"] if shown["run"] else []
+    lines += wording.follow_up(case)
     return printable("\n".join(lines), keep="\n\t")

@@ -77,6 +77,44 @@ def test_the_answer_is_one_json_document_and_is_kept(splitbrain: Any, folder: Pa
     assert again["cases"][0]["runs"] == 1  # the seed that broke it came first
 
 
+STORE = """
+from splitbrain import Node, NodeService, Toy
+
+IS_BROKEN = True
+
+class Store(Node):
+    async def start(self):
+        self.values = {}
+
+    async def on_read(self, source, body):
+        if body["type"] == "write":
+            self.values[body["key"]] = body["value"]
+            return {"type": "write_ok"}
+        return {"type": "read_ok", "value": None if IS_BROKEN else self.values.get(body["key"])}
+
+    on_write = on_read
+
+def make():
+    return Toy("store", NodeService("store:Store"), claims=(), workloads=("read-write",))
+"""
+
+
+def test_a_failure_leads_to_a_regression_test_and_is_gone_after_its_fix(splitbrain: Any, folder: Path) -> None:
+    (folder / "store.py").write_text(STORE)
+    (folder / "claims.yaml").write_text(
+        "defaults: {target: 'store:make', nodes: 1, time: 1s, settle: 0s, seeds: 1}\n"
+        "claims:\n  - {id: holds, expect: linearizable, workload: {name: read-write, rate: 50, keys: 1}}\n"
+    )
+    commands = splitbrain.json("gate", "claims.yaml", "--jobs", "1")["cases"][0]["follow_up"]
+    added = splitbrain(*shlex.split(commands["regression"])[1:], "--jobs", "1")
+    assert "regression: regression-linearizable in claims.yaml" in added.stdout, added.stdout + added.stderr
+    (folder / "store.py").write_text(STORE.replace("IS_BROKEN = True", "IS_BROKEN = False"))
+    assert splitbrain(*shlex.split(commands["other_build"])[1:], "--jobs", "1").stdout.startswith("fixed")
+    done = splitbrain("gate", "claims.yaml", "--jobs", "1")
+    assert done.returncode == 0, done.stdout
+    assert "is gone: its plan no longer fails, nor do 59 of its variations" in done.stdout
+
+
 def test_a_baseline_accepts_what_is_known_and_tells_what_is_gone(splitbrain: Any, folder: Path) -> None:
     claims(folder, HOLDS, BROKEN.replace("seeds: 9", "seeds: 2"))
     assert splitbrain("gate", "claims.yaml", "--baseline", "known.yaml", "--update-baseline").returncode == 1
@@ -146,8 +184,9 @@ def test_an_interrupted_gate_leaves_nothing_running(splitbrain: Any, folder: Pat
     with splitbrain.started("gate", "claims.yaml", "--jobs", "2") as gate:
         wait_until(lambda: any(folder.glob("runs/raft/*/history.arrow")))
         gate.send_signal(how)
-        _, told = gate.communicate(timeout=120)
+        table, told = gate.communicate(timeout=120)
     assert gate.returncode == 130
+    assert "the gate was interrupted" in table
     assert "Traceback" not in told
     assert list((folder / "runs").glob("raft/*")) == []
     assert os.path.realpath(folder) not in running_in()

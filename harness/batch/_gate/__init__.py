@@ -1,7 +1,8 @@
 """`splitbrain gate`, which checks a file of claims over many runs and returns one verdict for a CI job.
 
 `claims_file` and `baseline` read the input, `gate_scheduler` runs the cases, and `conclusion` and `answer` give the
-result. `series` orders the runs of a claim, and `search` chooses what the claim has not `stated`.
+result. `series` orders the runs of a claim, and `search` chooses what the claim has not `stated`. `memory` keeps each
+failure for later gates, and `recheck` decides whether it is gone.
 
 Campaigns also execute their runs through `judged_run`.
 """

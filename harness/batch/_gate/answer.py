@@ -11,12 +11,18 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from datetime import date
 from typing import Any
 
+from splitbrain.harness.batch._gate import follow_up
 from splitbrain.harness.batch._gate.baseline import Accepted
 from splitbrain.harness.batch._gate.case_status import CaseStatus, Counterexample
 from splitbrain.harness.batch._gate.confidence import percent
+from splitbrain.harness.batch._gate.progress import run_count
+from splitbrain.harness.batch._gate.recheck import State
+from splitbrain.harness.batch._gate.remembered import Failure
 from splitbrain.harness.contracts._load.traits import FORMER_NAMES
 from splitbrain.harness.contracts.observations import Properties
 from splitbrain.harness.contracts.verdict import Verdict
+
+EARLIER_FAILURES = "earlier_failures"
 
 
 def document(
@@ -37,11 +43,28 @@ def document(
         "exit_code": verdict.exit_code,
         "file": file,
         "seconds": round(seconds, 3),
-        "runs": sum(standing.tried + standing.uncounted for standing in standings),
+        "runs": run_count(standings),
         "cases": [_case(standing) for standing in standings],
         "baseline": [_entry(entry, standings, today, not_run) for entry in accepted],
         "objections": [],
+        EARLIER_FAILURES: [
+            earlier_failure(recheck.failure, recheck.state, recheck.why)
+            for standing in standings
+            for recheck in standing.rechecks
+        ],
     } | _never_hit(standings)
+
+
+def earlier_failure(failure: Failure, state: State, why: str) -> dict[str, Any]:
+    """Returns what the gate has found out about a remembered failure."""
+    return {
+        "case": failure.case,
+        "anomaly": failure.anomaly,
+        "found": str(failure.found),
+        "seed": failure.seed,
+        "state": state.value,
+        "why": why,
+    }
 
 
 def _never_hit(standings: Sequence[CaseStatus]) -> dict[str, Any]:
@@ -60,21 +83,16 @@ def fingerprint(target: str, claim: str, anomaly: str, workload: str, families: 
 
 def broken_seeds(answer: Mapping[str, Any]) -> dict[str, int]:
     """Returns the seeds that failed in an earlier gate result, as a map from case name to seed."""
-    return {name: int(violation["seed"]) for name, violation in _to_replay(answer)}
+    return {str(case["name"]): int(violation["seed"]) for case, violation in violations_to_replay(answer)}
 
 
-def broken_choices(answer: Mapping[str, Any]) -> dict[str, dict[str, Any]]:
-    """Returns what the search chose for those of the `broken_seeds` that it planned."""
-    return {name: dict(violation["choice"]) for name, violation in _to_replay(answer) if "choice" in violation}
-
-
-def _to_replay(answer: Mapping[str, Any]) -> Iterator[tuple[str, Mapping[str, Any]]]:
-    """Yields case names with a violation. A replay lasts while its violation is accepted: no other run may show it."""
+def violations_to_replay(answer: Mapping[str, Any]) -> Iterator[tuple[Mapping[str, Any], Mapping[str, Any]]]:
+    """Yields each case with the violation that failed it, or with an accepted one that an earlier gate had found."""
     for case in answer.get("cases", ()):
         if case.get("verdict") == Verdict.FAIL.value and case.get("shown"):
-            yield str(case["name"]), case["shown"]
+            yield case, case["shown"]
         elif replayed := [violation for violation in case.get("known", ()) if violation.get("replayed")]:
-            yield str(case["name"]), replayed[0]
+            yield case, replayed[0]
 
 
 def _case(standing: CaseStatus) -> dict[str, Any]:
@@ -116,6 +134,7 @@ def _case(standing: CaseStatus) -> dict[str, Any]:
         tried=standing.experiments.tried,
         untried=standing.experiments.untried,
         severity=standing.severity if standing.known or standing.new else None,
+        follow_up=follow_up.commands(standing),
         unclaimed=[_shown(standing, example) for example in standing.unclaimed.values()],
     )
 
@@ -170,7 +189,9 @@ def _state(entry: Accepted, standings: Sequence[CaseStatus], today: date) -> tup
     if entry in standing.known:
         return "shown", f"known: {entry.reason}"
     if standing.given_up:
-        return "untried", "the budget ended, so it is unknown whether the violation still occurs"
+        return "untried", "the gate ended early, so it is unknown whether the violation still occurs"
+    if standing.awaits_proof_of_fix(entry):
+        return "untried", "the violation did not occur, but the failure that showed it is not known to be gone"
     has_all_runs = standing.collects and standing.clean >= standing.case.wanted
     if not (standing.verdict is Verdict.PASS or has_all_runs) or standing.case.expect.negated:
         return "untried", "the case did not pass, so it is unknown whether the violation still occurs"

@@ -33,7 +33,8 @@ def edited(text: str, standing: Sequence[Entry | None], added: Sequence[Entry]) 
 def _identities(entries: object) -> list[tuple[str, ...]] | None:
     if not isinstance(entries, list) or not all(isinstance(entry, Mapping) for entry in entries):
         return None
-    return [tuple(str(entry.get(name)) for name in ("claim", "anomaly", "expires", "severity")) for entry in entries]
+    fields = ("claim", "anomaly", "expires", "severity")
+    return [tuple(str(entry.get(name)).replace("_", "-") for name in fields) for entry in entries]
 
 
 def _edits(text: str, standing: Sequence[Entry | None], added: Sequence[Entry]) -> list[_Edit]:

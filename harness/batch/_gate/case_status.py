@@ -11,6 +11,8 @@ A known limit (`{not: X}`) passes at the first run that violates X. If no run vi
 A case that expects `assertions` is inconclusive if a required assertion is never hit in any run. A case that expects
 `exit-codes` is inconclusive if a test command never exits with 0 in any run.
 
+A case that failed in an earlier gate also runs that plan, and if necessary its variations (`recheck`).
+
 A regression test also fails if a run violates another claim (`_known_failures.objections`).
 """
 
@@ -28,6 +30,7 @@ from splitbrain.harness.batch._gate.claims_file import Case
 from splitbrain.harness.batch._gate.confidence import bound
 from splitbrain.harness.batch._gate.experiments import Experiments
 from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun, Violation
+from splitbrain.harness.batch._gate.recheck import Recheck
 from splitbrain.harness.batch._gate.runs import PlannedRun, Purpose
 from splitbrain.harness.batch._gate.severity import Severity
 from splitbrain.harness.batch._known_failures.identity import OUTAGES
@@ -61,6 +64,9 @@ class Counterexample:
     choice: Mapping[str, Any] | None = field(default=None, hash=False)
     """See `PlannedRun.choice`."""
     is_replay: bool = False
+    """Whether the plan is, or varies, one that failed in an earlier gate."""
+    claim: str = ""
+    """The claim's ID in the run, if the run has violated other claims too."""
 
 
 @dataclass(slots=True)
@@ -94,6 +100,14 @@ class CaseStatus:
     """The number of runs that were made for the `owed_families`."""
     severities: list[Severity] = field(default_factory=list)
     virtual_s: float = 0.0
+    rechecks: Sequence[Recheck] = ()
+    """The tests of the failures that earlier gates have found."""
+    executed: set[int] = field(default_factory=set)
+    """Identifies the runs that have ended, counted or not. Cases that share a run have the same number for it."""
+    is_interrupted: bool = False
+    """Whether the gate was interrupted before the case was decided."""
+    refusals: str = ""
+    """The first run's refusals that no fault explains, with its seed."""
 
     @property
     def tally(self) -> Tally[tuple[int, str]]:
@@ -107,12 +121,34 @@ class CaseStatus:
     @property
     def wants(self) -> int:
         """The number of further runs that this gate case needs to reach a verdict."""
-        if self.shown or len(self.errors) >= ERRORS_MAX:
+        return 0 if self.has_ended_early else self.wants_for_claim + sum(recheck.wants for recheck in self.rechecks)
+
+    @property
+    def has_ended_early(self) -> bool:
+        return self.shown is not None or len(self.errors) >= ERRORS_MAX
+
+    @property
+    def wants_for_claim(self) -> int:
+        """The number of further runs that the case needs, apart from the variations of earlier failures."""
+        if self.has_ended_early:
             return 0
         if self.case.expect.negated:
             return max(self.case.wanted - self.tried, int(self.is_searching))
         needed = max(self.case.wanted - self.clean, bool(self.missed))
         return max(min(needed, 2 * self.case.wanted - self.tried), int(self.is_searching), bool(self.owed_families))
+
+    @property
+    def is_cut_short(self) -> bool:
+        """Whether the case lacks runs without which it proves less. Later gates make up for missing variations."""
+        return self.wants_for_claim > 0 or self._has_untried_failure
+
+    @property
+    def _has_untried_failure(self) -> bool:
+        return not self.has_ended_early and any(recheck.is_untried for recheck in self.rechecks)
+
+    @property
+    def fails_at_any_violation(self) -> bool:
+        return not self.collects and all(entry.claim != self.case.name for entry in self.accepted)
 
     @property
     def is_searching(self) -> bool:
@@ -157,19 +193,26 @@ class CaseStatus:
             return []
         return [one for one in self.properties.missed if (one.kind == COMMAND) == (expect.name == EXIT_CODES)]
 
-    def note(self, trial: JudgedRun, judged: Judged | None, run: PlannedRun | None = None) -> None:
-        """Records a finished run. `judged` is the result of checking this case's claim, or None if no check ran."""
+    def note(
+        self, trial: JudgedRun, judged: Judged | None, run: PlannedRun | None = None, varied: Recheck | None = None
+    ) -> None:
+        """Records a finished run. `judged` is the result of checking this case's claim, or None if no check ran.
+
+        `varied` has the earlier failure of whose plan the run is a variation, if it is one.
+        """
         run = run or PlannedRun(Purpose.WRITTEN, trial.seed, self.case.plan_of(trial.seed))
         judged = judged or Judged(self.case.claim, False, Verdict.ERROR, "the run recorded nothing")
-        self.runs_for_families += bool(self.owed_families)
+        self.runs_for_families += bool(self.owed_families) and not varied
         self.ops += trial.ops
         self.wall_s += trial.wall_s
         self.virtual_s += trial.virtual_s
-        self.experiments.has_ended |= run.ends_search
+        self.experiments.effort = max(self.experiments.effort, run.effort)
         if run.purpose is Purpose.TRIAL:
             self.uncounted += 1
             return
         tell_once(judged.outdated)
+        if judged.refusals and not self.refusals:
+            self.refusals = f"seed {trial.seed}: {judged.refusals}"
         self.properties.add(*trial.properties)
         for violation in trial.unclaimed:
             identity = violation.anomaly, violation.subject, violation.causes
@@ -181,8 +224,35 @@ class CaseStatus:
             self.uncounted += 1
         else:
             self._count(trial, judged, run, result)
-        if result.verdict is Verdict.PASS and not run.purpose.measures:
+        if result.verdict is Verdict.PASS and not (run.purpose.measures or varied):
             self.experiments.add_clean(run)
+        for recheck in [varied] if varied else [recheck for recheck in self.rechecks if recheck.is_replayed_by(run)]:
+            if violation := self._recurrence(recheck, judged):
+                recheck.note_recurrence(violation, is_accepted=self._is_accepted(violation))
+            elif varied:
+                recheck.note_variation(result)
+            else:
+                recheck.note_replay(result, trial.seen)
+
+    def _recurrence(self, recheck: Recheck, judged: Judged) -> Violation | None:
+        """Returns the violation by which a run shows an earlier failure again, if any.
+
+        An accepted violation counts only if the earlier one is accepted too. Otherwise it is another defect.
+        """
+        violations = self._sightings(judged) if judged.verdict is Verdict.FAIL else ()
+        unaccepted = (violation for violation in violations if not self._is_accepted(violation))
+        earlier = recheck.failure.violation
+        return next(unaccepted, earlier if violations and self._is_accepted(earlier) else None)
+
+    def _is_accepted(self, violation: Violation) -> bool:
+        return all(self._accepting(violation, cause) for cause in violation.causes or ("",))
+
+    def awaits_proof_of_fix(self, entry: Accepted) -> bool:
+        """Returns whether a baseline entry accepts an earlier failure that is unseen, but not known to be gone."""
+        unseen = [recheck.failure.violation for recheck in self.rechecks if recheck.is_open]
+        return any(
+            self._accepting(violation, cause) is entry for violation in unseen for cause in violation.causes or ("",)
+        )
 
     def _matters(self, run: PlannedRun, result: RunResult) -> bool:
         """Returns whether a run enters the tally. One that does not count towards a pass can still decide the case."""
@@ -225,6 +295,13 @@ class CaseStatus:
             self.known.setdefault(entry, example)
 
     def conclude(self, *, has_other_runs: bool = False) -> None:
+        """Decides what depends on all runs together."""
+        self._judge_collected_violations(has_other_runs=has_other_runs)
+        verdict = self.verdict
+        for recheck in self.rechecks:
+            recheck.conclude(verdict)
+
+    def _judge_collected_violations(self, *, has_other_runs: bool) -> None:
         """Fails the case for a violation that was only collected, or for accepted ones that have become worse."""
         self.shown = self.shown or next(iter(self.new.values()), None)
         if self.shown or self.given_up:  # the mean of some of the runs cannot be compared with that of all
@@ -253,7 +330,10 @@ class CaseStatus:
     def _example(self, trial: JudgedRun, run: PlannedRun, sighting: Violation) -> Counterexample:
         again = run.plan.model_copy(update={"expect": [self.case.expect.to_json()]})
         command = command_line.command(again, trial.folder)
-        return Counterexample(trial.seed, sighting, command, trial.folder, run.choice, run.purpose is Purpose.REPLAY)
+        is_replay = run.purpose in (Purpose.REPLAY, Purpose.VARIATION)
+        violated = [judged for judged in trial.judged if judged.verdict is Verdict.FAIL]
+        claim = next((judged.claim for judged in violated if sighting in judged.sightings), "") if violated[1:] else ""
+        return Counterexample(trial.seed, sighting, command, trial.folder, run.choice, is_replay, claim)
 
     @property
     def verdict(self) -> Verdict:
@@ -261,7 +341,8 @@ class CaseStatus:
             return Verdict.PASS if self.shown else self.tally.verdict(is_enough=False)
         has_passes = self.clean >= self.case.wanted
         has_gaps = self.missed or self.untested_families or self.case.obstacle
-        return self.tally.verdict(is_enough=has_passes and not has_gaps)
+        is_unfinished = self.is_interrupted or self._has_untried_failure
+        return self.tally.verdict(is_enough=has_passes and not has_gaps and not is_unfinished)
 
     @property
     def why(self) -> str:

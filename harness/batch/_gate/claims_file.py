@@ -19,6 +19,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
+from functools import reduce
+from operator import getitem
 from pathlib import Path
 from typing import Any
 
@@ -28,7 +30,7 @@ from splitbrain.harness.batch._gate import labels, older_regressions
 from splitbrain.harness.batch._gate.claim_fields import Entry, Settings, as_regimes
 from splitbrain.harness.batch._gate.confidence import runs_for
 from splitbrain.harness.contracts import plugins
-from splitbrain.harness.contracts._validation import Strict
+from splitbrain.harness.contracts._validation import Strict, as_list
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.running.execution._starting.admission import check_nodes
@@ -85,6 +87,8 @@ class Case:
     stated: frozenset[str] | None = None
     is_sampled: bool = False
     has_default_effort: bool = False
+    written_target: Any = None
+    """The target as the claims file has it, without the contents of a target file."""
 
     def plan_of(self, seed: int) -> Plan:
         """Returns the plan of one run. The seed of a regression test selects a variation, and keeps the faults."""
@@ -188,6 +192,11 @@ class _Claim:
         source = self.entry if self.location(field)[0] == "claims" else self.defaults
         return getattr(source, field)
 
+    @property
+    def written_targets(self) -> list[Any]:
+        written: list[Any] = as_list(reduce(getitem, self.location("target"), self.document.value))
+        return written
+
     def is_set(self, field: str) -> bool:
         return field in self.entry.model_fields_set or bool(self.defaults and field in self.defaults.model_fields_set)
 
@@ -209,13 +218,13 @@ def _cases(claim: _Claim, cluster: str | None, seed: int | None) -> Iterator[Cas
     if cluster not in (None, claim.value("cluster").name):
         passed_on["cluster"] = cluster
     passed_on["seed"] = claim.value("seed") if seed is None else seed
-    for target, target_label in zip(targets, labels.of_plugins(targets), strict=True):
+    for target, target_label, written in zip(targets, labels.of_plugins(targets), claim.written_targets, strict=True):
         for regime, regime_label in zip(regimes, labels.of_regimes(regimes), strict=True):
             fields = passed_on | {"target": target, "nemeses": regime}
             words = [claim.entry.id]
             words += [target_label] if len(targets) > 1 else []
             words += [regime_label] if len(regimes) > 1 else []
-            yield _case(claim, "/".join(words), fields)
+            yield replace(_case(claim, "/".join(words), fields), written_target=written)
 
 
 def _regression(claim: _Claim, name: str, target: PluginSpec) -> Case:
@@ -275,8 +284,7 @@ def _stops_early(experiment: Experiment) -> bool:
     """Returns whether `stop_on_violation` applies. As a default, it also reaches claims that cannot use it."""
     if not experiment.plan.stop_on_violation:
         return False
-    claim = watching(experiment)[experiment.claims[0].id]
-    return claim.checker is not None and not claim.negated
+    return watching(experiment)[experiment.claims[0].id].checker is not None
 
 
 def _default_workload(plan: Plan, expect: Expectation) -> PluginSpec:

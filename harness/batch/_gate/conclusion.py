@@ -6,10 +6,13 @@ to no case, such as an obsolete entry of a strict baseline.
 
 from __future__ import annotations
 
+import signal
 from collections.abc import Mapping
 from typing import Any
 
 from splitbrain.harness.contracts.verdict import Verdict
+
+_INTERRUPTED = "interrupted"
 
 _NEEDS_AN_EDIT = ("absent", "expired", "unknown", "unexplained")
 """The states of the baseline entries that a strict baseline does not allow."""
@@ -25,6 +28,13 @@ def conclude(answer: dict[str, Any], *, is_baseline_strict: bool, tolerates_inco
                 case["tolerated"] = True
     if is_baseline_strict:
         answer["objections"] += [_against(entry) for entry in answer["baseline"] if entry["state"] in _NEEDS_AN_EDIT]
+    _decide(answer)
+
+
+def note_interruption(answer: dict[str, Any]) -> None:
+    """Records that the gate was interrupted. It then does not pass, but a violation still decides the exit code."""
+    why = "the gate was interrupted"
+    answer["objections"].append(_objection(_INTERRUPTED, Verdict.INCONCLUSIVE, why, answer["file"], 1))
     _decide(answer)
 
 
@@ -48,4 +58,5 @@ def _decide(answer: dict[str, Any]) -> None:
     counted = [case for case in answer["cases"] if not case.get("tolerated")]
     verdict = Verdict.worst(Verdict(result["verdict"]) for result in [*counted, *answer["objections"]])
     answer["verdict"] = verdict.value
-    answer["exit_code"] = verdict.exit_code
+    is_interrupted = any(objection["name"] == _INTERRUPTED for objection in answer["objections"])
+    answer["exit_code"] = 128 + signal.SIGINT if is_interrupted and verdict is not Verdict.FAIL else verdict.exit_code

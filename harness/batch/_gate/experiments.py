@@ -20,14 +20,18 @@ class Experiments:
         unsearchable: The reason why the search cannot make plans for the case, if any.
         searched: The schedule of each clean run of the search.
         families: The fault families of the clean runs.
-        has_ended: Whether the search has made its default effort.
+        effort: The share of the default effort that the runs have made.
     """
 
     schedules: Sequence[str] = ()
     unsearchable: str = ""
     searched: list[str] = field(default_factory=list)
     families: set[str] = field(default_factory=set)
-    has_ended: bool = False
+    effort: float = 0.0
+
+    @property
+    def has_ended(self) -> bool:
+        return self.effort >= 1
 
     def add_clean(self, run: PlannedRun) -> None:
         self.families.update(run.plan.families)

@@ -2,7 +2,7 @@
 
 Cases with the same plan share their runs, because checking one more claim is much cheaper than executing another run.
 Each such group has a `Series` of runs. The series take turns, so that even a small budget covers every plan. In each
-round, those with the most faults and cases go first.
+round, those with the most faults and cases go first. A failure is remembered as soon as it is counted.
 
 Simulated runs use all cores. Runs on real nodes execute afterwards. They execute one at a time, because client
 latencies are checked.
@@ -16,15 +16,18 @@ from dataclasses import dataclass, field, replace
 from datetime import date
 from functools import partial
 from pathlib import Path
-from typing import Any
 
-from splitbrain.harness.batch._gate import judged_run
+from splitbrain.harness.batch._gate import judged_run, stopping
 from splitbrain.harness.batch._gate.baseline import Accepted
 from splitbrain.harness.batch._gate.case_status import CaseStatus
 from splitbrain.harness.batch._gate.claims_file import Case
 from splitbrain.harness.batch._gate.judged_run import JudgedRun, Keep, KeepFor, Observe
-from splitbrain.harness.batch._gate.runs import Purpose
-from splitbrain.harness.batch._gate.series import Series, StartedRun, groups
+from splitbrain.harness.batch._gate.memory import Memory
+from splitbrain.harness.batch._gate.recheck import Recheck
+from splitbrain.harness.batch._gate.remembered import Failure
+from splitbrain.harness.batch._gate.runs import PlannedRun, Purpose
+from splitbrain.harness.batch._gate.series import Series, StartedRun, series_of
+from splitbrain.harness.batch._gate.varying import FaultsObserver
 from splitbrain.harness.batch._workers.worker_processes import Pool, WorkerPool
 from splitbrain.harness.batch.campaign._profiling.readings import Instruments
 from splitbrain.harness.batch.campaign._search.effects import EffectsObserver
@@ -36,6 +39,8 @@ Watch = Callable[[Sequence[CaseStatus], Sequence[Plan]], None]
 _KEEPING = {Purpose.MEASURING: Keep.FAILURES, Purpose.TRIAL: Keep.NONE}
 
 _OBSERVERS: Mapping[Purpose, Observe] = {
+    Purpose.REPLAY: FaultsObserver,
+    Purpose.WRITTEN: FaultsObserver,
     Purpose.MEASURING: Instruments,
     Purpose.TRIAL: Instruments,
     Purpose.SEARCHED: partial(EffectsObserver, None),
@@ -47,7 +52,7 @@ class Settings:
     """The settings of a gate.
 
     No run starts after `budget_s` seconds of wall time. A run on real nodes starts only if enough of the budget is left
-    to finish the run. `remembered` maps the name of each case that failed in the previous gate to the failing seed.
+    to finish the run. `remembered` maps the names of cases to seeds that failed, in addition to those in `memory`.
     """
 
     runs_root: Path
@@ -60,8 +65,8 @@ class Settings:
     pool: Callable[[int], Pool] = WorkerPool
     cpu_budget_s: float = float("inf")
     """No run starts after the finished runs have used this much CPU time."""
-    remembered_choices: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
-    """What the search chose for the runs in `remembered`."""
+    memory: Memory | None = None
+    """The failures of earlier gates. It also receives the new ones."""
     collects: bool = False
     """Whether a case goes on after a violation, so that one update of the baseline can accept them all."""
     has_other_runs: bool = False
@@ -70,26 +75,60 @@ class Settings:
     """False if only the verdicts matter. The report of a failed run costs more than the run."""
 
 
+class Interrupted(KeyboardInterrupt):
+    """The interrupt of a gate, with the status of each case at that moment."""
+
+    def __init__(self, standings: list[CaseStatus]) -> None:
+        super().__init__()
+        self.standings = standings
+
+
 def run_cases(cases: Sequence[Case], settings: Settings, watch: Watch | None = None) -> list[CaseStatus]:
     """Executes runs until every case has a verdict or the budget is spent, and returns each case's status in order.
 
-    An interrupt stops the runs in progress and is re-raised.
+    An interrupt stops the runs in progress, and is re-raised as `Interrupted`.
     """
-    standings = [CaseStatus(case, settings.accepted, settings.today, collects=settings.collects) for case in cases]
-    every = [Series(group, settings.remembered, settings.remembered_choices) for group in groups(standings)]
+    standings = [status_of(case, settings) for case in cases]
+    every = series_of(standings)
     deadline = time.monotonic() + settings.budget_s
     simulated, real = ([series for series in every if series.is_simulated is kind] for kind in (True, False))
-    for of_kind, at_once in ((simulated, settings.workers), (real, 1)):
-        if of_kind:
-            left = replace(settings, cpu_budget_s=settings.cpu_budget_s - _cpu_s(every))
-            _exhaust(of_kind, at_once, deadline, left, lambda plans: watch and watch(standings, plans))
+    try:
+        for of_kind, at_once in ((simulated, settings.workers), (real, 1)):
+            if of_kind:
+                left = replace(settings, cpu_budget_s=settings.cpu_budget_s - _cpu_s(every))
+                _exhaust(of_kind, at_once, deadline, left, lambda plans: watch and watch(standings, plans))
+    except KeyboardInterrupt:
+        for standing in standings:
+            standing.is_interrupted = standing.wants > 0
+        _conclude(standings, settings, "the gate was interrupted")
+        raise Interrupted(standings) from None
     is_cpu_spent = _cpu_s(every) >= settings.cpu_budget_s
     budget = f"CPU budget of {settings.cpu_budget_s:g} s" if is_cpu_spent else f"budget of {settings.budget_s:g} s"
-    for standing in standings:
-        if standing.wants:
-            standing.given_up = f"the {budget} ended after {standing.tally.runs} of the required runs"
-        standing.conclude(has_other_runs=settings.has_other_runs)
+    _conclude(standings, settings, f"the {budget} ended")
     return standings
+
+
+def status_of(case: Case, settings: Settings) -> CaseStatus:
+    """Returns the status of a case before its first run."""
+    failures = [failure for failure in settings.memory.failures if failure.case == case.name] if settings.memory else []
+    if case.name in settings.remembered:
+        failures.append(Failure.of(case, settings.remembered[case.name], settings.today))
+    rechecks = [Recheck(failure, case, among=len(failures)) for failure in failures]
+    return CaseStatus(case, settings.accepted, settings.today, collects=settings.collects, rechecks=rechecks)
+
+
+def _conclude(standings: Sequence[CaseStatus], settings: Settings, ending: str) -> None:
+    for standing in standings:
+        if standing.is_cut_short or standing.is_interrupted:
+            standing.given_up = f"{ending} after {standing.tally.runs} of the required runs"
+        standing.conclude(has_other_runs=settings.has_other_runs)
+    _remember(standings, settings)
+
+
+def _remember(standings: Sequence[CaseStatus], settings: Settings) -> None:
+    if settings.memory:
+        for standing in standings:
+            settings.memory.update(standing)
 
 
 def _cpu_s(every: Sequence[Series]) -> float:
@@ -106,36 +145,40 @@ def _exhaust(
     with settings.pool(at_once) as workers:
 
         def begin_next() -> bool:
-            series = _next(every, deadline) if _cpu_s(every) < settings.cpu_budget_s else None
-            if series:
-                _begin(series.start(), workers, settings)
-            return series is not None
+            upcoming = _next(every, deadline) if _cpu_s(every) < settings.cpu_budget_s else None
+            if upcoming:
+                series, run = upcoming
+                _begin(series.start(run), workers, settings)
+            return upcoming is not None
 
         for done in workers.results(begin_next, lambda: watch([started.planned.plan for started in workers.tags])):
             started: StartedRun = done.tag
             seed = started.planned.seed
             result = replace(done.result, seed=seed) if done.result else JudgedRun.of_exception(seed, done)
             started.series.end(started, result)
+            _remember(started.series.standings, settings)
+            if not any(standing.wants for series in every for standing in series.standings):
+                return  # the runs in progress could change nothing
 
 
-def _next(every: Sequence[Series], deadline: float) -> Series | None:
-    """Returns the series with the fewest runs among those that can start one. Ties go to the highest weight."""
+def _next(every: Sequence[Series], deadline: float) -> tuple[Series, PlannedRun] | None:
+    """Returns the next run of the series that has had the fewest. Ties go to the highest weight."""
     for series in sorted(every, key=lambda series: (series.started, -series.weight)):
         if run := series.upcoming():
             takes_s = 0 if series.is_simulated else run.plan.time + run.plan.settle
             if time.monotonic() + takes_s < deadline:
-                return series
+                return series, run
     return None
 
 
 def _begin(started: StartedRun, workers: Pool, settings: Settings) -> None:
-    cases, run = [standing.case for standing in started.standings], started.planned
+    standings, run = started.series.standings, started.planned
+    cases = [standing.case for standing in standings]
+    plan = stopping.plan_to_execute(run, standings)
     expects = [case.expect.to_json() for case in cases]
     subjects = [case.subject for case in cases] if cases[0].is_regression else None
     policy = _KEEPING.get(run.purpose, Keep.ALL if settings.keeps_all else Keep.TELLING)
-    is_open = tuple(standing.wants > 0 for standing in started.standings)
+    is_open = tuple(standing.wants > 0 for standing in standings)
     keep = KeepFor(policy if settings.saves_runs else Keep.NONE, is_open)
     observe = _OBSERVERS.get(run.purpose)
-    workers.begin(
-        started, judged_run.run_and_judge, run.plan, expects, settings.runs_root, keep, observe, None, subjects
-    )
+    workers.begin(started, judged_run.run_and_judge, plan, expects, settings.runs_root, keep, observe, None, subjects)

@@ -79,6 +79,7 @@ class Violation:
 
     `subject` identifies the violation across runs. It is the text of a violated assertion or the name of a failed
     command. `causes` separates the violations of one subject further (`harness.judging._failures.causes`).
+    `complete_s` is the time in the run of the last event of the counterexample, if it has events.
     """
 
     anomaly: str
@@ -86,6 +87,7 @@ class Violation:
     witness: tuple[str, ...]
     subject: str = ""
     causes: tuple[str, ...] = ()
+    complete_s: float | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,6 +110,8 @@ class Judged:
     lacking: RunResult | None = None
     """The result that the run would have without its violations, if it lacks the coverage for a pass."""
     severity: Mapping[str, float] = field(default_factory=dict, hash=False)
+    refusals: str = ""
+    """The refusals that no fault explains, such as those of a rate limit."""
 
     @property
     def result(self) -> RunResult:
@@ -305,6 +309,7 @@ def _judged(claim: ClaimVerdict, negated: bool, outcome: Outcome) -> Judged:
         outdated,
         lacking=_lacking(claim),
         severity=severity.of_run(claim, outcome),
+        refusals=claim.coverage.get("refusals", ""),
     )
 
 
@@ -328,7 +333,15 @@ def _lacking(claim: ClaimVerdict) -> RunResult | None:
 
 def _violation(anomaly: Anomaly, outcome: Outcome) -> Violation:
     details = anomaly.details
-    return Violation(anomaly.type, anomaly.message, _witness(outcome, anomaly), subject_of(details), causes_of(details))
+    lines, complete_s = _witness(outcome, anomaly), _complete_s(outcome, anomaly)
+    return Violation(anomaly.type, anomaly.message, lines, subject_of(details), causes_of(details), complete_s)
+
+
+def _complete_s(outcome: Outcome, anomaly: Anomaly) -> float | None:
+    history = outcome.history
+    if history is None:
+        return None
+    return max((history[row].time / 1e9 for row in anomaly.ops if 0 <= row < len(history)), default=None)
 
 
 def _retained(anomalies: Sequence[Anomaly]) -> list[Anomaly]:

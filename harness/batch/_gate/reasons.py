@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from splitbrain.harness.batch._gate import severity
 from splitbrain.harness.batch._gate.confidence import sentence
+from splitbrain.harness.batch._gate.recheck import State
 from splitbrain.harness.contracts.observations import CRASH, FAILED_RESTART
 from splitbrain.harness.contracts.verdict import Verdict
 
@@ -18,7 +19,12 @@ _CRASHES = (CRASH, FAILED_RESTART)
 
 def of_case(standing: CaseStatus) -> str:
     anomalies = dict.fromkeys(example.sighting.anomaly for example in standing.unclaimed.values())
-    return _reason(standing) + (f"; also found, outside the claim: {', '.join(anomalies)}" if anomalies else "")
+    clauses = [_reason(standing)]
+    if anomalies:
+        clauses.append(f"also found, outside the claim: {', '.join(anomalies)}")
+    if standing.verdict is Verdict.PASS and any(recheck.state is State.UNSEEN for recheck in standing.rechecks):
+        clauses.append("an earlier failure is unseen, but not known to be gone")
+    return "; ".join(clauses)
 
 
 def _reason(standing: CaseStatus) -> str:
@@ -44,16 +50,20 @@ def _reason(standing: CaseStatus) -> str:
         return f"never hit: {missed[0]}" + (f" and {len(missed) - 1} more" if missed[1:] else "") + f"; {evidence}"
     if untested := standing.untested_families:
         return f"no clean run had {', '.join(untested)}; {reason}; {evidence}"
+    if standing.verdict is Verdict.INCONCLUSIVE:
+        return f"{reason}; {evidence}"
     if standing.given_up:
         evidence += "; the budget ended the search early"
-    return f"{evidence} ({unsure}, repeated with other seeds)" if tally.inconclusive else evidence
+    if tally.inconclusive:
+        evidence += f" ({unsure}, repeated with other seeds)"
+    return f"{evidence}; {standing.refusals}" if standing.refusals else evidence
 
 
 def _evidence(standing: CaseStatus) -> str:
     if standing.known and standing.clean:
         known = ", ".join(sorted({entry.anomaly for entry in standing.known}))
         clauses = [f"only known violations ({known}) in {_runs(standing.clean)}", severity.text(standing.severity)]
-    elif standing.clean and standing.bound is None:
+    elif standing.clean and (standing.bound is None or standing.clean == 1):  # one run bounds nothing
         clauses = [_runs(standing.clean, "clean run")]
     else:
         clauses = [sentence(standing.clean, standing.case.confidence)]

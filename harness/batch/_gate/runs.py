@@ -12,7 +12,11 @@ from splitbrain.harness.running.planning.plan import Plan
 
 class Purpose(Enum):
     REPLAY = auto()
-    """A plan that failed in the previous gate."""
+    """A plan that failed in an earlier gate."""
+    VARIATION = auto()
+    """A variation of such a plan, if the plan itself no longer fails."""
+    SHORTENED = auto()
+    """The beginning of the plan of a known limit. Only a violation counts."""
     WRITTEN = auto()
     """The claim's plan as it is written. Only these runs are independent samples, which support a confidence."""
     MEASURING = auto()
@@ -32,10 +36,11 @@ class PlannedRun:
     """A run of a gate.
 
     Attributes:
-        seed: The number that identifies the run. The plan of a regression test has another seed.
+        seed: The number that identifies the run. The plan of a regression test has another seed, and a variation has
+            the number of the run that it varies.
         schedule: The name of the search's schedule, if any.
         choice: What the search chose, as JSON, so that the next gate can replay it.
-        ends_search: Whether the default effort of the search has been made with this run.
+        effort: The share of the claim's default effort that has been made with this run.
     """
 
     purpose: Purpose
@@ -43,4 +48,8 @@ class PlannedRun:
     plan: Plan
     schedule: str = ""
     choice: Mapping[str, Any] | None = None
-    ends_search: bool = False
+    effort: float = 0.0
+
+    @property
+    def ends_search(self) -> bool:
+        return self.effort >= 1

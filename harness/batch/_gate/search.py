@@ -6,11 +6,11 @@ depend on the other claims that share its runs, or on the baseline.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
+from splitbrain.harness.batch._gate import choices
 from splitbrain.harness.batch._gate.claim_fields import SEEDS
 from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun
 from splitbrain.harness.batch._gate.runs import PlannedRun, Purpose
@@ -22,13 +22,9 @@ from splitbrain.harness.batch.campaign._recording.run_summary import summary
 from splitbrain.harness.batch.campaign._search.chooser import Chooser
 from splitbrain.harness.batch.campaign._search.deadline import with_deadline
 from splitbrain.harness.batch.campaign._search.effects import Effects
-from splitbrain.harness.batch.campaign._search.loads import is_accepted
 from splitbrain.harness.batch.campaign._search.search_space import Bounds, SearchSpace, menu
 from splitbrain.harness.contracts.claims import Claim
-from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning._reading import earlier_plans
-from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning._resolving.factories import make
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
@@ -66,13 +62,6 @@ def space_of(stated: Stated) -> SearchSpace:
     return space
 
 
-def runnable(plan: Plan, stated: Stated) -> Plan:
-    """Returns the plan with the claim's own workload, if the target or the workload rejects the chosen options."""
-    if is_accepted(make("targets", plan.target), plan.workload, plan.concurrency):
-        return plan
-    return plan.model_copy(update={"workload": stated.plan.workload, "concurrency": stated.plan.concurrency})
-
-
 class Search:
     """The searched runs of one claim."""
 
@@ -94,6 +83,11 @@ class Search:
         """Whether the runs so far make up the default effort."""
         return self._effort_left <= 0
 
+    @property
+    def _effort(self) -> float:
+        """The share of a claim's default effort that the runs so far make up, with those before the search."""
+        return 1 - max(self._effort_left, 0) / (SEEDS * self._cost(self._stated.plan))
+
     def can_choose(self, seed: int) -> bool:
         """Returns whether the runs have ended on which the plan for a seed depends."""
         needed = self._chooser.needs(seed)
@@ -103,12 +97,12 @@ class Search:
         """Returns the next run. `families` are the faults for which it is made, if any."""
         chosen, _ = self._chooser.plan(seed, families)
         chosen = with_deadline(chosen, self._space.recovery_s)
-        plan = runnable(self._stated.imposed_on(chosen), self._stated)
+        plan = choices.plan_of(chosen, self._stated)
         self._effort_left -= self._cost(plan)
         self._unfinished.add(seed)
         schedule, _ = self._chooser.candidate(seed).part
-        choice = _stored(chosen, self._stated)
-        return PlannedRun(Purpose.SEARCHED, seed, plan, schedule=schedule, choice=choice, ends_search=self.is_spent)
+        choice = choices.stored(chosen, self._stated)
+        return PlannedRun(Purpose.SEARCHED, seed, plan, schedule=schedule, choice=choice, effort=self._effort)
 
     def learn(self, run: PlannedRun, result: JudgedRun) -> None:
         without_verdicts = replace(result, judged=(Judged(_CLAIM, False, Verdict.PASS, ""),), folder="")
@@ -120,23 +114,3 @@ class Search:
         if plan.cluster.name == "sim":
             return cost_s(plan, self._profile)
         return _REAL_START_S + plan.time + plan.settle
-
-
-def _stored(chosen: Plan, stated: Stated) -> dict[str, Any]:
-    """Returns the search's choices as JSON. They omit the claim's own settings, which may hold secrets."""
-    variant = {name: value for name, value in chosen.target.options.items() if name not in stated.plan.target.options}
-    plan = chosen.model_copy(update={"target": PluginSpec(name=chosen.target.name, options=variant)})
-    return {"claim": stated.digest, "plan": plan.model_dump(mode="json")}
-
-
-def restored(choice: Mapping[str, Any], stated: Stated) -> Plan | None:
-    """Returns the plan of a stored choice for today's target, or None if the claim or the target no longer allow it."""
-    if choice.get("claim") != stated.digest:
-        return None
-    try:
-        chosen = earlier_plans.as_stored(Plan.model_validate(choice.get("plan")))
-        plan = runnable(stated.imposed_on(chosen), stated)
-        resolve(plan.model_copy(update={"expect": [stated.expect.to_json()]}))
-    except (UsageError, ValueError):
-        return None
-    return plan

@@ -1,27 +1,35 @@
-"""The runs of the cases that share a plan, in their order.
+"""The runs of a gate, in series that take turns.
 
-1. The plans that failed in the previous gate.
-2. The plan as it is written, with all of its faults together.
+The cases that share a plan have one series, with these runs:
+
+1. The plans that failed in earlier gates.
+2. The plan as it is written, with all of its faults together. Known limits first get only its beginning.
 3. The measuring runs, and the runs of the search.
 4. The written plan with further seeds, if the cases need samples for a confidence, or cannot be searched.
 
-Results are counted in this order, whenever their runs end, so that a verdict does not depend on the number of workers.
+If a plan of the first step no longer fails, its variations are another series. A small budget is thus shared between
+the old failure and the search for new ones.
+
+The results of a series are counted in its order, whenever their runs end, so that a verdict does not depend on the
+number of workers.
 """
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from collections import deque
-from collections.abc import Generator, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Generator, Iterator, Sequence
+from dataclasses import dataclass, field
 from itertools import count
 from typing import Any
 
-from splitbrain.harness.batch._gate import search
+from splitbrain.harness.batch._gate import choices, search
 from splitbrain.harness.batch._gate.case_status import CaseStatus
-from splitbrain.harness.batch._gate.claims_file import Case
+from splitbrain.harness.batch._gate.claim_fields import SEEDS
 from splitbrain.harness.batch._gate.judged_run import JudgedRun
+from splitbrain.harness.batch._gate.recheck import Recheck
 from splitbrain.harness.batch._gate.runs import PlannedRun, Purpose
-from splitbrain.harness.batch._gate.stated import Stated
+from splitbrain.harness.batch._gate.stated import Stated, stated_by
 from splitbrain.harness.batch.campaign._profiling.measuring import measuring_runs
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
@@ -30,33 +38,39 @@ from splitbrain.harness.contracts.errors import UsageError
 _Runs = Iterator[PlannedRun | None]
 """Yields None while the next plan depends on a run in progress."""
 
+_SHORTENED_SHARE = 0.25
+"""A quarter of the default load includes the first fault, which is enough to show most known limits."""
+
 
 @dataclass(slots=True, eq=False)
 class StartedRun:
-    """A run whose result is not counted yet. It checks the decided cases too, because claims steer a run's end."""
+    """A run whose result is not counted yet."""
 
     series: Series
     planned: PlannedRun
-    standings: Sequence[CaseStatus]
     result: JudgedRun | None = None
+    number: int = field(default_factory=count().__next__)
 
 
-class Series:
-    """`seeds` and `choices` describe the runs that failed in the previous gate, by the names of their cases."""
+class Series(ABC):
+    """Runs whose results are counted in the order in which they start.
 
-    def __init__(
-        self, standings: Sequence[CaseStatus], seeds: Mapping[str, int], choices: Mapping[str, Mapping[str, Any]]
-    ) -> None:
-        self._standings = standings
-        self._case = case = standings[0].case
-        self._stated = _stated_by(case)
-        self._search: search.Search | None = None
-        self._readings: list[Any] = []
-        self._uncounted: deque[StartedRun] = deque()
-        self._runs = self._all_runs(seeds, choices)
-        self._next: PlannedRun | None = None
+    Each run checks all `standings`, even the decided ones, because claims steer the end of a run.
+    """
+
+    def __init__(self, standings: Sequence[CaseStatus]) -> None:
+        self.standings = standings
         self.started = 0
         self.cpu_s = 0.0
+        self._case = standings[0].case
+        self._uncounted: deque[StartedRun] = deque()
+
+    @abstractmethod
+    def upcoming(self) -> PlannedRun | None:
+        """Returns the run that should start now, if any."""
+
+    @abstractmethod
+    def _count(self, run: PlannedRun, result: JudgedRun) -> None: ...
 
     @property
     def is_simulated(self) -> bool:
@@ -65,14 +79,60 @@ class Series:
     @property
     def weight(self) -> int:
         """The scheduling priority. More undecided cases or more fault families raise it."""
-        return len(self._undecided) * (1 + len(self._case.plan.families))
+        return sum(standing.wants > 0 for standing in self.standings) * (1 + len(self._case.plan.families))
+
+    def start(self, run: PlannedRun) -> StartedRun:
+        """Notes that the upcoming run starts."""
+        self._uncounted.append(StartedRun(self, run))
+        self.started += 1
+        return self._uncounted[-1]
+
+    def end(self, started: StartedRun, result: JudgedRun) -> None:
+        started.result = result
+        self.cpu_s += result.cpu_s
+        for standing in self.standings:
+            standing.executed.add(started.number)
+        while self._uncounted and (oldest := self._uncounted[0].result):
+            self._count(self._uncounted.popleft().planned, oldest)
+
+
+class VariationSeries(Series):
+    """The variations of one remembered failure of one case."""
+
+    def __init__(self, standing: CaseStatus, recheck: Recheck) -> None:
+        super().__init__([standing])
+        self._standing = standing
+        self._recheck = recheck
+
+    def upcoming(self) -> PlannedRun | None:
+        under_way = len(self._uncounted)
+        return self._recheck.variation(under_way) if self._wants > under_way else None
+
+    @property
+    def _wants(self) -> int:
+        return 0 if self._standing.has_ended_early else self._recheck.wants
+
+    def _count(self, run: PlannedRun, result: JudgedRun) -> None:
+        if self._wants:  # with one worker, the run would not have started otherwise
+            self._standing.note(result, next(iter(result.judged), None), run, self._recheck)
+
+
+class ClaimSeries(Series):
+    """The runs of the cases that share a plan."""
+
+    def __init__(self, standings: Sequence[CaseStatus]) -> None:
+        super().__init__(standings)
+        self._stated = stated_by(self._case)
+        self._search: search.Search | None = None
+        self._readings: list[Any] = []
+        self._runs = self._all_runs()
+        self._next: PlannedRun | None = None
 
     @property
     def _undecided(self) -> list[CaseStatus]:
-        return [standing for standing in self._standings if standing.wants > 0]
+        return [standing for standing in self.standings if standing.wants_for_claim > 0]
 
     def upcoming(self) -> PlannedRun | None:
-        """Returns the run that should start now, if any."""
         if not any(map(self._needs_another_run, self._undecided)):
             return None
         self._next = self._next or next(self._runs)
@@ -80,64 +140,66 @@ class Series:
 
     def _needs_another_run(self, standing: CaseStatus) -> bool:
         under_way = [started.planned for started in self._uncounted]
+        if standing.case.expect.negated and under_way and not standing.executed:
+            return False  # the first run shows most known limits
         if standing.is_searching and not any(run.ends_search for run in under_way):
             return True
-        return standing.wants > sum(map(standing.counts, under_way))
+        return standing.wants_for_claim > sum(map(standing.counts, under_way))
 
-    def start(self) -> StartedRun:
-        """Notes that the upcoming run starts."""
-        assert self._next is not None, "the caller has asked for the upcoming run"
-        started = StartedRun(self, self._next, self._standings)
+    def start(self, run: PlannedRun) -> StartedRun:
         self._next = None
-        self._uncounted.append(started)
-        self.started += 1
-        return started
+        return super().start(run)
 
     def end(self, started: StartedRun, result: JudgedRun) -> None:
-        started.result = result
-        self.cpu_s += result.cpu_s
         if started.planned.purpose.measures:
             self._readings.append(result.seen)
         elif self._search and started.planned.purpose is Purpose.SEARCHED:
             self._search.learn(started.planned, result)
-        while self._uncounted and (oldest := self._uncounted[0].result):
-            _count(self._uncounted.popleft(), oldest)
+        super().end(started, result)
 
-    def _all_runs(self, failed_seeds: Mapping[str, int], choices: Mapping[str, Mapping[str, Any]]) -> _Runs:
+    def _count(self, run: PlannedRun, result: JudgedRun) -> None:
+        for place, standing in enumerate(self.standings):
+            if standing.wants_for_claim > 0:  # with one worker, the run would not have started otherwise
+                standing.note(result, result.judged[place] if place < len(result.judged) else None, run)
+
+    def _all_runs(self) -> _Runs:
         seeds = count(self._case.plan.seed)
-        first = self._written(next(seeds))
+        first = self._written(next(seeds), effort=1 / SEEDS)
         planned = [first.plan]
-        for standing in self._standings:
-            replay = self._replay(failed_seeds.get(standing.case.name), choices.get(standing.case.name))
-            if replay and replay.plan not in planned:
-                planned.append(replay.plan)
-                yield replay
+        for standing in self.standings:
+            for replay in filter(None, (recheck.replay for recheck in standing.rechecks)):
+                if replay.plan not in planned:
+                    planned.append(replay.plan)
+                    yield replay
+        if self._may_shorten:
+            shortened = first.plan.model_copy(update={"time": first.plan.time * _SHORTENED_SHARE})
+            yield PlannedRun(Purpose.SHORTENED, first.seed, shortened)
         yield first
         if self._stated:
             yield from self._searched(self._stated, seeds)
         yield from map(self._written, seeds)
 
-    def _written(self, seed: int) -> PlannedRun:
-        return PlannedRun(Purpose.WRITTEN, seed, self._case.plan_of(seed))
+    @property
+    def _may_shorten(self) -> bool:
+        """Whether one violation decides every case, and the claims say nothing that needs the usual time."""
+        stated = self._stated
+        if stated is None or stated.paced or stated.fields & {"time", "script", "faults", "fault_times"}:
+            return False
+        return all(standing.case.expect.negated for standing in self.standings)
 
-    def _replay(self, seed: int | None, choice: Mapping[str, Any] | None) -> PlannedRun | None:
-        if seed is None:
-            return None
-        if not (choice and self._stated):
-            return PlannedRun(Purpose.REPLAY, seed, self._case.plan_of(seed))
-        plan = search.restored(choice, self._stated)
-        return PlannedRun(Purpose.REPLAY, seed, plan, choice=choice) if plan else None
+    def _written(self, seed: int, effort: float = 0.0) -> PlannedRun:
+        return PlannedRun(Purpose.WRITTEN, seed, self._case.plan_of(seed), effort=effort)
 
     def _searched(self, stated: Stated, seeds: Iterator[int]) -> _Runs:
         try:
             space = search.space_of(stated)
         except UsageError as problem:
-            for standing in self._standings:
+            for standing in self.standings:
                 standing.experiments.unsearchable = str(problem)
             return
         profile = yield from self._measured(stated, space)
         self._search = search.Search(stated, space, profile)
-        for standing in self._standings:
+        for standing in self.standings:
             standing.experiments.schedules = self._search.schedules
         while not (self._case.is_sampled and self._search.is_spent):
             seed = next(seeds)
@@ -161,7 +223,8 @@ class Series:
             purpose = Purpose.TRIAL if batch.is_trial or self._case.expect.measures_time else Purpose.MEASURING
             self._readings = []
             for number, plan in enumerate(batch.plans, start=1):
-                yield PlannedRun(purpose, plan.seed, search.runnable(stated.with_system_and_load(plan), stated))
+                choice = choices.stored(plan, stated, measures=True)
+                yield PlannedRun(purpose, plan.seed, choices.plan_of(plan, stated, measures=True), choice=choice)
                 while len(self._readings) < number:
                     yield None
             try:
@@ -171,23 +234,20 @@ class Series:
                 return profile
 
 
-def groups(standings: Sequence[CaseStatus]) -> list[list[CaseStatus]]:
+def series_of(standings: Sequence[CaseStatus]) -> list[Series]:
+    """Returns all series of a gate."""
+    of_claims = [ClaimSeries(group) for group in _groups(standings)]
+    of_failures = [VariationSeries(standing, recheck) for standing in standings for recheck in standing.rechecks]
+    return [*of_claims, *of_failures]
+
+
+def _groups(standings: Sequence[CaseStatus]) -> list[list[CaseStatus]]:
     """Groups the cases that would have the same runs. One that stops its runs early does not share them."""
     grouped: dict[object, list[CaseStatus]] = {}
     for standing in standings:
         case = standing.case
-        stated = _stated_by(case)
+        stated = stated_by(case)
         freedom = stated and (stated.fields, stated.fixes_faults, case.expect.measures_time, case.is_sampled)
         stopper = case.name if case.plan.stop_on_violation else None
         grouped.setdefault((case.plan.to_yaml(), case.is_regression, freedom, stopper), []).append(standing)
     return list(grouped.values())
-
-
-def _stated_by(case: Case) -> Stated | None:
-    return None if case.stated is None else Stated(case.plan, case.stated, case.expect)
-
-
-def _count(started: StartedRun, result: JudgedRun) -> None:
-    for place, standing in enumerate(started.standings):
-        if standing.wants > 0:  # with one worker, the run would not have started otherwise
-            standing.note(result, result.judged[place] if place < len(result.judged) else None, started.planned)

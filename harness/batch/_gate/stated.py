@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from splitbrain.harness.batch._gate.claims_file import Case
 from splitbrain.harness.batch.campaign._search.plans import ROOM
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.units import duration_s
@@ -130,6 +131,11 @@ class Stated:
         conditions = {name.partition("_")[0] for name in stated}
         others = {name: value for name, value in chosen.options.items() if name.partition("_")[0] not in conditions}
         return PluginSpec(name=chosen.name, options=others | stated)
+
+
+def stated_by(case: Case) -> Stated | None:
+    """Returns what a case states, or None if its plan is only repeated."""
+    return None if case.stated is None else Stated(case.plan, case.stated, case.expect)
 
 
 def _with_options(plugin: PluginSpec, options: Mapping[str, Any]) -> PluginSpec:

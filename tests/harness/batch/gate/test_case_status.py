@@ -106,6 +106,4 @@ def test_a_budget_that_ran_out_is_told_with_what_is_known() -> None:
     case = after(standing(), CLEAN)
     case.given_up = "the budget of 60 s ended"
     assert case.verdict is Verdict.INCONCLUSIVE
-    assert case.why == (
-        "1 of 3 clean runs; the budget of 60 s ended; 1 clean run: under 95 % of runs violate it, at 95 % confidence"
-    )
+    assert case.why == ("1 of 3 clean runs; the budget of 60 s ended; 1 clean run")

@@ -6,13 +6,14 @@ from random import Random
 
 import pytest
 
-from splitbrain.harness.batch._gate import answer
 from splitbrain.harness.batch._gate.baseline import Accepted
-from splitbrain.harness.batch._gate.case_status import CaseStatus
 from splitbrain.harness.batch._gate.claims_file import load
+from splitbrain.harness.batch._gate.gate_scheduler import Settings, status_of
 from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun
+from splitbrain.harness.batch._gate.memory import Memory
 from splitbrain.harness.batch._gate.runs import Purpose
-from splitbrain.harness.batch._gate.series import Series
+from splitbrain.harness.batch._gate.series import ClaimSeries
+from splitbrain.harness.batch._gate.stopping import plan_to_execute
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 
@@ -28,13 +29,15 @@ def play(tmp_path):
         file = tmp_path / "claims.yaml"
         file.write_text(json.dumps({"claims": [{"target": "raft", "expect": "linearizable", **fields}]}))
         [case] = load(file, **flags or {})
-        standing = CaseStatus(case, accepted, TODAY)
-        record = json.loads(json.dumps(answer.document("", [previous], (), TODAY, 0))) if previous else {}
-        series = Series([standing], answer.broken_seeds(record), answer.broken_choices(record))
+        memory = Memory(tmp_path, file, [case])
+        if previous:
+            memory.update(previous)
+        standing = status_of(case, Settings(tmp_path, workers, accepted=accepted, today=TODAY, memory=memory))
+        series = ClaimSeries([standing])
         random, running, runs = Random(workers), [], []
         for _ in range(1000):
-            if len(running) < workers and series.upcoming():
-                running.append(series.start())
+            if len(running) < workers and (run := series.upcoming()):
+                running.append(series.start(run))
                 runs.append(running[-1].planned)
             elif running:
                 started = running.pop(random.randrange(len(running)))
@@ -197,3 +200,49 @@ def test_a_share_of_the_fault_windows_keeps_its_faults(play):
 def test_only_a_claim_that_is_checked_during_the_run_stops_it(play):
     assert play(stop_on_violation=True, seeds=1)[0].case.plan.stop_on_violation
     assert not play(stop_on_violation=True, seeds=1, expect="recovers")[0].case.plan.stop_on_violation
+
+
+def test_a_plan_is_replayed_for_an_edited_claim_that_still_allows_it(play):
+    failed, runs = play(fails_from(3), nemeses=FAULTS)
+    _, [replay, *_] = play(previous=failed, nemeses=[*FAULTS, "clock"], seeds=1)
+    assert replay.plan == runs[-1].plan
+
+
+def test_a_measuring_run_that_failed_is_replayed_as_it_was(play):
+    failed, runs = play(lambda run: Verdict.FAIL if run.purpose.measures else Verdict.PASS, nemeses=FAULTS)
+    _, [replay, *_] = play(previous=failed, nemeses=FAULTS, seeds=1)
+    assert replay.plan == runs[-1].plan
+
+
+def test_a_known_limit_begins_with_a_short_run_unless_its_time_is_stated(play):
+    _, [short] = play(expect={"not": "converges"}, nemeses=FAULTS, workers=4)
+    _, [stated] = play(expect={"not": "converges"}, nemeses=FAULTS, time="40s")
+    assert (short.plan.time, stated.plan.time) == (15, 40)
+
+
+def test_a_known_limit_that_the_short_run_misses_gets_all_other_runs(play):
+    standing, runs = play(lambda run: Verdict.INCONCLUSIVE, expect={"not": "converges"}, nemeses=FAULTS)
+    assert runs[1].plan == standing.case.plan
+    assert standing.tried >= standing.case.wanted
+
+
+@pytest.mark.parametrize(
+    ("fields", "stops"),
+    [
+        ({}, True),
+        ({"expect": {"not": "linearizable"}}, True),
+        ({"expect": "converges"}, False),
+        ({"stop_on_violation": False}, False),
+        ({"accepted": [Accepted("linearizable", "stale-read", "a known bug")]}, False),
+    ],
+    ids=["claim", "known limit", "checked at the end", "stated", "baseline"],
+)
+def test_a_run_stops_at_a_violation_only_if_that_decides_its_claim(play, fields, stops):
+    standing, [run] = play(seeds=1, **fields)
+    assert plan_to_execute(run, [standing]).stop_on_violation is stops
+
+
+def test_a_run_that_another_claim_needs_does_not_stop(play):
+    linearizable, [run] = play(seeds=1)
+    serves, _ = play(seeds=1, expect="no-crash")
+    assert not plan_to_execute(run, [linearizable, serves]).stop_on_violation

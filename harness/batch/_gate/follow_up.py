@@ -1,0 +1,36 @@
+"""The commands with which a user follows up a failure of the gate."""
+
+from __future__ import annotations
+
+import os
+import shlex
+from pathlib import Path
+
+from splitbrain.harness.batch._gate.case_status import CaseStatus
+from splitbrain.harness.batch._gate.claims_file import Case
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.planning._loads.scenario import collecting
+from splitbrain.harness.running.planning._reading.spellings import name_and_options
+from splitbrain.harness.running.planning._targets import target_files
+
+
+def commands(standing: CaseStatus) -> dict[str, str]:
+    """Returns the command that adds a failure as a `regression` test, and the one that tells whether a build has it.
+
+    Both need the saved run. A regression test needs neither, and a violation that the baseline accepts is not new.
+    """
+    case, shown = standing.case, standing.shown
+    if standing.verdict is not Verdict.FAIL or not standing.new or not (shown and shown.folder) or case.is_regression:
+        return {}
+    words = ["splitbrain", "verify", shown.folder, *filter(None, [_target_file(case)])]
+    if shown.claim:
+        words += ["--claim", shown.claim]
+    return {"regression": shlex.join([*words, "--add-to", case.file]), "other_build": shlex.join(words)}
+
+
+def _target_file(case: Case) -> str:
+    """Returns the file, program or test that a claim names as its target. `verify` reads it again only if told to."""
+    word = name_and_options(case.written_target)[0] if case.written_target else ""
+    if not (target_files.is_file(word.partition(":")[0]) or "/" in word or collecting.is_test(word)):
+        return ""
+    return os.path.join(Path(case.file).parent, word.removeprefix("./"))  # noqa: PTH118 - Path drops the "./"

@@ -1,0 +1,184 @@
+"""Decides whether a remembered failure is still there.
+
+The gate first replays the plan that failed. Any change to the system changes every later event of a run, so a pass of
+that plan says little. The gate then runs its variations, as `verify` does. The failure is gone when so many have passed
+that few can fail (`confidence`). Until then it is unseen, and the next gate goes on with further variations.
+
+Unlike `verify`, the gate does not measure how often the variations failed on the old build: that would delay every
+failing gate. It learns that a failure is rare only when many variations pass before one fails.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from enum import StrEnum
+from typing import Any
+
+from splitbrain.harness.batch._gate import choices
+from splitbrain.harness.batch._gate.claims_file import Case
+from splitbrain.harness.batch._gate.confidence import CONFIDENCE, RATE, bound, percent, runs_for
+from splitbrain.harness.batch._gate.judged_run import Violation
+from splitbrain.harness.batch._gate.remembered import Failure
+from splitbrain.harness.batch._gate.runs import PlannedRun, Purpose
+from splitbrain.harness.batch._gate.stated import stated_by
+from splitbrain.harness.batch._gate.varying import Variations
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._pass_rule.tally import RunResult
+
+_LOAD_S_MAX = 1200.0
+"""The seconds of load that one gate gives to the variations of a case: four times the default effort for a claim."""
+
+_UNDECIDED_MAX = 8
+"""After this many inconclusive variations in a row, further ones are unlikely to show anything."""
+
+_RARER = 4
+"""As in `verify`, a failure is gone when it is at least this many times rarer than it was."""
+
+
+class State(StrEnum):
+    RECURRED = "recurred"
+    ACCEPTED = "accepted"
+    """The violation occurred again, and the baseline accepts it."""
+    GONE = "gone"
+    UNSEEN = "unseen"
+
+
+class Recheck:
+    """One gate's test of one remembered failure. `among` is the number of failures that share the case's effort."""
+
+    def __init__(self, failure: Failure, case: Case, among: int = 1) -> None:
+        self.failure = failure
+        self.state = State.UNSEEN
+        self._case = case
+        self._load_s_max = _LOAD_S_MAX / among
+        self._is_on_other_cluster = failure.cluster != case.plan.cluster.name
+        self.replay = None if self._is_on_other_cluster else _replay(failure, case)
+        self._is_obsolete = not self._is_on_other_cluster and not (self.replay and failure.violates(case))
+        self._is_replayed = False
+        self._variations: Variations | None = None
+        self._tried = 0
+        self._undecided_in_a_row = 0
+        self._why_undecided = ""
+        self._is_concluded = False
+        self._is_case_failing = False
+
+    def is_replayed_by(self, run: PlannedRun) -> bool:
+        """Returns whether a run is the awaited replay. The first run of the written plan may be that one too."""
+        return self.replay is not None and not self._is_replayed and run.plan == self.replay.plan
+
+    @property
+    def wants(self) -> int:
+        """The number of further variations that this gate should run."""
+        if self._variations is None or self.state is not State.UNSEEN or self._undecided_in_a_row >= _UNDECIDED_MAX:
+            return 0
+        affordable = math.ceil(self._load_s_max / self._variations.load_s) - self._tried
+        # The passes of earlier gates may be those of another build, so each gate needs one of its own.
+        lacking = max(self.failure.needed - self.failure.passed, int(self._tried == self._undecided_in_a_row))
+        return max(min(lacking, affordable), 0)
+
+    @property
+    def is_untried(self) -> bool:
+        """Whether the run that last showed the failure may not have been repeated. The case cannot pass before."""
+        return (self.replay is not None and not self._is_replayed) or (self.wants > 0 and not self._tried)
+
+    @property
+    def is_open(self) -> bool:
+        """Whether this gate has neither seen the failure nor closed it."""
+        return self.state is State.UNSEEN and not self.is_closed
+
+    @property
+    def is_closed(self) -> bool:
+        """Whether later gates need not know of the failure."""
+        is_withdrawn = self._is_obsolete and self.state is State.UNSEEN and not self.is_untried
+        return self._is_concluded and (self.state is State.GONE or is_withdrawn)
+
+    def variation(self, ahead: int) -> PlannedRun:
+        """Returns the next variation, after `ahead` others whose results are not noted yet."""
+        assert self._variations is not None, "the caller has seen that a variation is wanted"
+        plan = self._variations.plan(self.failure.variation + ahead)
+        return PlannedRun(Purpose.VARIATION, self.failure.seed, plan, choice=self.failure.choice)
+
+    def note_recurrence(self, violation: Violation, *, is_accepted: bool) -> None:
+        """Records that the replay or the next variation has shown a violation."""
+        failure = self.failure
+        if self._is_replayed:
+            self._tried += 1
+            rate = min(RATE, 1 / (failure.passed + 1) / _RARER)
+            failure.needed = max(failure.needed, runs_for(CONFIDENCE, rate))
+        failure.passed = 0
+        failure.note_violation(violation)
+        self._is_replayed = True
+        self.state = State.ACCEPTED if is_accepted else State.RECURRED
+
+    def note_replay(self, result: RunResult, faults: Sequence[Mapping[str, Any]] | None) -> None:
+        """Records a replay without the violation. `faults` are those that it injected, or None after an error."""
+        assert self.replay is not None, "the caller has asked `is_replayed_by`"
+        self._is_replayed = True
+        if faults is None or result.verdict is Verdict.ERROR:
+            self._why_undecided = result.why
+        elif not self._is_obsolete:
+            self._variations = Variations(self._case, self.replay.plan, faults, self.failure.violation_s)
+
+    def note_variation(self, result: RunResult) -> None:
+        """Records that the next variation has not shown the violation."""
+        self._tried += 1
+        self.failure.variation += 1
+        if result.verdict is Verdict.PASS:
+            self.failure.passed += 1
+            self._undecided_in_a_row = 0
+            return
+        self._why_undecided = result.why
+        self._undecided_in_a_row += 1
+        if self._undecided_in_a_row >= _UNDECIDED_MAX:
+            self.failure.violation_s = None  # the next gate runs them at full length, which may give them coverage
+
+    def conclude(self, verdict_of_case: Verdict) -> None:
+        """Decides the state after the last run. Any failing run voids the passes, since its cause may be the same."""
+        self._is_concluded = True
+        self._is_case_failing = verdict_of_case is Verdict.FAIL
+        if self._is_case_failing:
+            self.failure.passed = 0
+        has_own_pass = self._tried > self._undecided_in_a_row
+        has_passes = has_own_pass and self.failure.passed >= self.failure.needed
+        if self.state is State.UNSEEN and has_passes and verdict_of_case is Verdict.PASS:
+            self.state = State.GONE
+
+    @property
+    def why(self) -> str:
+        """The evidence for the state."""
+        passed = self.failure.passed
+        if self.state is State.UNSEEN:
+            return self._why_unseen()
+        if self.state is State.GONE:
+            share = f"under {percent(bound(passed))} of them fail, at {CONFIDENCE * 100:g} % confidence"
+            return f"its plan no longer fails, nor do {passed} of its variations: {share}"
+        return "a variation of its plan shows it" if self._tried else "its plan still shows it"
+
+    def _why_unseen(self) -> str:
+        failure = self.failure
+        if self._is_on_other_cluster:
+            return f"it occurred on the cluster {failure.cluster}; a gate with --cluster {failure.cluster} tries it"
+        if self.replay is not None and not self._is_replayed:
+            return "its plan was not run"
+        if self._is_obsolete:
+            return "its claim has changed, so the gate forgets it"
+        if self._is_case_failing:
+            return "another run fails"
+        if self._variations is None:
+            return f"its plan ended in an error: {self._why_undecided}"
+        if failure.passed >= failure.needed and self._tried > self._undecided_in_a_row:
+            return f"{failure.passed} variations of its plan have passed, but the claim has not"
+        progress = f"{failure.passed} of the {failure.needed} variations that would show it gone have passed"
+        if self._undecided_in_a_row:
+            return f"{progress}; the last was inconclusive: {self._why_undecided}"
+        return f"its plan no longer fails, but only {progress}; the next gate goes on"
+
+
+def _replay(failure: Failure, case: Case) -> PlannedRun | None:
+    """Returns the run that failed, on today's build, or None if the claim no longer allows it."""
+    if failure.choice is None:
+        return PlannedRun(Purpose.REPLAY, failure.seed, case.plan_of(failure.seed))
+    stated = stated_by(case)
+    plan = stated and choices.restored(failure.choice, stated)
+    return PlannedRun(Purpose.REPLAY, failure.seed, plan, choice=failure.choice) if plan else None

@@ -1,0 +1,31 @@
+"""Decides whether a run of a gate ends its load at the first violation."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from splitbrain.harness.batch._gate.case_status import CaseStatus
+from splitbrain.harness.batch._gate.runs import PlannedRun
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.running.execution.streaming import watching
+from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.planning.plan import Plan
+
+
+def plan_to_execute(run: PlannedRun, standings: Sequence[CaseStatus]) -> Plan:
+    """Returns the plan of a run, which stops at a violation if no case then needs the rest of the run.
+
+    The history up to the violation is the same either way, and so is the verdict.
+    """
+    cases = [standing.case for standing in standings]
+    are_known_limits = all(case.expect.negated for case in cases)  # their run stops when all have been shown
+    is_decided_by_violation = are_known_limits or (len(cases) == 1 and standings[0].fails_at_any_violation)
+    is_left_open = cases[0].stated is not None and "stop_on_violation" not in cases[0].stated
+    if run.purpose.measures or not (is_decided_by_violation and is_left_open):
+        return run.plan
+    try:
+        experiment = resolve(run.plan.model_copy(update={"expect": [case.expect.to_json() for case in cases]}))
+        watched = list(watching(experiment).values())[: len(cases)]
+    except UsageError:
+        return run.plan  # the run reports the error
+    return run.plan.model_copy(update={"stop_on_violation": all(claim.checker for claim in watched)})

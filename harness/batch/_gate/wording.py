@@ -1,0 +1,28 @@
+"""The sentences that several outputs of a gate share. They are made from the document of `answer`."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+_STATES = {"recurred": "is still there", "accepted": "is still there, and accepted", "gone": "is gone"}
+
+
+def runs(answer: Mapping[str, Any]) -> str:
+    return "1 run" if answer["runs"] == 1 else f"{answer['runs']} runs"
+
+
+def earlier_failure(failure: Mapping[str, Any]) -> str:
+    run = ", ".join(filter(None, [failure["anomaly"], f"seed {failure['seed']}"]))
+    state = _STATES.get(failure["state"], "is unseen")
+    return f"{failure['case']}: the failure of {failure['found']} ({run}) {state}: {failure['why']}"
+
+
+def follow_up(case: Mapping[str, Any]) -> list[str]:
+    """Returns the lines that say what to do about a failed case."""
+    if not (commands := case.get("follow_up")):
+        return []
+    return [
+        f"to make it a regression test, run before the fix: {commands['regression']}",
+        f"to tell whether the previous commit has it too, then build that commit and run: {commands['other_build']}",
+    ]

@@ -1,0 +1,270 @@
+"""The gate over the history of a repository. Everything is real except the runs, whose results a `Build` decides."""
+
+import json
+import os
+from dataclasses import dataclass, field
+from pathlib import Path
+from random import Random
+
+import pytest
+from click.testing import CliRunner
+
+from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun, Violation
+from splitbrain.harness.batch._gate.remembered import VARIATIONS
+from splitbrain.harness.batch._workers import machines
+from splitbrain.harness.batch._workers.worker_processes import Done, Pool
+from splitbrain.harness.cli.gate_command import command
+from splitbrain.harness.contracts.verdict import Verdict
+
+HISTORIES = 60 if os.environ.get("SPLITBRAIN_TEST_LONG") else 3
+CLAIMS = """\
+defaults: {target: raft, time: 4s, seeds: 2}
+claims:
+  - {id: crashes, expect: linearizable, nemeses: [kill]}
+  - {id: cuts, expect: linearizable, nemeses: [{name: partition, interval: 1s}]}
+"""
+FAULT_OF = {"crashes": "kill", "cuts": "partition"}
+
+
+@dataclass
+class Build:
+    """`bugs` has the share of the runs of each claim that fail. Every edit changes which runs those are."""
+
+    bugs: dict = field(default_factory=dict)
+    edits: int = 0
+    verdict: Verdict = Verdict.PASS
+    interrupts_after: int | None = None
+    plans: list = field(default_factory=list)
+
+    def run(self, plan, expects):
+        if len(self.plans) == self.interrupts_after:
+            raise KeyboardInterrupt
+        self.plans.append(plan)
+        rate = sum(rate for claim, rate in self.bugs.items() if FAULT_OF[claim] in plan.families)
+        judged = Judged("linearizable", False, self.verdict, "a reason")
+        if Random(f"{self.edits} {plan.seed} {plan.load_seed}").random() < rate:
+            judged = Judged("linearizable", False, Verdict.FAIL, "stale", (Violation("stale-read", "stale", ()),))
+        return judged
+
+
+def fault(family):
+    """Returns an entry of faults.jsonl."""
+    times = {"start_ns": 10**9, "end_ns": 2 * 10**9}
+    return {"id": f"{family}-1", "family": family, "status": "applied", "nodes": ["n1"], "draw": {}, **times}
+
+
+class Builder(Pool):
+    """Gives each run to a `Build`. Runs end in a random order."""
+
+    def __init__(self, count, build):
+        super().__init__(count)
+        self._build, self._running, self._random = build, [], Random(count)
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        pass
+
+    @property
+    def tags(self):
+        return [tag for tag, *_ in self._running]
+
+    def begin(self, tag, _function, plan, expects, *_):
+        self._running.append((tag, plan, expects))
+
+    def done(self, timeout_s=None):
+        tag, plan, expects = self._running.pop(self._random.randrange(len(self._running)))
+        judged = (self._build.run(plan, expects),) * len(expects)
+        has_faults = tag.planned.purpose.name in ("REPLAY", "WRITTEN")
+        seen = list(map(fault, plan.families)) if has_faults else None
+        yield Done(tag, JudgedRun(plan.seed, judged, "", "", 1, 1.0, 1.0, seen=seen, cpu_s=1.0))
+
+
+@pytest.fixture
+def build():
+    return Build()
+
+
+@pytest.fixture
+def gate(build, tmp_path, monkeypatch):
+    """Returns a function that runs the command, and returns its JSON."""
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(machines, "workers", lambda _ray, jobs, _plans: (jobs or 1, lambda n: Builder(n, build)))
+    Path("claims.yaml").write_text(CLAIMS)
+    Path("known.yaml").write_text("accepted: []\n")
+
+    def run(*flags, file="claims.yaml", interrupts_after=None):
+        build.plans.clear()
+        build.interrupts_after = interrupts_after
+        words = [file, "--json", "--no-github", "--baseline", "known.yaml", *map(str, flags)]
+        done = CliRunner().invoke(command, words, standalone_mode=False, catch_exceptions=False)
+        answer = json.loads(done.stdout.splitlines()[-1])
+        assert answer["exit_code"] == done.return_value
+        return answer | {"stderr": done.stderr}
+
+    return run
+
+
+def states(answer):
+    return {failure["case"]: failure["state"] for failure in answer["earlier_failures"]}
+
+
+def remembered():
+    return list(Path("runs/gates/failures").glob("*.json"))
+
+
+def fail_once(gate, build, claim="crashes"):
+    """Lets the gate find a bug, and then hides it from every run."""
+    build.bugs[claim] = 1
+    assert gate("--only", claim)["exit_code"] == 1
+    build.bugs.clear()
+
+
+@pytest.mark.parametrize("seed", range(HISTORIES))
+def test_no_gate_passes_silently_while_a_bug_that_was_found_remains(gate, build, seed):
+    random = Random(seed)
+    found = set()
+    for _ in range(16):
+        claim = random.choice(list(FAULT_OF))
+        step = random.choice(["plant", "plant", "edit", "edit", "fix", "accept", "only", "interrupt", "budget"])
+        flags, interrupts_after = ["--jobs", random.choice([1, 3])], None
+        match step:
+            case "plant":
+                build.bugs.setdefault(claim, random.choice([0.2, 0.4]))
+                flags += ["--seed", random.randrange(1000)]
+            case "edit":
+                build.edits += 1
+            case "fix":
+                build.bugs.pop(claim, None)
+                found.discard(claim)
+            case "accept":
+                flags += ["--update-baseline"]
+            case "only":
+                flags += ["--only", claim]
+            case "interrupt":
+                interrupts_after = random.randrange(8)
+            case "budget":
+                flags += ["--cpu-budget", f"{random.randrange(1, 12)}s", "--inconclusive", "warn"]
+        unaccepted = {name for name in found if f"claim: {name}" not in Path("known.yaml").read_text()}
+        answer = gate(*flags, interrupts_after=interrupts_after)
+        failed = {case["name"] for case in answer["cases"] if case["verdict"] == "fail"}
+        unseen = {failure["case"] for failure in answer["earlier_failures"] if failure["state"] == "unseen"}
+        assert failed <= build.bugs.keys(), "a false alarm"
+        assert unaccepted <= failed | unseen
+        if step not in ("only", "interrupt", "budget"):
+            assert unaccepted <= failed
+        found |= failed
+    build.bugs.clear()
+    assert any(gate()["exit_code"] == 0 and not remembered() for _ in range(20))
+
+
+def test_a_fixed_failure_is_gone_once_its_variations_have_passed(gate, build):
+    fail_once(gate, build)
+    answer = gate()
+    assert (answer["exit_code"], states(answer)) == (0, {"crashes": "gone"})
+    assert len({plan.load_seed for plan in build.plans if plan.load_seed}) == VARIATIONS
+    assert answer["runs"] == len(build.plans)
+    assert states(gate()) == {}
+
+
+def test_variations_move_faults_only_if_the_claim_leaves_their_timing_open(gate, build):
+    fail_once(gate, build, "crashes")
+    fail_once(gate, build, "cuts")
+    gate()
+    varied = [plan for plan in build.plans if plan.load_seed]
+    assert len({plan.script[0].at for plan in varied if plan.families == ["kill"]}) > 20
+    assert {(plan.time, plan.nemeses[0].options["interval"]) for plan in varied if "kill" not in plan.families} == {
+        (4, "1s")
+    }
+
+
+def test_later_gates_go_on_where_a_budget_ended(gate, build):
+    fail_once(gate, build)
+    first = gate("--only", "crashes", "--cpu-budget", "40s")
+    tried = {plan.load_seed for plan in build.plans} - {None}
+    assert (first["exit_code"], states(first)) == (0, {"crashes": "unseen"})
+    assert f"only {len(tried)} of the {VARIATIONS} variations" in first["earlier_failures"][0]["why"]
+    assert "not known to be gone" in first["cases"][0]["why"]
+    assert states(gate()) == {"crashes": "gone"}
+    assert tried.isdisjoint(plan.load_seed for plan in build.plans)
+
+
+def test_inconclusive_variations_prove_no_fix(gate, build):
+    fail_once(gate, build)
+    build.verdict = Verdict.INCONCLUSIVE
+    [failure] = gate()["earlier_failures"]
+    assert (failure["state"], failure["why"].endswith("the last was inconclusive: a reason")) == ("unseen", True)
+    assert remembered()
+
+
+def test_an_interrupted_gate_names_what_it_has_decided(gate, build):
+    build.bugs["crashes"] = 1
+    answer = gate("--update-baseline", "--only", "cuts", interrupts_after=1)
+    assert (answer["exit_code"], answer["verdict"]) == (130, "inconclusive")
+    answer = gate(interrupts_after=2)
+    assert (answer["exit_code"], [case["verdict"] for case in answer["cases"]]) == (1, ["fail", "inconclusive"])
+    assert "the gate was interrupted" in answer["cases"][1]["why"]
+    assert remembered()
+
+
+def test_the_baseline_keeps_an_entry_until_its_failure_is_gone(gate, build):
+    build.bugs["crashes"] = 1
+    gate("--update-baseline")
+    build.bugs.clear()
+    assert gate("--update-baseline", "--cpu-budget", "30s")["baseline"][0]["state"] == "untried"
+    assert gate("--update-baseline")["baseline"][0]["state"] == "absent"
+
+
+def test_a_failure_follows_a_renamed_claim_and_a_renamed_file(gate, build):
+    fail_once(gate, build)
+    Path("claims.yaml").unlink()
+    Path("promises.yaml").write_text(CLAIMS.replace("crashes", "durable"))
+    assert states(gate(file="promises.yaml")) == {"durable": "gone"}
+
+
+def test_another_file_with_the_same_name_leaves_a_failure_alone(gate, build):
+    fail_once(gate, build)
+    Path("other").mkdir()
+    Path("other/claims.yaml").write_text(CLAIMS)
+    assert states(gate(file="other/claims.yaml")) == {}
+    assert states(gate()) == {"crashes": "gone"}
+
+
+@pytest.mark.parametrize(
+    ("edited", "why"),
+    [
+        (CLAIMS.replace("[kill]", "[pause]"), "has changed"),
+        (CLAIMS.replace("crashes", "calm").replace("[kill]", "[]"), "was removed"),
+    ],
+    ids=["changed", "removed"],
+)
+def test_a_failure_of_a_withdrawn_claim_is_named_once(gate, build, edited, why):
+    fail_once(gate, build)
+    Path("claims.yaml").write_text(edited)
+    [failure] = gate()["earlier_failures"]
+    assert (failure["state"], why in failure["why"]) == ("unseen", True)
+    assert states(gate()) == {}
+
+
+def test_a_failure_on_another_cluster_waits_for_that_cluster(gate, build):
+    fail_once(gate, build)
+    [file] = remembered()
+    file.write_text(file.read_text().replace('"cluster": "sim"', '"cluster": "docker"'))
+    assert "--cluster docker" in gate()["earlier_failures"][0]["why"]
+    assert remembered() == [file]
+
+
+def test_a_damaged_failure_is_kept_and_stops_nothing(gate, build):
+    fail_once(gate, build)
+    [file] = remembered()
+    file.write_text("{")
+    assert file.name in gate()["stderr"]
+    assert remembered() == [file]
+
+
+def test_claims_that_share_their_runs_count_each_once(gate, build):
+    Path("claims.yaml").write_text("defaults: {target: raft, seeds: 1}\nclaims: [linearizable, no-crash, works-again]")
+    answer = gate()
+    assert answer["runs"] == len(build.plans) < 3
+    assert answer["cases"][0]["why"] == "1 clean run"
