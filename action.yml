@@ -48,6 +48,19 @@ runs:
       run: |
         sudo -n sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0 ||
           echo "::warning::cannot allow user namespaces: images will not run, and other runs may not replay exactly"
+    - name: name the cache
+      id: cache
+      shell: bash
+      # The jobs of a matrix share their id, and a key must not contain a comma.
+      env: {JOB: "${{ github.workflow }} ${{ github.job }} ${{ toJSON(matrix) }} ${{ inputs.claims }}"}
+      run: echo "prefix=splitbrain-gates-$(printf %s "$JOB" | cksum | cut -d ' ' -f 1)-" >> "$GITHUB_OUTPUT"
+    - name: recall earlier failures
+      id: failures
+      uses: actions/cache/restore@v5
+      with:
+        path: runs/gates
+        key: ${{ steps.cache.outputs.prefix }}${{ github.run_id }}-${{ github.run_attempt }}
+        restore-keys: ${{ steps.cache.outputs.prefix }}
     - name: gate
       id: gate
       shell: bash
@@ -66,6 +79,12 @@ runs:
         [ -z "$BASELINE" ] || words+=(--baseline "$BASELINE")
         [ -z "$JOBS" ] || words+=(--jobs "$JOBS")
         splitbrain gate "${words[@]}"
+    - name: remember failures
+      if: always() && steps.gate.outcome != 'skipped'
+      uses: actions/cache/save@v5
+      with:
+        path: runs/gates
+        key: ${{ steps.failures.outputs.cache-primary-key }}
     - name: keep
       if: always() && steps.gate.outcome != 'skipped'
       uses: actions/upload-artifact@v7

@@ -4,6 +4,12 @@ consistency:
   script:
     - pip install "${SPLITBRAIN_SOURCE:?set it to the URL of a splitbrain wheel}" .
     - splitbrain gate claims.yaml --budget 5m --junit junit.xml
+  # The gate tries each failure again until it is gone.
+  cache:
+    key: splitbrain-$CI_COMMIT_REF_SLUG
+    fallback_keys: [splitbrain-$CI_DEFAULT_BRANCH]
+    when: always
+    paths: [runs/gates/]
   artifacts:
     when: always
     paths: [runs/]
