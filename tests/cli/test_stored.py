@@ -23,6 +23,7 @@ STORED = Path(__file__).parents[1] / "stored" / "format1"
 SECOND = STORED.with_name("aecc8a2")
 THIRD = STORED.with_name("a717559")
 FOURTH = STORED.with_name("a377c7f")
+FIFTH = STORED.with_name("bc1f9d4")
 EVENTS = 1_322
 
 
@@ -33,7 +34,7 @@ def folder(splitbrain: Any, request: pytest.FixtureRequest) -> Path:
 
 
 of_each_release = pytest.mark.parametrize(
-    "folder", [STORED, SECOND, THIRD, FOURTH], indirect=True, ids=lambda path: path.name
+    "folder", [STORED, SECOND, THIRD, FOURTH, FIFTH], indirect=True, ids=lambda path: path.name
 )
 
 
@@ -79,11 +80,11 @@ def test_a_campaign_goes_on_from_its_record(splitbrain: Any, folder: Path) -> No
 def test_a_gate_knows_its_baseline_and_its_record(splitbrain: Any, folder: Path) -> None:
     done = splitbrain("gate", "claims.yaml", "--baseline", "known.yaml", "--jobs", "1", "--json")
     assert "lww-linearizable" in done.stdout, done.stderr
-    (kept,) = gates.every(Store(folder))
+    kept = gates.one(Store(folder), "claims")
     assert len(kept.cases) == 2
 
 
-@pytest.mark.parametrize("release", [SECOND, THIRD, FOURTH], ids=lambda path: path.name)
+@pytest.mark.parametrize("release", [SECOND, THIRD, FOURTH, FIFTH], ids=lambda path: path.name)
 def test_an_export_replays_to_the_same_history_and_verdict(splitbrain: Any, release: Path) -> None:
     """The earlier run has partitions, kills, pauses, clock steps and power losses."""
     replayed = splitbrain.json("replay", str(release / "store.zip"))
@@ -141,8 +142,9 @@ def test_a_run_of_each_load_keeps_its_verdicts(splitbrain: Any, folder: Path, ta
     assert before[0]["id"] in (run / "report.html").read_text(encoding="utf-8")
 
 
-def test_a_comparison_is_still_listed() -> None:
-    assert [name for name, _ in pair.pages(Store(FOURTH / "runs"))] == ["compare-raft-multi-leader-1.html"]
+@pytest.mark.parametrize("release", [FOURTH, FIFTH], ids=lambda path: path.name)
+def test_a_comparison_is_still_listed(release: Path) -> None:
+    assert [name for name, _ in pair.pages(Store(release / "runs"))] == ["compare-raft-multi-leader-1.html"]
 
 
 def add_programs(folder: Path) -> None:
@@ -183,3 +185,31 @@ def test_a_scenario_that_was_stored_as_commands_runs_and_its_failure_stays_known
     [failure] = found["failures"]
     assert failure["here"] > 0
     assert not failure["new"]
+
+
+of_the_fifth = pytest.mark.parametrize("folder", [FIFTH], indirect=True, ids=lambda path: path.name)
+
+
+@of_the_fifth
+def test_the_searched_plan_that_failed_a_gate_fails_the_next_one_in_the_same_way(splitbrain: Any, folder: Path) -> None:
+    [before] = json.loads((folder / "gates" / "searched.json").read_text())["cases"]
+    answer = splitbrain.json("gate", "searched.yaml", "--runs", ".", "--seed", "500", "--jobs", "1")
+    assert [(failure["seed"], failure["state"]) for failure in answer["earlier_failures"]] == [(1, "recurred")]
+    assert answer["cases"][0]["shown"]["message"] == before["shown"]["message"]
+
+
+@of_the_fifth
+def test_the_severities_of_a_baseline_still_apply(splitbrain: Any, folder: Path) -> None:
+    words = ("gate", "claims.yaml", "--baseline", "known.yaml", "--only", "lww-linearizable", "--jobs", "1")
+    known = re.sub(r", expires: [\d-]+", "", (folder / "known.yaml").read_text())
+    (folder / "known.yaml").write_text(known)
+    assert splitbrain(*words).returncode == 0
+    (folder / "known.yaml").write_text(known.replace("stale_reads: 38.0", "stale_reads: 1.0"))
+    assert "has become worse" in splitbrain(*words).stdout
+
+
+@of_the_fifth
+@pytest.mark.parametrize("target", ["raft", "multi-leader"])
+def test_a_compared_run_replays_to_the_same_history(splitbrain: Any, folder: Path, target: str) -> None:
+    [run] = folder.glob(f"runs/{target}/*")
+    assert splitbrain.json("replay", str(run))["identical"]
