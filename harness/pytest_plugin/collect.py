@@ -78,7 +78,7 @@ class ClaimItem(pytest.Item):
             memory=Memory(runs_root, self.path, self._cases_of_file),
             workers=1 if os.environ.get("PYTEST_XDIST_WORKER") else processors(),
             budget_s=float("inf") if budget is None else duration_s(budget),
-            accepted=baseline.load(Path(known)) if known else (),
+            accepted=baseline.load(Path(known), self._cases_of_file) if known else (),
             today=date.today(),
         )
 
