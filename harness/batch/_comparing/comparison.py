@@ -19,15 +19,17 @@ from splitbrain.harness.batch._comparing.rules import Rule, needs_loss_workload,
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.faults import spans
 from splitbrain.harness.contracts.operation import Operation
+from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.target import NodeService, Target
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._models.consistency_models import LADDER
 from splitbrain.harness.judging.flows import HasFlows
 from splitbrain.harness.running._launch.run import Outcome, execute, launch
+from splitbrain.harness.running.execution._settling.patience import default_patience_s
 from splitbrain.harness.running.execution.live_checks import Standings
 from splitbrain.harness.running.planning._loads.fixed_load import fixed_rate
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
-from splitbrain.harness.running.planning._resolving.factories import offer_of
+from splitbrain.harness.running.planning._resolving.factories import make, offer_of
 from splitbrain.harness.running.planning.plan import Plan
 
 TELL_S = 0.25
@@ -87,10 +89,14 @@ def everybody() -> list[str]:
 def judged_on_something(plan: Plan) -> Plan:
     """Ensures that a plan has a claim to check. Adds `availability` if neither the plan nor the target has a claim.
 
-    Every run needs a claim, although a comparison ignores the verdict.
+    Every run needs a claim, although a comparison ignores the verdict. The plan also states its `patience`, so that the
+    run waits for the checks that yield figures, whether or not the target claims them.
     """
     offer = offer_of(plan.target)
     plan = offer.fitted(plan)
+    if plan.patience is None:
+        usual_s = default_patience_s(OfTarget(make("targets", plan.target)).recovery_s, plan.settle)
+        plan = plan.model_copy(update={"patience": plan.recovery or usual_s})
     if plan.expect or any(claim.speaks_for(plan.workload.name, plan.families) for claim in offer.claims):
         return plan
     return plan.model_copy(update={"expect": [conditions.NO_CLAIM]})

@@ -212,8 +212,8 @@ def _figure(result: Result, path: Sequence[str]) -> Figure:
 
 
 def _before_final_reads(history: History) -> History:
-    final = phases(history).get("final")
-    return history.select(range(bisect_left(history.column("index"), final.index))) if final else history
+    settle = phases(history).get("settle") or phases(history).get("final")  # the final reads may be repeated
+    return history.select(range(bisect_left(history.column("index"), settle.index))) if settle else history
 
 
 def _violation(model: str, result: Result) -> Mapping[str, str]:
