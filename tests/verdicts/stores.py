@@ -36,8 +36,9 @@ class Store(Node):
     A defect has its `effect` on the requests within its `extent`, from its `beginning`, for `lasts_s`. Apart from that,
     nodes refuse the requests that their `roles` leave to others, with the error `role_code`.
 
-    Each node admits `quota` requests in each `window_s`. It refuses updates between the two ages of `read_only_s`.
-    The `terse` nodes omit the current value if they refuse an operation because of its condition.
+    Each node admits `quota` requests in each `window_s`. It refuses updates between the two ages of `read_only_s`,
+    and answers no client between those of `stalled_s`. The `terse` nodes omit the current value if they refuse an
+    operation because of its condition.
     """
 
     def __init__(
@@ -52,6 +53,7 @@ class Store(Node):
         quota: float = inf,
         window_s: float = 60,
         read_only_s: Sequence[float] = (0, 0),
+        stalled_s: Sequence[float] = (0, 0),
         terse: Sequence[str] = (),
     ) -> None:
         super().__init__(host)
@@ -59,7 +61,7 @@ class Store(Node):
         self._lasts_s, self._roles = lasts_s, roles
         self._role_code = role_code
         self._quota, self._window_s = quota, window_s
-        self._read_only_s = read_only_s
+        self._read_only_s, self._stalled_s = read_only_s, stalled_s
         self._is_terse = self.name in terse
         self._requests_by_window = Counter[float]()
         self._values: dict[Any, Any] = {}
@@ -83,6 +85,8 @@ class Store(Node):
         steps = _steps(body)
         self._refuse_by_role(steps)
         self._admit(steps)
+        if self._stalled_s[0] <= self._age_s() < self._stalled_s[1]:
+            await asyncio.sleep(3600)
         self._count(steps)
         if self._is_defective() and self._is_within(steps):
             return await self._misbehave(body)

@@ -1,0 +1,122 @@
+"""Rate limits and read-only periods: a store passes if they end, and has an outage if they do not."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+from random import Random
+from typing import Any
+
+import pytest
+
+from splitbrain.harness.contracts.verdict import Verdict
+from tests.cli.conftest import Splitbrain
+from tests.tiers import examples
+from tests.verdicts import stores
+from tests.verdicts.test_generated import LOAD_S, WITHOUT_READS, WORKLOADS, judged
+
+FOR_EVER = 1e6
+
+WORDS = {"quota": stores.TOO_MANY, "read-only": stores.READ_ONLY}
+
+
+def limited(limit: str, seed: int, load_s: float, requests: int, *, ends: bool = True) -> dict[str, Any]:
+    """Returns a store whose limit sets in during a load of `load_s` with `requests` for each node."""
+    random = Random(f"{limit}/{seed}")
+    if limit == "quota":
+        window_s = random.choice([load_s / 2, 30, 60]) if ends else FOR_EVER
+        return {"quota": round(requests * min(window_s / load_s, 1) * random.uniform(0.55, 0.8)), "window_s": window_s}
+    begins_s = load_s * random.uniform(0.1, 0.3)
+    return {"read_only_s": [begins_s, random.uniform(0.8 * load_s, load_s + 50) if ends else FOR_EVER]}
+
+
+def sample(size: int) -> list[tuple[str, str, int]]:
+    cases = [(limit, workload, seed) for seed, workload in enumerate(WORKLOADS) for limit in WORDS]
+    Random(1).shuffle(cases)
+    return cases[: examples(size, len(cases))]
+
+
+@pytest.mark.parametrize("has_fault", [False, True])
+@pytest.mark.parametrize(("limit", "workload", "seed"), sample(5))
+def test_a_limit_that_ends_passes(tmp_path: Path, limit: str, workload: str, seed: int, has_fault: bool) -> None:
+    is_served_meanwhile = workload not in WITHOUT_READS  # or else nothing would be tested with the fault
+    fields: dict[str, Any] = {} if has_fault and is_served_meanwhile else {"script": []}
+    store = limited(limit, seed, LOAD_S, requests=130)
+    [claim] = judged(tmp_path, workload, store, options={"rate": 100}, seed=seed, **fields)
+    assert claim.verdict is Verdict.PASS, claim.why
+
+
+@pytest.mark.parametrize(("limit", "workload", "seed"), sample(4))
+def test_a_limit_that_never_ends_is_an_outage(tmp_path: Path, limit: str, workload: str, seed: int) -> None:
+    store = limited(limit, seed, LOAD_S, requests=130, ends=False)
+    [claim] = judged(tmp_path, workload, store, options={"rate": 100}, seed=seed)
+    assert claim.is_outage, claim.why
+    assert WORDS[limit] in claim.why
+
+
+@pytest.mark.parametrize("store", [{"quota": 30}, {"read_only_s": [0.5, 70]}])
+def test_a_pass_names_the_refusals(tmp_path: Path, store: dict[str, Any]) -> None:
+    [claim] = judged(tmp_path, "read-write", store, options={"rate": 100}, script=[])
+    assert claim.verdict is Verdict.PASS, claim.why
+    assert "; the system refused " in claim.why
+    assert (stores.TOO_MANY if "quota" in store else stores.READ_ONLY) in claim.why
+
+
+def test_a_quota_that_leaves_the_faults_untested_names_the_rate(tmp_path: Path) -> None:
+    [claim] = judged(tmp_path, "read-write", {"quota": 20}, options={"rate": 100})
+    assert (claim.verdict, claim.is_outage) == (Verdict.INCONCLUSIVE, False), claim.why
+    assert stores.TOO_MANY in claim.why
+    assert "lower the workload's `rate`" in claim.why
+
+
+@pytest.mark.parametrize(("back_s", "is_outage"), [(60, False), (110, True)])
+def test_a_collapse_must_end_while_the_load_goes_on(tmp_path: Path, back_s: int, is_outage: bool) -> None:
+    script = [{"at": at, "lasts": 1, "partition": {"targets": ["n1"]}} for at in (1.5, 5, 9)]
+    fields = {"script": script, "time": 14, "timeout": 2, "arrivals": "adaptive", "concurrency": 9}
+    [claim] = judged(tmp_path, "read-write", {"stalled_s": [2, back_s]}, **fields)
+    assert claim.is_outage is is_outage, claim.why
+    assert ("nothing was served from 2." in claim.why) is is_outage
+
+
+def exit_code(folder: Path, command: str, store: dict[str, Any], seed: int) -> int:
+    """Runs a command with its default settings, or a campaign of four runs."""
+    target = {"name": f"{stores.__name__}:target", "store": store}
+    stated = {"target": target, "workload": "read-write", "nemeses": ["partition"], "seed": seed}
+    (folder / "claims.yaml").write_text(json.dumps({"claims": [stated | {"expect": "linearizable"}]}))
+    (folder / "plan.yaml").write_text(json.dumps(stated | {"expect": ["linearizable"]}))
+    (folder / "limited.py").write_text(_MODULE.format(module=stores.__name__, store=store))
+    words = {
+        "run": ["--plan", "plan.yaml"],
+        "gate": ["claims.yaml", "--jobs", "1"],
+        "campaign": ["limited:target", "--seeds", "4", "--from-seed", str(seed), "--jobs", "1"],
+    }
+    done = Splitbrain(folder)(command, *words[command])
+    print(done.stdout)
+    return done.returncode
+
+
+_MODULE = """
+from dataclasses import replace
+from splitbrain import Claim
+import {module}
+
+def target():
+    claim = Claim.of("linearizable", "linearizable", workload="read-write", nemeses=["partition"])
+    return replace({module}.target({store}), claims=(claim,), workloads=("read-write",))
+"""
+
+COMMANDS = ("run", "campaign", "gate")
+
+
+@pytest.mark.parametrize("seed", range(examples(1, 3)))
+@pytest.mark.parametrize("limit", WORDS)
+@pytest.mark.parametrize("command", COMMANDS)
+def test_every_command_passes_a_limit_that_ends(tmp_path: Path, command: str, limit: str, seed: int) -> None:
+    assert exit_code(tmp_path, command, limited(limit, seed, 30, requests=600), seed) == Verdict.PASS.exit_code
+
+
+@pytest.mark.parametrize("limit", WORDS)
+@pytest.mark.parametrize("command", COMMANDS)
+def test_no_command_passes_a_limit_that_never_ends(tmp_path: Path, command: str, limit: str) -> None:
+    store = limited(limit, 0, 10, requests=100, ends=False)
+    assert exit_code(tmp_path, command, store, 0) in (Verdict.FAIL.exit_code, Verdict.INCONCLUSIVE.exit_code)
