@@ -23,6 +23,8 @@ pub struct Crashes {
     ops: Vec<Interval>,
     classes: Vec<Class>,
     used: Vec<u32>,
+    /// The classes that have a deadline.
+    expiring: Vec<usize>,
 }
 
 impl Crashes {
@@ -33,6 +35,7 @@ impl Crashes {
         self.ops.sort_unstable_by_key(|op| (op.action, op.ret, op.call));
         refill(&mut self.classes, classes(&self.ops));
         refill(&mut self.used, self.classes.iter().map(|_| 0));
+        refill(&mut self.expiring, (0..self.classes.len()).filter(|&class| self.classes[class].deadline != NEVER));
     }
 
     pub fn is_empty(&self) -> bool {
@@ -84,10 +87,11 @@ impl Crashes {
     /// Two shortcuts are therefore allowed only for operations that were called by this deadline: linearizing an
     /// operation without branching, and linearizing it in place of an equivalent operation.
     pub fn latest_safe_call(&self, latest_call: i64) -> i64 {
-        let live = |(class, &used): (&Class, &u32)| {
-            ((used as usize) < class.members.len() && class.deadline >= latest_call).then_some(class.deadline)
+        let live = |&class: &usize| {
+            let Class { members, deadline, .. } = &self.classes[class];
+            ((self.used[class] as usize) < members.len() && *deadline >= latest_call).then_some(*deadline)
         };
-        self.classes.iter().zip(&self.used).filter_map(live).min().unwrap_or(NEVER)
+        self.expiring.iter().filter_map(live).min().unwrap_or(NEVER)
     }
 }
 

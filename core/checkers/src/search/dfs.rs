@@ -140,7 +140,7 @@ impl Dfs {
                     return Step::Found;
                 }
                 self.is_new = false;
-                self.rank = if self.remember(machine, limits) { 0 } else { usize::MAX };
+                self.rank = if self.is_dead_end(machine, limits) { usize::MAX } else { 0 };
                 self.configurations += 1;
                 if let Some(out_of) = self.budget_check.out_of(self.own_bytes() + machine.bytes(), limits) {
                     return Step::OutOf(out_of);
@@ -152,6 +152,9 @@ impl Dfs {
             if self.rank == usize::MAX || !self.advance(machine, limits) {
                 if let Some(out_of) = self.lacked.filter(|&lacked| lacked != Resource::Crashes) {
                     return Step::OutOf(out_of);
+                }
+                if self.rank != usize::MAX {
+                    self.record_dead_end();
                 }
                 match self.frames.pop() {
                     None => return self.lacked.map_or(Step::Exhausted, Step::OutOf),
@@ -195,14 +198,26 @@ impl Dfs {
         }
     }
 
-    /// Records the current configuration. Returns false if it is a known dead end.
-    fn remember(&mut self, machine: &mut impl Machine, limits: Limits) -> bool {
-        let key = self.key ^ fingerprint(self.seed, STATE_SALT | u64::from(self.state));
+    fn fingerprint(&self) -> u128 {
+        self.key ^ fingerprint(self.seed, STATE_SALT | u64::from(self.state))
+    }
+
+    fn is_dead_end(&mut self, machine: &mut impl Machine, limits: Limits) -> bool {
         if !self.remaining.is_at_cut() {
-            return self.memo.insert(key, self.crashes.used());
+            return self.memo.contains(self.fingerprint(), self.crashes.used());
         }
         self.forget_the_past(machine, limits.memory_bytes / 4);
-        self.at_cuts.insert(key, self.crashes.used())
+        self.at_cuts.contains(self.fingerprint(), self.crashes.used())
+    }
+
+    /// Records that every choice in the current configuration has failed.
+    ///
+    /// A configuration on the current path cannot recur, so it needs no record. This matters if there are many classes
+    /// of crashed operations, because each record has a count for each class.
+    fn record_dead_end(&mut self) {
+        let key = self.fingerprint();
+        let memo = if self.remaining.is_at_cut() { &mut self.at_cuts } else { &mut self.memo };
+        memo.insert(key, self.crashes.used());
     }
 
     /// Frees memory at a *cut*, a point at which no completed operation is open.

@@ -114,8 +114,20 @@ const ANTICHAIN_MAX: usize = 64;
 /// The memory overhead of one `Used` vector. The estimate assumes that the enclosing list is half full.
 const ENTRY_BYTES: usize = 56;
 
+/// Returns whether each count in `used` is at least as high as the corresponding count in `other`.
+fn at_least(used: &Used, other: &Used) -> bool {
+    used.iter().zip(other).all(|(used, other)| used >= other)
+}
+
 impl Memo {
-    /// Records a configuration. Returns false if it is a known dead end. This is the case if `key` was already
+    /// Returns whether a configuration is a known dead end (see `insert`).
+    pub fn contains(&self, key: u128, used: &Used) -> bool {
+        let key = key.max(1);
+        let is_covered = |spendings: &Vec<Box<Used>>| spendings.iter().any(|known| at_least(used, known));
+        self.unspent.contains(key) || self.spent.get(&key).is_some_and(is_covered)
+    }
+
+    /// Records a dead end. Returns false if it is already known. This is the case if `key` was already
     /// recorded, and each count in `used` is at least as high as the corresponding count in that record.
     pub fn insert(&mut self, key: u128, used: &Used) -> bool {
         let key = key.max(1);
@@ -126,7 +138,6 @@ impl Memo {
             return false;
         }
         let spendings = self.spent.entry(key).or_default();
-        let at_least = |a: &Used, b: &Used| a.iter().zip(b).all(|(a, b)| a >= b);
         if spendings.iter().any(|known| at_least(used, known)) {
             return false;
         }
