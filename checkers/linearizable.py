@@ -10,12 +10,11 @@ are in `core/checkers` and are described in docs/checkers.md.
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
+from dataclasses import replace
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar, TypeVar
 
-from splitbrain.checkers._refusals.locks import of_lock
-from splitbrain.checkers._refusals.reasons import Usage
-from splitbrain.checkers._refusals.results import WrongRefusal, with_refusals, wrong_refusals
+from splitbrain.checkers._refusals.results import WRONG_REFUSAL
 from splitbrain.checkers.core_results import key_result, proven, refusal
 from splitbrain.checkers.data_types import PERMITS, REFUSED_CAS, TYPES, Start, start_of
 from splitbrain.checkers.model import ILLEGAL, UNKNOWN, Model
@@ -33,8 +32,6 @@ if TYPE_CHECKING:
 
 REGISTERS = ("register", "cas-register")
 
-_LOCKS = ("mutex", "semaphore")
-
 MONITORED = ("set", "counter", "mutex", "semaphore", "queue", "priority-queue", "stack")
 """The data types that have a monitor. A monitor is a fast algorithm for histories whose elements are all distinct."""
 
@@ -51,7 +48,8 @@ VERDICTS = {
 MONITORS_ONLY = Budget(seconds=0.0)
 """A budget of zero seconds. It allows the specialized algorithms (monitors) to run, but rules out long searches.
 
-Monitors ignore the budget, whereas a search stops deterministically after a few hundred states.
+Monitors ignore the budget, whereas a search stops deterministically after a few hundred states. The search that places
+refusals gets a number of steps in proportion to the length of the history.
 """
 
 T = TypeVar("T")
@@ -117,7 +115,8 @@ class Linearizable:
             raise refusal(malformed) from None
         model = self.model if isinstance(self.model, str) else type(self.model).__name__
         result = proven(key_result(keys, model, seconds=time.monotonic() - began), history)
-        return with_refusals(result, history, self._lock_refusals) if self.model in _LOCKS else result
+        wrong_refusals = sum(key.get("type") == WRONG_REFUSAL for key in keys)
+        return replace(result, stats={**result.stats, "wrong_refusal": wrong_refusals}) if wrong_refusals else result
 
     def decide(self, history: History, *, budget: Budget) -> Verdict:
         """Returns a verdict quickly, for callers such as a shrinker. Stops at the first key that is not linearizable.
@@ -130,8 +129,6 @@ class Linearizable:
             ruling = self._call_core(history, budget, _core.decide_custom, _core.decide_objects, _core.decide_registers)
         except _core.MalformedHistory as malformed:
             raise refusal(malformed) from None
-        if self.model in _LOCKS and wrong_refusals(history, self._lock_refusals):
-            return Verdict.FAIL
         return VERDICTS[ruling] if ruling == "violation" or history.is_answered else Verdict.INCONCLUSIVE
 
     def stream(self, so_far: Callable[[], History]) -> RegisterStream | PrefixStream | None:
@@ -144,9 +141,6 @@ class Linearizable:
         if self.model in REGISTERS:
             return RegisterStream(self, so_far)
         return PrefixStream(self, None, so_far, MONITORS_ONLY) if self.model in MONITORED else None
-
-    def _lock_refusals(self, usage: Usage) -> Iterator[WrongRefusal]:
-        return of_lock(usage, permits=self.permits, held=len(self._start.before))
 
     def _call_core(
         self,

@@ -13,6 +13,7 @@ from collections.abc import Callable
 from typing import Literal, Protocol
 
 from splitbrain.checkers.core_results import linearizable, refusal
+from splitbrain.checkers.prefixes import PrefixStream
 from splitbrain.harness import _core
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
 from splitbrain.harness.contracts.history import History
@@ -39,7 +40,8 @@ class _RegisterChecker(Protocol):
 class RegisterStream:
     """An incremental checker for registers, implementing `harness.running.execution.streaming.Stream`.
 
-    If the same value is written to a key twice, that key is checked only at the end of the run.
+    If the same value is written to a key twice, that key is checked only at the end of the run. Refusals that
+    report no value cannot be placed event by event, so they are checked on growing prefixes of the history.
     """
 
     def __init__(self, checker: _RegisterChecker, so_far: Callable[[], History]) -> None:
@@ -48,6 +50,7 @@ class RegisterStream:
         self._core = _core.RegisterStream(
             initial=checker.initial, has_cas=checker.model == "cas-register", failed_cas=checker.failed_cas
         )
+        self._prefixes = PrefixStream(checker, None, so_far, Budget(seconds=0.0))
         self._found = False
         self._refused = False
         self._seconds = 0.0
@@ -71,7 +74,13 @@ class RegisterStream:
             raise refusal(malformed) from None
         finally:
             self._seconds += time.monotonic() - began
-        return None if broken is None or self._found else self._proved(broken[0])
+        if self._found:
+            return None
+        anomaly = None if broken is None else self._proved(broken[0])
+        if anomaly is None and self._core.has_mismatch():
+            anomaly = self._prefixes.feed(batch)
+        self._found = anomaly is not None
+        return anomaly
 
     def finish(self, *, budget: Budget | None = None) -> Result:
         """Returns the final result. Checks the whole history again unless every key has been proved linearizable."""
@@ -95,7 +104,4 @@ class RegisterStream:
     def _proved(self, key: str | None) -> Anomaly | None:
         history = self._so_far()
         result = self._checker.check(history if key is None else history.for_key(key), budget=Budget())
-        if not result.anomalies:  # unconfirmed, so leave it to the final check
-            return None
-        self._found = True
-        return result.anomalies[0]
+        return next(iter(result.anomalies), None)  # an unconfirmed violation is left to the final check

@@ -259,7 +259,10 @@ class RegisterStream:
         """
 
     def keys(self) -> list[tuple[str | None, int, Literal["linearizable", "violation", "unknown"]]]:
-        """Returns each key with its operation count and verdict, which is unknown if a value was written twice."""
+        """Returns each key with its operation count and verdict, which is unknown if only a search can decide."""
+
+    def has_mismatch(self) -> bool:
+        """Returns whether a compare-and-set was refused without a value. The verdict of its key is then unknown."""
 
     def remembered(self) -> int:
         """Returns the number of operations, values and value groups in memory."""

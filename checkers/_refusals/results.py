@@ -30,12 +30,6 @@ class WrongRefusal(NamedTuple):
 Rule = Callable[[Usage], Iterable[WrongRefusal]]
 
 
-def wrong_refusals(history: History, rule: Rule) -> list[WrongRefusal]:
-    """Applies `rule` to every key. Returns the earliest refusal first."""
-    found = [wrong for usage in usages(history.in_order().history) for wrong in rule(usage)]
-    return sorted(found, key=lambda wrong: wrong.request.end)
-
-
 def with_refusals(result: Result, history: History, rule: Rule) -> Result:
     """Turns `result` into a failure if `rule` finds wrong refusals, and counts them as `wrong_refusal`.
 
@@ -43,7 +37,8 @@ def with_refusals(result: Result, history: History, rule: Rule) -> Result:
     """
     if result.verdict is Verdict.FAIL:
         return result
-    found = wrong_refusals(history, rule)
+    found = [wrong for usage in usages(history.in_order().history) for wrong in rule(usage)]
+    found.sort(key=lambda wrong: wrong.request.end)
     if not found:
         return result
     anomalies = [_anomaly(wrong) for wrong in found[:ANOMALIES_MAX]]

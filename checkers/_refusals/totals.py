@@ -12,7 +12,7 @@ Amount = Callable[[Request], int]
 
 
 class Taken:
-    """An upper bound on what operations hold, such as permits or money.
+    """An upper bound on what operations hold, such as money or stock.
 
     Each of `takers` holds its amount from its invocation. Each of `givers` returns its amount at its completion.
     """
@@ -25,15 +25,8 @@ class Taken:
 
     def most_during(self, request: Request) -> int:
         begun = bisect_left(self._takers, request.end, key=_start)
-        return self._taken[begun] - self._given[self._given_before(request)]
-
-    def last_giver(self, request: Request) -> list[Request]:
-        """Returns the last giver that completed before `request`, or an empty list."""
-        count = self._given_before(request)
-        return [self._givers[count - 1]] if count else []
-
-    def _given_before(self, request: Request) -> int:
-        return bisect_left(self._givers, request.start, key=_end)
+        returned = bisect_left(self._givers, request.start, key=_end)
+        return self._taken[begun] - self._given[returned]
 
 
 def _start(request: Request) -> int:

@@ -1,4 +1,4 @@
-"""Refusals that describe the state: examples for every model, and comparisons with all orders of random histories."""
+"""Refusals that describe the state: examples for every model, and random histories of queues and applications."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from splitbrain import Verdict, check
 from splitbrain.checkers._refusals.reasons import ROW_EXISTS
 from splitbrain.checkers.linearizable import Linearizable
 from splitbrain.checkers.sessions import Guarantee
-from splitbrain.harness.contracts.checker import Budget, Result
+from splitbrain.harness.contracts.checker import Result
 from tests.checkers.registers import Op, recorded
 from tests.tiers import examples
 
@@ -150,26 +150,6 @@ Step = Callable[[Any, str, Any], tuple[Any, Any, Any]]
 """A correct store. Maps a state, a function and its argument to the next state, the result and the error."""
 
 
-def register(state: Any, f: str, asked: Any) -> tuple[Any, Any, Any]:
-    if f == "read":
-        return state, state, None
-    if f == "write":
-        return asked, asked, None
-    return (asked[1], asked, None) if asked[0] == state else (state, asked, MISMATCH)
-
-
-def mutex(holder: Any, f: str, token: int) -> tuple[Any, Any, Any]:
-    expected, after = (None, token) if f == "acquire" else (token, None)
-    return (after, token, None) if holder == expected else (holder, token, {"current": holder})
-
-
-def semaphore(free: int, f: str, count: int) -> tuple[Any, Any, Any]:
-    after = free - count if f == "acquire" else free + count
-    if after > 3:
-        return free, count, "too many permits"
-    return (after, count, None) if after >= 0 else (free, count, MISMATCH)
-
-
 def queue(elements: tuple[int, ...], f: str, asked: Any) -> tuple[Any, Any, Any]:
     if f == "enqueue":
         return (*elements, asked), asked, None
@@ -191,33 +171,21 @@ def table(has_row: bool, f: str, row: Any) -> tuple[Any, Any, Any]:
     return True, row, ROW_EXISTS if has_row else None
 
 
-def resource(last: Any, f: str, pair: Any) -> tuple[Any, Any, Any]:
-    return (last, pair, {"current": last}) if last and last[0] > pair[0] else (pair, pair, None)
-
-
 STORES: dict[str, tuple[Step, Any]] = {
-    "cas-register": (register, None),
-    "mutex": (mutex, None),
-    "semaphore": (semaphore, 3),
     "queue": (queue, ()),
     "no-oversell": (shop, 10),
     "bank": (bank, 10),
     "adya-g2": (table, False),
-    "fencing": (resource, None),
 }
 
 
-def draw_request(model: str, random: Random, state: Any, fresh: int) -> tuple[str, Any]:
+def draw_request(model: str, random: Random, fresh: int) -> tuple[str, Any]:
     small = random.randint(1, 3)
     requests = {
-        "cas-register": [("read", None), ("write", small), ("cas", [state, fresh]), ("cas", [small, fresh])],
-        "mutex": [("acquire", fresh), ("release", state or fresh - 1)],
-        "semaphore": [("acquire", small), ("release", 1)],
         "queue": [("enqueue", fresh), ("dequeue", None)],
         "no-oversell": [("order", {"id": fresh, "units": 2 * small})],
         "bank": [("transfer", payment(3 * small, payer)) for payer in (0, 1)],
         "adya-g2": [("insert", [fresh, None])],
-        "fencing": [("write", [small, fresh])],
     }
     return random.choice(requests[model])
 
@@ -227,10 +195,10 @@ def draw_history(model: str, random: Random, *, is_concurrent: bool) -> list[Op]
     step, state = STORES[model]
     ops = []
     for fresh in range(1, 7):
-        f, asked = draw_request(model, random, state, fresh)
+        f, asked = draw_request(model, random, fresh)
         after, got, error = step(state, f, asked)
-        if error is None and f not in ("read", "enqueue") and random.random() < 0.2:
-            after, got, error = state, asked, false_reason(model, f, state)
+        if error is None and f != "enqueue" and random.random() < 0.2:
+            after, got, error = state, asked, false_reason(model)
         kind = "fail" if error else "ok"
         if is_concurrent and random.random() < 0.15:
             kind, error, after = "info", None, random.choice([state, after])
@@ -241,26 +209,19 @@ def draw_history(model: str, random: Random, *, is_concurrent: bool) -> list[Op]
     return ops
 
 
-def false_reason(model: str, f: str, state: Any) -> Any:
-    match model, f:
-        case ("cas-register", "write") | ("semaphore", "release"):
-            return "unavailable"
-        case "mutex", _:
-            return {"current": None if state else 1}
-        case "queue", _:
+def false_reason(model: str) -> Any:
+    match model:
+        case "queue":
             return {"current": None}
-        case "bank", _:
+        case "bank":
             return {"current": 10}
-        case "adya-g2", _:
+        case "adya-g2":
             return ROW_EXISTS
-        case "fencing", _:
-            return {"current": state or [3, 0]}
     return MISMATCH
 
 
 def has_valid_order(step: Step, state: Any, left: Sequence[Op]) -> bool:
-    """Tries every order. An indeterminate operation may be left out, and an error that is a string says nothing."""
-    left = [op for op in left if not isinstance(op.error, str)]
+    """Tries every order. An indeterminate operation may be left out."""
     first_return = min((op.ret for op in left if op.kind != "info"), default=None)
     if first_return is None:
         return True
@@ -286,16 +247,6 @@ def test_agrees_with_every_order(model: str, is_concurrent: bool) -> None:
         assert verdict is not Verdict.ERROR, ops
         if is_valid or not is_concurrent or model == "queue":
             assert is_accepted == is_valid, ops
-        if model in ("cas-register", "mutex"):
-            assert other_verdicts(model, ops) == {verdict}, ops
         outcomes[is_valid, is_accepted] += 1
     assert outcomes[True, True] > 0
     assert outcomes[False, False] > outcomes[False, True]
-
-
-def other_verdicts(model: str, ops: Sequence[Op]) -> set[Verdict]:
-    """Returns the verdicts of the fast check and of the check during a run."""
-    history, checker = recorded(ops), Linearizable(model=model)
-    stream = checker.stream(lambda: history)
-    stream.feed(history)
-    return {checker.decide(history, budget=Budget()), stream.finish().verdict}

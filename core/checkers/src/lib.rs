@@ -9,6 +9,7 @@ pub mod initial;
 pub mod intern;
 pub mod json;
 pub mod limits;
+pub mod locks;
 pub mod model;
 pub mod models;
 pub mod monitors;
@@ -18,6 +19,7 @@ mod refusal;
 pub mod register;
 pub mod search;
 pub mod sessions;
+mod shrinking;
 mod sorting;
 pub mod txn;
 

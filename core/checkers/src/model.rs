@@ -45,7 +45,8 @@ pub struct Timed<O> {
 pub trait Machine {
     fn initial(&mut self) -> u32;
 
-    /// Returns whether `action` might be possible in some state reachable from `state`. Returning true is always safe.
+    /// Returns whether `action` might be possible in some state reachable from `state`, to which an
+    /// indeterminate action has led. Paths that only undo that action need not count. Returning true is always safe.
     fn may_lead_to(&self, _state: u32, _action: u32) -> bool {
         true
     }

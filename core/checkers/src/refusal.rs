@@ -1,8 +1,17 @@
 //! What the error of a failed operation says about the state of its object.
 use crate::json;
 
+/// The anomaly of a history that is valid except for its refusals.
+pub const WRONG_REFUSAL: &str = "wrong-refusal";
+
+/// Says what contradicts the last refusal of a proof that has several.
+pub fn among_others(refusals: usize, ops: usize) -> String {
+    format!("no order of these {ops} operations explains all {refusals} of their refusals")
+}
+
 /// Error codes of the Maelstrom protocol, which the bundled stores also use.
 const KEY_DOES_NOT_EXIST: &str = "20";
+const KEY_ALREADY_EXISTS: &str = "21";
 const PRECONDITION_FAILED: &str = "22";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -11,6 +20,8 @@ pub enum Reason<'a> {
     Found(&'a str),
     /// The object did not exist.
     Missing,
+    /// The object already existed.
+    Exists,
     /// The object did not hold the expected value.
     Mismatch,
 }
@@ -24,6 +35,7 @@ impl<'a> Reason<'a> {
         }
         let reason = match json::field(error, "code")? {
             KEY_DOES_NOT_EXIST => Reason::Missing,
+            KEY_ALREADY_EXISTS => Reason::Exists,
             PRECONDITION_FAILED => Reason::Mismatch,
             _ => return None,
         };
@@ -38,7 +50,7 @@ impl<'a> Reason<'a> {
         match self {
             Reason::Found(value) => Some(value),
             Reason::Missing => starts_as_null.then_some("null"),
-            Reason::Mismatch => None,
+            Reason::Exists | Reason::Mismatch => None,
         }
     }
 

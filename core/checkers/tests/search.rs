@@ -74,7 +74,7 @@ fn every_register_gets_an_answer_and_every_violation_a_proof() {
             Decision::Linearizable => assert!(is_linearizable(&history.ops, 0), "case {case}: missed {history:?}"),
             Decision::Violation(proof) => {
                 assert!(!is_linearizable(&proof.ops, 0), "case {case}: {proof:?}");
-                assert!(proof.text.ends_with('.') && proof.text.starts_with(['P', 'N', 'T']), "{}", proof.text);
+                assert!(proof.text.ends_with('.') && proof.text.starts_with(['A', 'P', 'N', 'T']), "{}", proof.text);
             }
             other => panic!("case {case}: {other:?} for {history:?}"),
         }

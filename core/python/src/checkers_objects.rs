@@ -5,6 +5,7 @@ use pyo3::types::PyDict;
 use splitbrain_checkers::fast_verdict::FastVerdict;
 use splitbrain_checkers::initial::Initial;
 use splitbrain_checkers::limits::Limits;
+use splitbrain_checkers::locks;
 use splitbrain_checkers::model::BEFORE;
 use splitbrain_checkers::models::{Counter, Kv, MultiRegister, Permits, PriorityQueue, Queue, Readable, Set, Stack};
 use splitbrain_checkers::monitors::Monitored;
@@ -89,6 +90,9 @@ trait Question: Sized {
         by_key: bool,
         before: &[(String, String)],
     ) -> PyResult<Self::Answer>;
+
+    /// Like `ask`, for a lock, whose refusals are checked too.
+    fn ask_lock(self, model: Permits, before: &[(String, String)]) -> PyResult<Self::Answer>;
 }
 
 /// Runs `question`, which is a check, with the model of the given object type.
@@ -98,8 +102,8 @@ fn of_type<Q: Question>(of: &Type<'_>, question: Q) -> PyResult<Q::Answer> {
         "kv" => question.ask(&Kv::default(), true, before),
         "set" => question.ask(&Set::default(), true, before),
         "counter" => question.ask(&Counter, true, before),
-        "mutex" => question.ask(&Permits { all: 1 }, true, before),
-        "semaphore" => question.ask(&Permits { all: of.permits }, true, before),
+        "mutex" => question.ask_lock(Permits { all: 1 }, before),
+        "semaphore" => question.ask_lock(Permits { all: of.permits }, before),
         "queue" => question.ask(&Queue::default(), true, before),
         "priority-queue" => question.ask(&PriorityQueue, true, before),
         "stack" => question.ask(&Stack::default(), true, before),
@@ -126,6 +130,12 @@ impl Question for Answers<'_> {
         let findings = objects::check(self.rows, &objects, self.limits);
         Ok(objects.iter().zip(findings).map(Answer::of).collect())
     }
+
+    fn ask_lock(self, model: Permits, before: &[(String, String)]) -> PyResult<Vec<Answer>> {
+        let objects = read(self.rows, &model, true, before)?;
+        let findings = locks::check(self.rows, &objects, self.limits);
+        Ok(objects.iter().zip(findings).map(Answer::of).collect())
+    }
 }
 
 struct FastVerdicts<'a> {
@@ -143,6 +153,10 @@ impl Question for FastVerdicts<'_> {
         before: &[(String, String)],
     ) -> PyResult<Option<FastVerdict>> {
         Ok(objects::fast_verdict(&read(self.rows, model, by_key, before)?, self.limits))
+    }
+
+    fn ask_lock(self, model: Permits, before: &[(String, String)]) -> PyResult<Option<FastVerdict>> {
+        Ok(locks::fast_verdict(self.rows, &read(self.rows, &model, true, before)?, self.limits))
     }
 }
 

@@ -57,6 +57,10 @@ impl RegisterStream {
         keys.map(|key| (key.key.as_deref().map(str::to_owned), key.ops, of(key.standing()))).collect()
     }
 
+    fn has_mismatch(&self, py: Python<'_>) -> bool {
+        self.lock(py).watched().iter().any(|key| key.has_mismatch)
+    }
+
     fn remembered(&self, py: Python<'_>) -> usize {
         self.lock(py).remembered()
     }

@@ -135,7 +135,7 @@ pub fn stopped_text(rows: &Timeline<'_>, stopped: &Stopped, budget: &Budget) -> 
 #[pyfunction]
 #[pyo3(signature = (history, *, initial))]
 fn register_staleness<'py>(py: Python<'py>, history: &History, initial: &str) -> PyResult<Vec<Bound<'py, PyDict>>> {
-    let reading = reading(initial, true, "drop")?;
+    let reading = Reading { initial, failed_cas: FailedCas::Ignore, has_cas: true };
     let rows = Timeline::new(&history.columns);
     let answers = py.detach(|| -> Result<_, Refusal> {
         rows.checked()?;
@@ -182,7 +182,7 @@ fn staleness_dict<'py>(
             ("undecided", at_least, worst)
         }
     };
-    if let Some(proof) = register.refusals.contradiction(register) {
+    if let Some(proof) = register.contradiction() {
         dict.set_item("wrong_refusal", (proof.text, rows.events_of(proof.ops.iter().map(|op| op.id))))?;
     }
     dict.set_item("delta_ns", delta)?;
@@ -221,7 +221,7 @@ fn lost_register_writes<'py>(
     initial: &str,
     witnesses_max: usize,
 ) -> PyResult<Vec<Bound<'py, PyDict>>> {
-    let reading = reading(initial, true, "drop")?;
+    let reading = Reading { initial, failed_cas: FailedCas::Ignore, has_cas: true };
     let rows = Timeline::new(&history.columns);
     let answers = py.detach(|| -> Result<_, Refusal> {
         rows.checked()?;

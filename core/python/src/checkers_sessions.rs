@@ -53,7 +53,7 @@ fn check_sessions<'py>(
     memory_bytes: usize,
 ) -> PyResult<Bound<'py, PyDict>> {
     let wanted = self::guarantee(guarantee)?;
-    let reading = Reading { initial, failed_cas: FailedCas::Drop, has_cas: true };
+    let reading = Reading { initial, failed_cas: FailedCas::Ignore, has_cas: true };
     let budget = Budget::new(seconds, memory_bytes);
     let rows = Timeline::new(&history.columns);
     let answer = py.detach(|| -> Result<Answer, Refusal> {
@@ -85,7 +85,7 @@ fn answer(rows: &Timeline<'_>, registers: &[Register<'_, Timeline<'_>>], wanted:
         sessions: 0,
         keys: registers.len(),
     };
-    if let Some(proof) = registers.iter().find_map(|register| register.refusals.contradiction(register)) {
+    if let Some(proof) = registers.iter().find_map(Register::contradiction) {
         let rows = proof.ops.iter().map(|op| op.id).collect();
         return Answer { verdict: "violation", kind: proof.kind, text: proof.text, rows, ..answer };
     }

@@ -39,6 +39,16 @@ pub enum Finding {
     Unconfirmed,
 }
 
+impl Finding {
+    pub(crate) fn turn(&self) -> Turn {
+        match self {
+            Finding::OutOfBudget(stopped) if stopped.out_of == Resource::Time => Turn::Unfinished,
+            Finding::Violation { .. } => Turn::Violation,
+            _ => Turn::Finished,
+        }
+    }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Method {
     Monitor,
@@ -62,11 +72,7 @@ pub fn check<M: Monitored + Send>(
         .iter()
         .map(|(at, pattern)| pattern.as_ref().map_or(objects[*at].ops.len(), |pattern| pattern.ops.len()))
         .collect();
-    let turn_of = |(finding, _): &(Finding, Method)| match finding {
-        Finding::OutOfBudget(stopped) if stopped.out_of == Resource::Time => Turn::Unfinished,
-        Finding::Violation { .. } => Turn::Violation,
-        _ => Turn::Finished,
-    };
+    let turn_of = |(finding, _): &(Finding, Method)| finding.turn();
     let found = share_budget(&sizes, limits, false, turn_of, &|item, limits| {
         let (object, pattern) = (&objects[open[item].0], open[item].1.as_ref());
         match pattern.map(|pattern| object.confirmed(events, pattern, limits.half())) {

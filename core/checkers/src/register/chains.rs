@@ -58,8 +58,6 @@ pub struct Link {
 pub enum Obstacle {
     /// An observed value has two possible writers.
     NotUnique(Value),
-    /// The history contains a failed compare-and-set. That operation does not reveal the register's value.
-    Negation,
     Violation(Conflict),
 }
 
@@ -68,6 +66,7 @@ pub enum Obstacle {
 #[derive(Debug)]
 pub struct Chains {
     writer: Vec<u32>,
+    shared: Vec<bool>,
     successor: Vec<u32>,
     reads: Vec<Reads>,
     roots: Vec<u32>,
@@ -78,7 +77,8 @@ impl Chains {
     /// Links the values of `history` into chains, in linear time.
     ///
     /// An indeterminate write or compare-and-set is included only if its value was observed. Omitting the others does
-    /// not change the verdict. They may never have happened, and no operation depends on them.
+    /// not change the verdict. They may never have happened, and no operation depends on them. Refusals without a
+    /// value are ignored.
     pub fn build(history: &RegisterHistory) -> Result<Chains, Obstacle> {
         let size = history.values as usize;
         let (writer, shared) = writers(history);
@@ -91,6 +91,7 @@ impl Chains {
         }
         let mut chains = Chains {
             writer,
+            shared,
             successor: vec![NONE; size],
             reads: vec![Reads::NO_READS; size],
             roots: Vec::new(),
@@ -132,9 +133,19 @@ impl Chains {
                 *successor = index;
                 self.cas_count += 1;
             }
-            Action::Not(_) => return Err(Obstacle::Negation),
+            Action::Not(_) => {}
         }
         Ok(())
+    }
+
+    /// Returns whether the register may ever have held `value`.
+    pub fn is_written(&self, value: Value) -> bool {
+        value == INITIAL || self.writer[value as usize] != NONE
+    }
+
+    /// Returns whether `value` has two possible writers.
+    pub fn is_shared(&self, value: Value) -> bool {
+        self.shared[value as usize]
     }
 
     /// Returns the first operation of every chain, with `None` for the initial value.

@@ -1,7 +1,7 @@
 //! Checks all registers of a history in parallel.
 use super::ambiguous::{ambiguous, Ambiguous};
 use super::columns::{Reading, Register};
-use super::decide::{by_search, by_zones, numbered, Decision, Method, Proof, Verdict};
+use super::decide::{by_search, by_zones, fast_search, Decision, Method, Verdict};
 use super::lost_writes::{decides, lost_writes, LostWrite};
 use super::op::{RegisterHistory, RegisterOp};
 use super::staleness::{staleness, Staleness};
@@ -11,7 +11,7 @@ use crate::events::{phase_mark, Events, Malformed};
 use crate::fast_verdict::{fast_verdict_of, FastVerdict};
 use crate::limits::Limits;
 use crate::parallel;
-use crate::search::{self, Resource};
+use crate::search::Resource;
 
 /// The registers of a history, one for each key.
 pub struct Registers<'a, E> {
@@ -68,15 +68,12 @@ impl<'a, E: Events> Registers<'a, E> {
     pub fn fast_verdict(&self, limits: Limits) -> Option<FastVerdict> {
         let history = |at: usize| &self.registers[at].history;
         let quickly = |at: usize| match judge(history(at)) {
-            _ if self.registers[at].wrong_refusal().is_some() => Some(FastVerdict::Violation),
+            _ if self.registers[at].contradiction().is_some() => Some(FastVerdict::Violation),
             Outcome::Linearizable => Some(FastVerdict::Linearizable),
             Outcome::Undecided => None,
             Outcome::Violation(_) => Some(FastVerdict::Violation),
         };
-        let by_search = |at: usize, limits: Limits| {
-            let (mut machine, ops) = numbered(history(at));
-            search::fast_verdict(&mut machine, &ops, limits)
-        };
+        let by_search = |at: usize, limits: Limits| fast_search(history(at), limits);
         fast_verdict_of(self.registers.len(), limits, &|at| history(at).ops.len(), &quickly, &by_search)
     }
 
@@ -125,17 +122,13 @@ fn ascending_times(events: &impl Events) -> Vec<i64> {
 }
 
 impl<E: Events> Register<'_, E> {
-    fn wrong_refusal(&self) -> Option<Proof> {
-        self.refusals.violation(&self.history, self)
-    }
-
     /// Returns the verdict, unless it needs a search. Other violations come first, because they cause wrong refusals.
     fn without_search(&self) -> Option<Verdict> {
         let verdict = by_zones(&self.history, self);
         if matches!(verdict, Some(Verdict { outcome: Decision::Violation(_), .. })) {
             return verdict;
         }
-        match self.wrong_refusal() {
+        match self.contradiction() {
             Some(proof) => Some(Verdict { outcome: Decision::Violation(proof), method: Method::Zones }),
             None => verdict,
         }

@@ -1,7 +1,8 @@
 //! Reads the registers of a history from its events.
+use super::decide::Proof;
 use super::explain::Labels;
 use super::op::{Action, RegisterHistory, RegisterOp, Value};
-use super::refusals::Refusals;
+use super::refusals;
 use crate::events::{moment, Events, Invocations, Kind, Malformed};
 use crate::intern::Interner;
 use crate::json;
@@ -17,6 +18,15 @@ pub enum FailedCas {
     /// Treats the failure as proof of a mismatch: at some moment during the operation, the register did not hold the
     /// expected value.
     Assert,
+    /// Ignores even a reported mismatch, unless it has the value. Only linearizability can place such a refusal.
+    Ignore,
+}
+
+impl FailedCas {
+    /// Returns whether a compare-and-set that failed without a value shows that the expected value was absent.
+    pub(super) fn is_mismatch(self, reason: Option<Reason>) -> bool {
+        self == FailedCas::Assert || (self == FailedCas::Drop && reason == Some(Reason::Mismatch))
+    }
 }
 
 /// Options for reading a history of registers.
@@ -33,7 +43,8 @@ pub struct Reading<'a> {
 pub struct Register<'a, E> {
     pub key: Option<&'a str>,
     pub history: RegisterHistory,
-    pub refusals: Refusals,
+    /// The first refusal that reported the value that it expected.
+    contradictory: Option<RegisterOp>,
     texts: Vec<&'a str>,
     events: &'a E,
 }
@@ -53,6 +64,11 @@ impl<E: Events> Labels for Register<'_, E> {
 }
 
 impl<'a, E: Events> Register<'a, E> {
+    /// Returns a refusal that contradicts itself, which no consistency model allows.
+    pub fn contradiction(&self) -> Option<Proof> {
+        refusals::contradiction(self.contradictory?, self)
+    }
+
     /// Reads all registers of a history, in order of first appearance.
     ///
     /// Every thread scans all rows in order and processes the rows of its own keys. Reading key by key would access
@@ -85,7 +101,7 @@ fn read_shard<'a, E: Events>(
         .map(|key| {
             let count = invocations.counts[key];
             let values = Interner::new(reading.initial, count);
-            let reader = Reader { events, reading, values, refusals: Refusals::default() };
+            let reader = Reader { events, reading, values, contradictory: None };
             (reader, RegisterHistory { ops: Vec::with_capacity(count), ..RegisterHistory::default() })
         })
         .collect();
@@ -96,7 +112,7 @@ fn read_shard<'a, E: Events>(
     let register = |(key, (reader, mut history)): (usize, (Reader<'a, '_, E>, RegisterHistory))| {
         let texts = reader.values.into_texts();
         history.values = texts.len() as Value;
-        Register { key: invocations.keys[key], history, refusals: reader.refusals, texts, events }
+        Register { key: invocations.keys[key], history, contradictory: reader.contradictory, texts, events }
     };
     Ok(own().zip(readers).map(register).collect())
 }
@@ -105,7 +121,7 @@ struct Reader<'a, 'r, E> {
     events: &'a E,
     reading: &'r Reading<'a>,
     values: Interner<'a>,
-    refusals: Refusals,
+    contradictory: Option<RegisterOp>,
 }
 
 impl<'a, E: Events> Reader<'a, '_, E> {
@@ -134,16 +150,14 @@ impl<'a, E: Events> Reader<'a, '_, E> {
                     push(Action::Cas(from, to));
                     return Ok(());
                 }
-                let refusal = RegisterOp { call, ret, action: Action::Not(from), id };
                 let found = reported.map(|value| self.values.number(value));
                 // A store may refuse every compare-and-set of a missing key, even one that expects null.
                 if found == Some(from) && reason != Some(Reason::Missing) {
-                    self.refusals.contradictory.get_or_insert(refusal);
+                    self.contradictory.get_or_insert(RegisterOp { call, ret, action: Action::Not(from), id });
                 }
                 match found {
                     Some(found) => push(Action::Read(found)),
-                    None if self.reading.failed_cas == FailedCas::Assert => push(Action::Not(from)),
-                    None if reason == Some(Reason::Mismatch) => self.refusals.mismatches.push(refusal),
+                    None if self.reading.failed_cas.is_mismatch(reason) => push(Action::Not(from)),
                     None => {}
                 }
                 history.aborted.push((id, to));

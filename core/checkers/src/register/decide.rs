@@ -2,13 +2,18 @@
 use super::explain::{explain, Labels};
 use super::machine::RegisterMachine;
 use super::op::{Action, RegisterHistory, RegisterOp};
+use super::outline::Outline;
+use super::outline_proof::shortened;
+use super::refusals::wrong_refusal;
 use super::search_proof::{reduce, Reduced};
-use super::witness::prove;
+use super::witness::{by_brute_force, prove};
 use super::zones::{judge, Outcome};
+use crate::fast_verdict::FastVerdict;
 use crate::intern::FastMap;
 use crate::limits::Limits;
 use crate::model::Interval;
-use crate::search::{search, Answer, Resource, Stopped};
+use crate::refusal::WRONG_REFUSAL;
+use crate::search::{fast_verdict, search, Answer, Resource, Stopped};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Verdict {
@@ -49,7 +54,7 @@ pub fn decide(history: &RegisterHistory, labels: &impl Labels, limits: Limits) -
 }
 
 /// Checks one register with the zone algorithm. Returns `None` if the values do not identify the write that each read
-/// saw.
+/// saw, or if refusals remain to be placed.
 pub fn by_zones(history: &RegisterHistory, labels: &impl Labels) -> Option<Verdict> {
     let outcome = match judge(history) {
         Outcome::Linearizable => Decision::Linearizable,
@@ -62,7 +67,50 @@ pub fn by_zones(history: &RegisterHistory, labels: &impl Labels) -> Option<Verdi
     Some(Verdict { outcome, method: Method::Zones })
 }
 
+/// Checks a register that the zone algorithm left undecided.
 pub fn by_search(history: &RegisterHistory, labels: &impl Labels, limits: Limits) -> Decision {
+    if !history.has_mismatch() {
+        return by_plain_search(history, labels, limits);
+    }
+    if let Some(outline) = Outline::of(history) {
+        return by_outline(history, outline, labels, limits.or_linear(history.ops.len()));
+    }
+    let decision = by_plain_search(history, labels, limits);
+    if !matches!(decision, Decision::Violation(Proof { kind: WRONG_REFUSAL, .. }) | Decision::OutOfBudget(_)) {
+        return decision;
+    }
+    // Other violations come first, because they cause wrong refusals. They can also be easier to find.
+    let ops = history.ops.iter().filter(|op| !op.is_mismatch()).copied().collect();
+    let others = RegisterHistory { ops, values: history.values, aborted: Vec::new() };
+    let steps = limits.linear(others.ops.len()).steps;
+    match by_plain_search(&others, labels, Limits { steps, ..limits }) {
+        violation @ Decision::Violation(_) => violation,
+        _ => decision,
+    }
+}
+
+/// Like `by_search`, but returns only the verdict.
+pub fn fast_search(history: &RegisterHistory, limits: Limits) -> FastVerdict {
+    if let Some(mut outline) = history.has_mismatch().then(|| Outline::of(history)).flatten() {
+        return fast_verdict(&mut outline.machine, &outline.ops, limits.or_linear(history.ops.len()));
+    }
+    let (mut machine, ops) = numbered(history);
+    fast_verdict(&mut machine, &ops, limits)
+}
+
+fn by_outline(history: &RegisterHistory, mut outline: Outline, labels: &impl Labels, limits: Limits) -> Decision {
+    match search(&mut outline.machine, &outline.ops, limits) {
+        Answer::Linearizable => Decision::Linearizable,
+        Answer::Unknown(stopped) => Decision::OutOfBudget(stopped),
+        Answer::Illegal(refutation) => {
+            let ops = shortened(&outline.sources(history, &refutation.ops), limits.half());
+            let proof = wrong_refusal(&ops, labels).filter(|_| by_brute_force(&ops) != Some(true));
+            proof.map_or(Decision::Unconfirmed, Decision::Violation)
+        }
+    }
+}
+
+fn by_plain_search(history: &RegisterHistory, labels: &impl Labels, limits: Limits) -> Decision {
     let (mut machine, ops) = numbered(history);
     match search(&mut machine, &ops, limits) {
         Answer::Linearizable => Decision::Linearizable,
@@ -75,8 +123,10 @@ pub fn by_search(history: &RegisterHistory, labels: &impl Labels, limits: Limits
                 linearizable_before: history.ops[refutation.stuck_at as usize].ret,
             }),
             Reduced::Confirmed(refuted) => {
-                let (kind, text) = refuted.explain(labels);
-                Decision::Violation(Proof { ops: refuted.ops, kind, text })
+                Decision::Violation(wrong_refusal(&refuted.ops, labels).unwrap_or_else(|| {
+                    let (kind, text) = refuted.explain(labels);
+                    Proof { ops: refuted.ops, kind, text }
+                }))
             }
         },
     }

@@ -195,13 +195,6 @@ impl OnlineRegister {
         self.open.remove(&op);
     }
 
-    /// Marks the register as undecidable, unless its verdict is already final.
-    pub fn give_up(&mut self) {
-        if !self.is_settled() {
-            self.settle(Standing::NotUnique);
-        }
-    }
-
     fn settle(&mut self, standing: Standing) {
         self.standing = standing;
         self.open = FastMap::default();

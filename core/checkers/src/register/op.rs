@@ -1,4 +1,5 @@
 //! The operations of one register, with interned values.
+use crate::intern::FastMap;
 use crate::model::NEVER;
 
 /// An interned register value. Two values are equal if their numbers are equal.
@@ -58,6 +59,11 @@ impl RegisterOp {
     pub fn is_pending(&self) -> bool {
         self.ret == NEVER
     }
+
+    /// Returns whether the operation is a compare-and-set that was refused without reporting a value.
+    pub fn is_mismatch(&self) -> bool {
+        matches!(self.action, Action::Not(_))
+    }
 }
 
 /// The operations on one register.
@@ -70,4 +76,31 @@ pub struct RegisterHistory {
     pub values: u32,
     /// The ids and values of failed writes, which no operation may observe.
     pub aborted: Vec<(u32, Value)>,
+}
+
+impl RegisterHistory {
+    /// Builds a history of a few operations of a larger one, with small numbers for its values. Also returns the new
+    /// number of each value.
+    pub fn renumbered(ops: &[RegisterOp]) -> (Self, FastMap<Value, Value>) {
+        let mut numbers = FastMap::from_iter([(INITIAL, INITIAL)]);
+        let mut number = |value: Value| {
+            let next = numbers.len() as Value;
+            *numbers.entry(value).or_insert(next)
+        };
+        let renumber = |op: &RegisterOp| {
+            let action = match op.action {
+                Action::Read(value) => Action::Read(number(value)),
+                Action::Write(value) => Action::Write(number(value)),
+                Action::Cas(from, to) => Action::Cas(number(from), number(to)),
+                Action::Not(value) => Action::Not(number(value)),
+            };
+            RegisterOp { action, ..*op }
+        };
+        let ops = ops.iter().map(renumber).collect();
+        (Self { ops, values: numbers.len() as Value, aborted: Vec::new() }, numbers)
+    }
+
+    pub fn has_mismatch(&self) -> bool {
+        self.ops.iter().any(RegisterOp::is_mismatch)
+    }
 }

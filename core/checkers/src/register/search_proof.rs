@@ -1,16 +1,18 @@
 //! Builds a short, readable proof of a violation that the search found.
 //!
 //! The search returns the conflicting operations of a short span. Two kinds of operation can be dropped without
-//! introducing a violation: read-only operations, and writes whose value no remaining operation saw.
+//! introducing a violation: read-only operations, and writes whose value no remaining operation saw, unless
+//! they might explain a refusal.
 //!
 //! Shrinking takes about a hundred searches of a dozen operations each. These searches work on indices and share one
 //! machine and one set of buffers, because allocation would otherwise dominate their cost.
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 
 use super::explain::Labels;
 use super::machine::RegisterMachine;
 use super::op::{Action, RegisterHistory, RegisterOp, Value};
 use crate::brute;
+use crate::intern::{FastMap, FastSet};
 use crate::limits::Limits;
 use crate::model::{Interval, Machine, NEVER};
 use crate::search::{Refutation, Searches};
@@ -59,10 +61,13 @@ pub fn reduce(history: &RegisterHistory, refutation: &Refutation, limits: Limits
         Some(false) => return Reduced::Denied,
         None => return Reduced::Open,
     }
-    refuted.culprit = refuted.find_culprit(limits.half());
+    if !refuted.ops.iter().any(RegisterOp::is_mismatch) {
+        refuted.culprit = refuted.find_culprit(limits.half());
+    }
     for op in &mut refuted.ops {
         op.ret = history.ops.iter().find(|whole| whole.id == op.id).map_or(op.ret, |whole| whole.ret);
     }
+    refuted.omit_idle_writes(start);
     Reduced::Confirmed(refuted)
 }
 
@@ -78,7 +83,7 @@ impl Refuted {
         while size > 0 {
             let mut at = 0;
             while at < kept.len() && !limits.is_over() {
-                observers.without(&self.ops, &kept, at..at + size, &mut rest);
+                observers.without(self, &kept, at..at + size, &mut rest);
                 if rest.len() < kept.len() && trials.is_impossible(&rest, limits) == Some(true) {
                     std::mem::swap(&mut kept, &mut rest);
                 } else {
@@ -89,6 +94,20 @@ impl Refuted {
         }
         self.ops = kept.iter().map(|&i| self.ops[i as usize]).collect();
         self.optional = kept.iter().map(|&i| self.optional[i as usize]).collect();
+    }
+
+    /// Omits the indeterminate writes that were invoked before `start`, from the confirmed proof of one wrong refusal.
+    /// All of them were considered, but unless their values were seen, they do not help to understand it.
+    fn omit_idle_writes(&mut self, start: i64) {
+        if self.ops.iter().filter(|op| op.is_mismatch()).count() != 1 {
+            return;
+        }
+        let is_early = |op: &RegisterOp| op.is_pending() && op.call < start;
+        let seen: FastSet<Value> =
+            self.ops.iter().filter(|op| !is_early(op)).filter_map(|op| op.action.observed()).collect();
+        let is_idle = |op: &RegisterOp| is_early(op) && op.action.written().is_some_and(|value| !seen.contains(&value));
+        let kept = self.ops.iter().zip(&self.optional).filter(|(op, _)| !is_idle(op));
+        (self.ops, self.optional) = kept.map(|(&op, &is_optional)| (op, is_optional)).unzip();
     }
 
     /// Returns whether the operations have no linearization, or `None` if the budget runs out. Uses brute force if
@@ -158,7 +177,8 @@ impl Refuted {
 
 /// Reusable state for testing whether subsets of a proof's operations still conflict.
 struct Trials<'a> {
-    /// A register state machine in which every operation has its own action number.
+    /// A register state machine in which every required operation has its own action number. Equal optional operations
+    /// share a number, which makes them interchangeable.
     machine: RegisterMachine,
     start: u32,
     ops: Vec<Interval>,
@@ -171,7 +191,12 @@ struct Trials<'a> {
 impl<'a> Trials<'a> {
     fn of(refuted: &'a Refuted) -> Self {
         let mut machine = RegisterMachine::new(refuted.ops.iter().map(|op| op.action).collect());
-        let interval = |(action, op): (u32, &RegisterOp)| Interval { call: op.call, ret: op.ret, action };
+        let mut first_optional: FastMap<Action, u32> = FastMap::default();
+        let interval = |(index, op): (u32, &RegisterOp)| {
+            let is_optional = refuted.optional[index as usize];
+            let action = if is_optional { *first_optional.entry(op.action).or_insert(index) } else { index };
+            Interval { call: op.call, ret: op.ret, action }
+        };
         let ops = (0..).zip(&refuted.ops).map(interval).collect();
         let start = if refuted.from_any_state { machine.unknown() } else { None };
         let start = start.unwrap_or_else(|| machine.initial());
@@ -197,8 +222,8 @@ struct Observers {
     /// For each operation, the interned value that it observed and the interned value that it wrote.
     numbers: Vec<(Option<u32>, Option<u32>)>,
     seen: Vec<u32>,
-    /// True if the operations include a failed compare-and-set (`Action::Not`).
-    negates: bool,
+    /// For each remaining refusal, the period in which a write could explain it.
+    refused: Vec<RangeInclusive<i64>>,
     is_left_out: Vec<bool>,
 }
 
@@ -214,27 +239,29 @@ impl Observers {
                 .map(|op| (op.action.observed().and_then(number), op.action.written().and_then(number)))
                 .collect(),
             seen: vec![0; values.len()],
-            negates: false,
+            refused: Vec::new(),
             is_left_out: vec![false; ops.len()],
         }
     }
 
     /// Copies `kept` into `rest`, dropping the operations in `kept[part]`. An operation stays if dropping it could
     /// introduce a violation.
-    fn without(&mut self, ops: &[RegisterOp], kept: &[u32], part: Range<usize>, rest: &mut Vec<u32>) {
+    fn without(&mut self, refuted: &Refuted, kept: &[u32], part: Range<usize>, rest: &mut Vec<u32>) {
+        let Refuted { ops, optional, .. } = refuted;
         self.seen.fill(0);
-        self.negates = false;
         for &i in kept {
             if let (Some(value), _) = self.numbers[i as usize] {
                 self.seen[value as usize] += 1;
             }
-            self.negates |= matches!(ops[i as usize].action, Action::Not(_));
         }
         let chosen = &kept[part.start..part.end.min(kept.len())];
         // Drop readers first, so that writes that only they saw can also be dropped.
         for writes in [false, true] {
+            if writes {
+                self.find_refused(ops, optional, kept);
+            }
             for &i in chosen.iter().filter(|&&i| ops[i as usize].action.written().is_some() == writes) {
-                self.leave_out(i, writes);
+                self.leave_out(i, &ops[i as usize]);
             }
         }
         rest.clear();
@@ -244,14 +271,26 @@ impl Observers {
         }
     }
 
-    fn leave_out(&mut self, op: u32, writes: bool) {
-        let (observed, written) = self.numbers[op as usize];
+    /// Finds the periods of the remaining refusals. A period begins with the last operation that certainly wrote or saw a
+    /// value before the refusal, because that value hides all earlier writes that nothing saw.
+    fn find_refused(&mut self, ops: &[RegisterOp], optional: &[bool], kept: &[u32]) {
+        let remaining = || kept.iter().map(|&i| i as usize).filter(|&i| !self.is_left_out[i]);
+        let period = |refusal: &RegisterOp| {
+            let before = remaining().filter(|&i| !optional[i] && !ops[i].is_mismatch() && ops[i].ret < refusal.call);
+            before.map(|i| ops[i].call).max().unwrap_or(i64::MIN)..=refusal.ret
+        };
+        self.refused = remaining().map(|i| &ops[i]).filter(|op| op.is_mismatch()).map(period).collect();
+    }
+
+    fn leave_out(&mut self, index: u32, op: &RegisterOp) {
+        let (observed, written) = self.numbers[index as usize];
         let own = u32::from(observed.is_some() && observed == written);
         let is_seen = written.is_some_and(|value| self.seen[value as usize] > own);
-        if is_seen || (writes && self.negates) {
+        let overlaps = |period: &RangeInclusive<i64>| *period.start() <= op.ret && op.call <= *period.end();
+        if is_seen || (op.action.written().is_some() && self.refused.iter().any(overlaps)) {
             return;
         }
-        self.is_left_out[op as usize] = true;
+        self.is_left_out[index as usize] = true;
         if let Some(value) = observed {
             self.seen[value as usize] -= 1;
         }

@@ -40,7 +40,7 @@ pub fn staleness(history: &RegisterHistory) -> Staleness {
             let (at_least, worst) = latest_after_overwrite(history);
             match obstacle {
                 Obstacle::Violation(conflict) => Staleness::Unbounded { conflict, at_least, worst },
-                Obstacle::NotUnique(_) | Obstacle::Negation => Staleness::Undecided { at_least, worst },
+                Obstacle::NotUnique(_) => Staleness::Undecided { at_least, worst },
             }
         }
     }

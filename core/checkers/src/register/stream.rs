@@ -27,8 +27,8 @@ pub struct Watched {
     /// The number of operations. As in the offline check, failed writes and reads without a result are not counted.
     pub ops: usize,
     register: OnlineRegister,
-    /// Whether a refusal reported a mismatch but no value. Only the offline check judges such refusals.
-    has_mismatch: bool,
+    /// Whether a refusal reported a mismatch but no value. Only the offline check can place such refusals.
+    pub has_mismatch: bool,
 }
 
 impl Watched {
@@ -212,11 +212,10 @@ impl OnlineRegisters {
                 register.ok(event, now, found);
             });
         }
-        if act == Act::Cas && self.failed_cas == FailedCas::Assert {
+        if act == Act::Cas && self.failed_cas.is_mismatch(reason) {
             watched.ops += 1;
-            return self.change(place, event, |register, _| register.give_up());
+            watched.has_mismatch = true;
         }
-        watched.has_mismatch |= act == Act::Cas && reason == Some(Reason::Mismatch);
         self.change(place, event, |register, _| register.fail(event))
     }
 

@@ -171,37 +171,25 @@ fn shrink(mut ops: Vec<RegisterOp>) -> Vec<RegisterOp> {
 }
 
 fn is_violation(ops: &[RegisterOp]) -> bool {
+    by_brute_force(ops) == Some(false)
+}
+
+/// Returns whether the operations are linearizable, or `None` if there are too many for brute force.
+pub fn by_brute_force(ops: &[RegisterOp]) -> Option<bool> {
     let mut machine = RegisterMachine::new(ops.iter().map(|op| op.action).collect());
     let intervals: Vec<Interval> = ops
         .iter()
         .enumerate()
         .map(|(action, op)| Interval { call: op.call, ret: op.ret, action: action as u32 })
         .collect();
-    brute::is_linearizable(&mut machine, &intervals) == Some(false)
+    brute::is_linearizable(&mut machine, &intervals)
 }
 
 /// Finds the conflict again in the reduced history `ops`. The result holds indices into `ops`.
 fn reduced_conflict(ops: &[RegisterOp], history: &RegisterHistory, original: &Conflict) -> Conflict {
-    let mut names: HashMap<Value, Value> = HashMap::from([(INITIAL, INITIAL)]);
-    let mut name = |value: Value| {
-        let next = names.len() as Value;
-        *names.entry(value).or_insert(next)
-    };
-    let ops: Vec<RegisterOp> = ops
-        .iter()
-        .map(|op| {
-            let action = match op.action {
-                Action::Read(value) => Action::Read(name(value)),
-                Action::Write(value) => Action::Write(name(value)),
-                Action::Cas(from, to) => Action::Cas(name(from), name(to)),
-                Action::Not(value) => Action::Not(name(value)),
-            };
-            RegisterOp { action, ..*op }
-        })
-        .collect();
-    let aborted = history.aborted.iter().filter_map(|&(id, value)| Some((id, *names.get(&value)?))).collect();
-    let values = names.len() as Value;
-    match judge(&RegisterHistory { ops, values, aborted }) {
+    let (reduced, numbers) = RegisterHistory::renumbered(ops);
+    let aborted = history.aborted.iter().filter_map(|&(id, value)| Some((id, *numbers.get(&value)?))).collect();
+    match judge(&RegisterHistory { aborted, ..reduced }) {
         Outcome::Violation(conflict) => conflict,
         Outcome::Linearizable | Outcome::Undecided => original.clone(),
     }

@@ -22,7 +22,7 @@ use super::op::{RegisterHistory, RegisterOp};
 pub enum Outcome {
     Linearizable,
     Violation(Conflict),
-    /// The values do not identify the write that each read saw, so a search is needed.
+    /// The values do not identify the write that each read saw, or a refusal has no value, so a search is needed.
     Undecided,
 }
 
@@ -45,9 +45,10 @@ pub fn judge(history: &RegisterHistory) -> Outcome {
     let chains = match Chains::build(history) {
         Ok(chains) => chains,
         Err(Obstacle::Violation(conflict)) => return Outcome::Violation(conflict),
-        Err(Obstacle::NotUnique(_) | Obstacle::Negation) => return Outcome::Undecided,
+        Err(Obstacle::NotUnique(_)) => return Outcome::Undecided,
     };
     match zones(history, &chains).and_then(|zones| find_overlap(&zones).map_or(Ok(()), Err)) {
+        Ok(()) if history.has_mismatch() => Outcome::Undecided,
         Ok(()) => Outcome::Linearizable,
         Err(conflict) => Outcome::Violation(conflict),
     }

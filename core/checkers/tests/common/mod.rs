@@ -111,7 +111,7 @@ pub fn random_history(random: &mut Random, shape: Shape) -> RegisterHistory {
         at += source.random.below(source.step + 1) as i64;
         source.add(&mut history, id, at);
     }
-    history.values = (source.fresh + 1).max(shape.values);
+    history.values = (source.fresh + 2).max(shape.values);
     history
 }
 
@@ -137,6 +137,11 @@ impl Source<'_> {
         self.fresh
     }
 
+    /// Returns one of the last values that were written, or the next one.
+    fn recent(&mut self) -> Value {
+        (self.fresh + 1).saturating_sub(self.random.below(4) as Value)
+    }
+
     fn found(&mut self) -> Value {
         if self.random.chance(self.corrupt) {
             self.random.pick(&self.seen)
@@ -153,11 +158,11 @@ impl Source<'_> {
             ret = ret.max(call);
         }
         let action = match self.random.below(10) {
-            0..=3 => Action::Read(self.found()),
+            0 | 1 => Action::Read(self.found()),
             4..=6 => Action::Write(self.new_value()),
             7 | 8 => Action::Cas(self.found(), self.new_value()),
             _ if self.shape.negations => {
-                let value = self.new_value();
+                let value = if self.shape.values > 0 { self.new_value() } else { self.recent() };
                 if value == self.state && !self.random.chance(self.corrupt) {
                     return;
                 } else {
