@@ -42,3 +42,15 @@ def test_a_lagging_replica_gets_more_time_if_the_run_may_be_extended(may_extend:
         compared = runner.run(replicas.compare_replicas(target, cluster, may_extend=may_extend))
         assert runner.get_loop().time() <= replicas.LAG_S_MAX + replicas.LAG_PAUSE_S
     assert (not compared["different"]) is agree
+
+
+@pytest.mark.parametrize(("lag_s", "agree"), [(80, True), (1000, False)])
+def test_a_lagging_replica_gets_the_patience_of_the_run(lag_s: float, agree: bool) -> None:
+    async def replica(cluster: Any, node: str) -> dict[str, str]:
+        return {"key": "old" if node == "n3" and asyncio.get_running_loop().time() < lag_s else "new"}
+
+    target, cluster = SimpleNamespace(replica=replica), SimpleNamespace(nodes=NODES)
+    with asyncio.Runner(loop_factory=SimLoop) as runner:
+        compared = runner.run(replicas.compare_replicas(target, cluster, patience_s=85))
+        assert runner.get_loop().time() <= min(lag_s, 85) + replicas.LAG_PAUSE_S
+    assert (not compared["different"]) is agree
