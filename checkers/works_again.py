@@ -38,6 +38,7 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule import breadth
 from splitbrain.harness.judging._pass_rule.attempts import CONFLICTS, PATIENCE_NS, function_of
 from splitbrain.harness.judging._pass_rule.members import removed_nodes
+from splitbrain.harness.judging._pass_rule.refusals import wording
 from splitbrain.harness.judging.answers import Answers, client_answers
 from splitbrain.harness.judging.common_errors import CHARS_MAX, error_text
 
@@ -104,7 +105,7 @@ class WorksAgain:
         losses = breadth.losses(history)
         anomalies = anomalies or list(self._narrowings(losses, settle.time))
         doubts = [
-            *map(str, losses),
+            *(str(loss) for loss in losses if not loss.has_ended),
             *self._late(kinds, works_after_s),
             *(f"{f} failed, but was tried too rarely after the faults" for f in _failing(at_the_end, kinds)),
         ]
@@ -112,7 +113,7 @@ class WorksAgain:
             found = anomalies[0].message if anomalies else doubts[0]
             verdict, why = excused(f"{found}, as allowed after {excuse.id}", faults, self._faults)
             return Result(verdict, WORKS_AGAIN, (), stats, why)
-        unproven = _unproven(history, faults, answers, anomalies)
+        unproven = _unproven(history, faults, answers, anomalies) + _rate_limits(history, at_the_end, anomalies, losses)
         if anomalies and not unproven:
             return Result(Verdict.FAIL, WORKS_AGAIN, anomalies, stats, anomalies[0].message)
         if anomalies or doubts:
@@ -205,6 +206,32 @@ def _unproven(
             "name the current value under `refused`, so that a correct refusal can be recognized"
         )
     return reasons
+
+
+def _rate_limits(
+    history: History, attempts: Sequence[_Attempt], anomalies: Sequence[Anomaly], losses: Sequence[breadth.Loss]
+) -> list[str]:
+    """Returns a reason if each anomaly ended, and its error had also cut off a node's service after the faults.
+
+    The final reads have then used up a quota, which says nothing about the recovery.
+    """
+    served: set[tuple[str, str]] = set()
+    interruptions = set()
+    for attempt in attempts:
+        if attempt.is_served:
+            served.add((attempt.node, attempt.f))
+        elif (attempt.node, attempt.f) in served and not attempt.is_silence:
+            interruptions.add(wording(attempt.error))
+
+    def is_explained(anomaly: Anomaly) -> bool:
+        last = history[anomaly.ops[-1]]
+        error = last.value.get("error") if last.f == PROBE else last.error
+        successes = (attempt for attempt in attempts if attempt.is_served and attempt.f == anomaly.details["operation"])
+        return any(success.event > last.index for success in successes) and wording(error) in interruptions
+
+    if anomalies and all(loss.has_ended for loss in losses) and all(map(is_explained, anomalies)):
+        return [f"{anomalies[0].message}; the run's own requests may have used up a rate limit: use fewer keys"]
+    return []
 
 
 def _usual_refusals(history: History, faults: Sequence[FaultSpan]) -> set[tuple[str, int] | None]:

@@ -64,10 +64,10 @@ PARTITIONABLE = ("queue", "bank")
 FEEDS = ("chat", "timeline", "orders")
 """The workloads whose entries need not count as lost while one node has them. Divergence breaks `converges` instead."""
 
-WITHOUT_WITNESSES = ("lock", "dns", "long-fork")
-"""The workloads whose updates are for one client only. No other node can refute a refusal."""
+WITHOUT_WITNESSES = ("lock", "checkout", "shop", "dns", "long-fork")
+"""The workloads whose updates are for one client only, or whose items sell out. No node can refute a refusal."""
 
-WITH_CONDITIONS = ("bank", "checkout", "orders", "shop")
+WITH_CONDITIONS = ("bank", "orders")
 """The workloads in which another node can refute only the refusals of all updates, and only by serving them."""
 
 LOAD_S = 4

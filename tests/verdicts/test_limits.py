@@ -69,6 +69,24 @@ def test_a_quota_that_leaves_the_faults_untested_names_the_rate(tmp_path: Path) 
     assert "lower the workload's `rate`" in claim.why
 
 
+@pytest.mark.parametrize("seed", range(examples(2, 20)))
+def test_a_quota_that_the_final_reads_and_probes_use_up_is_no_outage(tmp_path: Path, seed: int) -> None:
+    random = Random(seed)
+    workload = random.choice(["read-write", "set"])
+    fields = {"options": {"keys": 20, "rate": 10}, "time": 12, "timeout": 2, "concurrency": 6, "seed": seed}
+    expect = [WORKLOADS[workload][0], {"works-again": {"within": 90}}]
+    for claim in judged(tmp_path, workload, {"quota": random.randrange(8, 30)}, expect=expect, **fields):
+        assert claim.verdict is not Verdict.FAIL and not claim.is_outage, claim.why
+        assert claim.coverage["ok_ops"]
+
+
+@pytest.mark.parametrize("extent", ["writes", "node-writes"])
+def test_a_refusal_that_ends_just_after_the_bound_violates_it(tmp_path: Path, extent: str) -> None:
+    store = {"effect": "refuses", "extent": extent, "beginning": "last-fault", "lasts_s": 30}
+    [claim] = judged(tmp_path, "read-write", store, settle=10, expect=[{"works-again": {"within": 25}}])
+    assert claim.verdict is Verdict.FAIL, claim.why
+
+
 @pytest.mark.parametrize(("back_s", "is_outage"), [(60, False), (110, True)])
 def test_a_collapse_must_end_while_the_load_goes_on(tmp_path: Path, back_s: int, is_outage: bool) -> None:
     script = [{"at": at, "lasts": 1, "partition": {"targets": ["n1"]}} for at in (1.5, 5, 9)]
@@ -78,7 +96,7 @@ def test_a_collapse_must_end_while_the_load_goes_on(tmp_path: Path, back_s: int,
     assert ("nothing was served from 2." in claim.why) is is_outage
 
 
-def exit_code(folder: Path, command: str, store: dict[str, Any], seed: int) -> int:
+def executed(folder: Path, command: str, store: dict[str, Any], seed: int) -> tuple[int, str]:
     """Runs a command with its default settings, or a campaign of four runs."""
     target = {"name": f"{stores.__name__}:target", "store": store}
     stated = {"target": target, "workload": "read-write", "nemeses": ["partition"], "seed": seed}
@@ -91,8 +109,7 @@ def exit_code(folder: Path, command: str, store: dict[str, Any], seed: int) -> i
         "campaign": ["limited:target", "--seeds", "4", "--from-seed", str(seed), "--jobs", "1"],
     }
     done = Splitbrain(folder)(command, *words[command])
-    print(done.stdout)
-    return done.returncode
+    return done.returncode, done.stdout
 
 
 _MODULE = """
@@ -112,11 +129,13 @@ COMMANDS = ("run", "campaign", "gate")
 @pytest.mark.parametrize("limit", WORDS)
 @pytest.mark.parametrize("command", COMMANDS)
 def test_every_command_passes_a_limit_that_ends(tmp_path: Path, command: str, limit: str, seed: int) -> None:
-    assert exit_code(tmp_path, command, limited(limit, seed, 30, requests=600), seed) == Verdict.PASS.exit_code
+    exit_code, output = executed(tmp_path, command, limited(limit, seed, 30, requests=600), seed)
+    assert exit_code == Verdict.PASS.exit_code, output
 
 
 @pytest.mark.parametrize("limit", WORDS)
 @pytest.mark.parametrize("command", COMMANDS)
 def test_no_command_passes_a_limit_that_never_ends(tmp_path: Path, command: str, limit: str) -> None:
     store = limited(limit, 0, 10, requests=100, ends=False)
-    assert exit_code(tmp_path, command, store, 0) in (Verdict.FAIL.exit_code, Verdict.INCONCLUSIVE.exit_code)
+    exit_code, output = executed(tmp_path, command, store, 0)
+    assert exit_code in (Verdict.FAIL.exit_code, Verdict.INCONCLUSIVE.exit_code), output

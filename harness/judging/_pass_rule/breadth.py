@@ -74,6 +74,7 @@ class Loss(NamedTuple):
     nodes: Sequence[str]
     probes: Sequence[Operation]
     has_worked: bool
+    has_ended: bool = False
 
     def __str__(self) -> str:
         verb = "no longer served" if self.has_worked else "never served"
@@ -82,13 +83,16 @@ class Loss(NamedTuple):
 
 
 def losses(history: History) -> list[Loss]:
-    """Returns the service that a run has lost. The operations are read only if enough probes have failed."""
+    """Returns the service that a run has lost, for good or for a while.
+
+    The operations are read only if enough probes have failed.
+    """
     aimed = [probe for probe in markers(history, PROBE) if probe.value.get(SOUGHT)]
     failed = [probe for probe in aimed if attempts.of_probe(probe).reply is not Reply.SERVED]
     if len(failed) < PROBES_MIN:
         return []
     breadth = Breadth(history, compares_conditions=any(probe.value.get(TRIAL) for probe in aimed))
-    return [loss for scope in breadth.places if (loss := breadth.loss(scope))]
+    return [*(loss for scope in breadth.places if (loss := breadth.loss(scope))), *breadth.ended_losses.values()]
 
 
 class Breadth:
@@ -106,6 +110,7 @@ class Breadth:
         self._declined_in_a_row = Counter[str]()
         self.trials = {Scope(f): Trials() for f in COMPARED if compares_conditions}
         self.places: defaultdict[Scope, defaultdict[str, Place]] = defaultdict(lambda: defaultdict(Place))
+        self.ended_losses: dict[Scope, Loss] = {}
         self._before = Widths()
         self.last_failure_ns: dict[str, int] = {}
         for attempt in attempts.of_rows(history, range(len(answers))):
@@ -138,6 +143,8 @@ class Breadth:
                 continue
             place = self.places[scope][attempt.node]
             reply = self._compared(attempt, key)
+            if reply is Reply.SERVED and len(place.failed_probes) >= PROBES_MIN and (loss := self.loss(scope)):
+                self.ended_losses[scope] = loss._replace(has_ended=True)
             if key in marker.value.get(SOUGHT, ()):
                 place.add(reply, attempt.invoked_ns)
                 if place.failures:

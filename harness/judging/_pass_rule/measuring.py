@@ -40,7 +40,7 @@ def of_run(history: History, families: Collection[str], planned: Planned, whole:
     collapse = collapses.lasting(history)
     unserved = [*tested.vain, *({*lapsed, *stops} & operations.keys()), *([] if tested.ok_ops else [None])]
     has_lapsed = "final" in marks and any(latest[kind].tried_ns >= marks["final"].time for kind in lapsed)
-    losses = [str(loss) for loss in breadth.losses(whole or history)]
+    losses = [str(loss) for loss in breadth.losses(whole or history) if not loss.has_ended]
     return replace(
         tested,
         errors={kind: most_common_error(history, kind) for kind in unserved},

@@ -6,7 +6,7 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from itertools import compress, groupby
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from splitbrain.harness.contracts.faults import load_end_ns, spans
 from splitbrain.harness.judging._pass_rule import attempts, calm
@@ -35,10 +35,10 @@ def description(history: History, known: Sequence[Attempt] = ()) -> str:
     unexplained = known or [attempt for attempt in conspicuous if attempt.is_refusal]
     if len(unexplained) < TRIED:
         return ""
-    [(wording, _)] = Counter(map(_wording, unexplained)).most_common(1)
+    [(usual, _)] = Counter(wording(attempt.error) for attempt in unexplained).most_common(1)
     load = answers.between(0, end_ns)
     failures = attempts.of_rows(history, (row for row in load if not answers.served[row]))
-    refused = [attempt for attempt in failures if _wording(attempt) == wording]
+    refused = [attempt for attempt in failures if wording(attempt.error) == usual]
     words = error_text(refused[0].error)[:CHARS_MAX]
     return f"the system refused {len(refused):,} of {len(load):,} requests, also without a fault ({words})"
 
@@ -72,6 +72,6 @@ def _long_series(answers: Answers, rows: Sequence[int]) -> Iterator[int]:
             yield from series
 
 
-def _wording(attempt: Attempt) -> str:
+def wording(error: Any) -> str:
     """Returns an error without its numbers, such as a key or the time until the next try."""
-    return _NUMBER.sub("", error_text(attempt.error))
+    return _NUMBER.sub("", error_text(error))

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
+from collections.abc import Sequence
 from enum import IntEnum, auto
 from typing import Any
 
+from splitbrain.harness.contracts.observations import PROBES_MIN
 from splitbrain.harness.contracts.operation import Operation, Type
-from splitbrain.harness.judging._pass_rule.attempts import unconditional
+from splitbrain.harness.judging._pass_rule.attempts import Attempt, unconditional
 from splitbrain.harness.judging.answers import refused
 from splitbrain.harness.running.execution.journal import Journal
 
@@ -32,11 +34,14 @@ class Agenda(ABC):
 
     For each node, `asking` has the probe in flight, `due_ns` the end of its pause, and `preparations` the operation
     that was sent to prepare its next probe.
+
+    A refusal gets `refusal_ns` to end, even beyond the deadline, because the run's own reads may have used up a quota.
     """
 
-    def __init__(self, journal: Journal, deadline_ns: int) -> None:
+    def __init__(self, journal: Journal, deadline_ns: int, refusal_ns: int) -> None:
         self._journal = journal
         self._deadline_ns = deadline_ns
+        self._refusal_ns = refusal_ns
         self.asking: dict[str, Operation] = {}
         self.due_ns: dict[str, int] = {}
         self.preparations: dict[str, Operation] = {}
@@ -59,6 +64,12 @@ class Agenda(ABC):
             self.asking[at] = event
         else:
             self._complete(at, self.asking.pop(at), event)
+
+    def _has_had_its_time(self, probes: Sequence[Attempt]) -> bool:
+        """Returns whether another probe would add nothing to these consecutive ones."""
+        if len(probes) < PROBES_MIN or probes[-1].invoked_ns < self._deadline_ns:
+            return False
+        return not probes[-1].is_refusal or probes[-1].invoked_ns >= probes[0].invoked_ns + self._refusal_ns
 
     def _pause(self, at: str, now_ns: int, earlier_failures: int) -> None:
         end_ns = now_ns + min(_PAUSE_NS << min(earlier_failures, 16), PAUSE_NS_MAX)

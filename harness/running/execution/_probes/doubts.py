@@ -5,15 +5,18 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection
 
-from splitbrain.harness.contracts.observations import PROBE, PROBES_MIN
+from splitbrain.harness.contracts.observations import PROBE
 from splitbrain.harness.contracts.operation import Operation, Type
-from splitbrain.harness.judging._pass_rule.attempts import READS, Scope, function_of, subject_of
+from splitbrain.harness.judging._pass_rule.attempts import READS, Attempt, Scope, function_of, of_probe, subject_of
 from splitbrain.harness.judging._pass_rule.breadth import SOUGHT, TRIAL, Breadth
 from splitbrain.harness.running.execution._probes.agenda import DETOURS_MAX, Agenda, Worth, marker_value
 from splitbrain.harness.running.execution.journal import Journal
 
 _KEYS_MAX = 64
 """The number of pairs of a kind and a key that are probed. It covers the default workload's 3 kinds on 20 keys."""
+
+_WAITING_NS_MAX = 100_000_000_000
+"""The time after which a round that refusals have held up begins no further key, so that the last can end in time."""
 
 
 class Doubts(Agenda):
@@ -22,8 +25,10 @@ class Doubts(Agenda):
     `blocking` are the functions that may wait for another client indefinitely.
     """
 
-    def __init__(self, breadth: Breadth, blocking: Collection[str], journal: Journal, deadline_ns: int) -> None:
-        super().__init__(journal, deadline_ns)
+    def __init__(
+        self, breadth: Breadth, blocking: Collection[str], journal: Journal, deadline_ns: int, refusal_ns: int
+    ) -> None:
+        super().__init__(journal, deadline_ns, refusal_ns)
         self._breadth = breadth
         self._blocking = blocking
         keyed = [scope for scope in reversed(breadth.places) if scope.key is not None and breadth.doubted(scope)]
@@ -31,6 +36,7 @@ class Doubts(Agenda):
         self._keyed = sorted(keyed, key=self._failures, reverse=True)[:_KEYS_MAX]
         self._detours = Counter[tuple[Scope, str]]()
         self._vain_searches = Counter[str]()
+        self._first_refusal_ns: int | None = None
         self._purposes: dict[str, list[Scope]] = {}
         self._choose_goals()
 
@@ -60,7 +66,9 @@ class Doubts(Agenda):
         if Scope(kind) in self._breadth.trials:
             value |= {TRIAL: True, "type": event.type.label}
         self._journal.mark(PROBE, value, at)
-        self._breadth.add_probe(event._replace(f=PROBE, value=value))
+        marker = event._replace(f=PROBE, value=value)
+        self._breadth.add_probe(marker)
+        self._limit_waiting(of_probe(marker))
         self.preparations.pop(at, None)
         if not goals:
             self.preparations[at] = invoked
@@ -75,6 +83,13 @@ class Doubts(Agenda):
             if failed and not self._breadth.is_on_trial(scope, at):
                 self._pause(at, event.time, len(failed) - 1)
         self._choose_goals()
+
+    def _limit_waiting(self, probe: Attempt) -> None:
+        """Gives up the keys that have not failed yet, if a rate limit lets too few probes through."""
+        if self._first_refusal_ns is None:
+            self._first_refusal_ns = probe.invoked_ns if self._refusal_ns and probe.is_refusal else None
+        elif probe.completed_ns - self._first_refusal_ns > _WAITING_NS_MAX:
+            self._keyed = list(filter(self._has_failed_probes, self._keyed))
 
     def _must_prepare(self, at: str) -> bool:
         return at in self._needing_load | self._needing_value and at not in self.preparations
@@ -131,7 +146,7 @@ class Doubts(Agenda):
             return True
         if not self._is_pursued(scope):  # the key may be retired, so it gets one search, and another for each failure
             return self._vain_searches[node] <= place.failures
-        return len(place.failed_probes) < PROBES_MIN or place.failed_probes[-1].value["at_ns"] < self._deadline_ns
+        return not self._has_had_its_time([of_probe(marker) for marker in place.failed_probes])
 
     def _is_pursued(self, scope: Scope) -> bool:
         """Returns whether a scope is worth many detours: a whole kind, or a key on which a probe has failed."""

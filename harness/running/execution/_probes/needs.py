@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from typing import NamedTuple
 
-from splitbrain.harness.contracts.observations import PROBE, PROBES_MIN, is_silence
+from splitbrain.harness.contracts.observations import PROBE, is_silence
 from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.judging._pass_rule.attempts import Attempt, of_probe
 from splitbrain.harness.running.execution._probes.agenda import DETOURS_MAX, Agenda, Worth, marker_value
 from splitbrain.harness.running.execution.journal import Journal
 
@@ -39,18 +40,18 @@ class Needs(Agenda):
         suspects: dict[tuple[str, str], list[str]],
         journal: Journal,
         deadline_ns: int,
+        refusal_ns: int,
         *,
         each_node: bool,
     ) -> None:
-        super().__init__(journal, deadline_ns)
+        super().__init__(journal, deadline_ns, refusal_ns)
         self._each_node = each_node
         self.refusals: dict[str, Operation] = {}
         self._pairs = pairs
         self._suspects = {pair: keys for pair, keys in suspects.items() if pair in pairs}
         self._working: set[str] = set()
         self._answered: set[tuple[str, str]] = set()
-        self._tries = Counter[Goal]()
-        self._tried_ns: dict[Goal, int] = {}
+        self._tries: defaultdict[Goal, list[Attempt]] = defaultdict(list)
         self._failures = Counter[str]()
         self._detours = Counter[str]()
         self._wanted = self._open_goals()
@@ -74,8 +75,7 @@ class Needs(Agenda):
         self._journal.mark(PROBE, value, at)
         pair, is_served = (at, event.f), value["served"]
         if goal:
-            self._tries[goal] += 1
-            self._tried_ns[goal] = invoked.time
+            self._tries[goal].append(of_probe(event._replace(value=value)))
         self._note_progress(at, invoked, event, is_goal=goal is not None, is_served=is_served)
         if is_served:
             self._working.add(event.f)
@@ -107,8 +107,7 @@ class Needs(Agenda):
         return [
             goal
             for goal in self._goals()
-            if self._detours[goal.node] < DETOURS_MAX
-            and (self._tries[goal] < PROBES_MIN or self._tried_ns[goal] < self._deadline_ns)
+            if self._detours[goal.node] < DETOURS_MAX and not self._has_had_its_time(self._tries[goal])
         ]
 
     def _goals(self) -> list[Goal]:

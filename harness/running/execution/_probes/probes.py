@@ -103,6 +103,7 @@ class Probes:
         self._bound_s = bound_s(experiment)
         self._is_patient = is_patient(experiment.plan)
         self._first_round_s = _time_to_serve_s(experiment) if self._is_patient else self._bound_s
+        self._refusal_ns = round(self._first_round_s * 1e9) if self._is_patient else 0
         self._timeout_s = max(experiment.plan.timeout, PROBE_TIMEOUT_S)
         self._journal = journal
         self._spawn = spawn
@@ -196,7 +197,8 @@ class Probes:
                 return None
             pairs, suspects = {(at, f) for at in nodes for f in unconfirmed}, {}
         deadline_ns = phases(history)["settle"].time + round(self._first_round_s * 1e9)
-        return partial(self._probe, Needs(pairs, suspects, self._journal, deadline_ns, each_node=self._bound_s > 0))
+        needs = Needs(pairs, suspects, self._journal, deadline_ns, self._refusal_ns, each_node=self._bound_s > 0)
+        return partial(self._probe, needs)
 
     def _second_round(self) -> _Round | None:
         """Probes until the system is seen to serve as widely as before, or has had its time.
@@ -213,7 +215,8 @@ class Probes:
             return None
         deadline_ns = phases(history)["settle"].time + round(_time_to_serve_s(self._experiment) * 1e9)
         breadth = Breadth(history, compares_conditions=self._is_patient)
-        doubts = Doubts(breadth, OfWorkload(self._experiment.workload).blocking, self._journal, deadline_ns)
+        blocking = OfWorkload(self._experiment.workload).blocking
+        doubts = Doubts(breadth, blocking, self._journal, deadline_ns, self._refusal_ns)
         return partial(self._probe, doubts) if doubts.nodes() else None
 
     async def _probe(self, agenda: Agenda) -> None:
