@@ -31,7 +31,7 @@ def _ends_of_waits_ns(experiment: Experiment, history: History) -> dict[str, int
     events = list(nemesis_ops(history))
     rounds_ns = [op.time for op in events if (op.f, op.value, op.type) == (PHASE, "final", Type.INVOKE)]
     comparisons_ns = [op.time for op in events if op.f == REPLICAS]
-    ends_ns = {}
+    ends_ns: dict[str, int] = {}
     if len(rounds_ns) > 1:
         unbounded = (claim for claim in awaited.awaited_claims(experiment) if not awaited.stated_bound_s(claim.expect))
         ends_ns |= {claim.id: rounds_ns[-1] for claim in unbounded}
