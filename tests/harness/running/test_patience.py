@@ -9,12 +9,12 @@ from typing import Any
 import pytest
 import yaml
 
-from splitbrain.harness.batch._gate import search
+from splitbrain.harness.batch._gate import choices
 from splitbrain.harness.batch._gate.stated import Stated
 from splitbrain.harness.contracts._validation import as_list
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.faults import nemesis_ops, phases
-from splitbrain.harness.contracts.operation import PHASE, Type
+from splitbrain.harness.contracts.operation import PHASE, Operation, Type
 from splitbrain.harness.contracts.target import NodeService
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running._launch.run import Outcome, attempt
@@ -48,6 +48,11 @@ def generated(folder: Path, store: dict[str, Any], **fields: Any) -> Outcome:
     return attempt(experiment, RunFolder.create(folder, "generated", 1))
 
 
+def client_events(outcome: Outcome) -> list[Operation]:
+    assert outcome.history
+    return [op for op in outcome.history if op.process is not None and op.process >= 0]
+
+
 def rounds_s(outcome: Outcome) -> list[float]:
     """Returns the time after the last heal at which each round of final reads began."""
     assert outcome.history
@@ -68,13 +73,13 @@ def rounds_s(outcome: Outcome) -> list[float]:
         ("log", ["log"]),
     ],
 )
-def test_a_settled_system_has_the_history_that_it_has_without_the_wait(
+def test_a_settled_system_gets_the_requests_that_it_gets_without_the_wait(
     tmp_path: Path, workload: str, expect: list[str]
 ) -> None:
     fields = {"workload": {"name": workload, "rate": 30}, "expect": expect}
     patient, hurried = (generated(tmp_path, {}, **fields, **more) for more in ({}, {"recovery": 0}))
-    assert patient.history and hurried.history
-    assert list(patient.history) == list(hurried.history)
+    assert client_events(patient) == client_events(hurried)
+    assert rounds_s(patient) == [5]
 
 
 @pytest.mark.parametrize("settle", [0, 5])
@@ -180,5 +185,6 @@ def test_a_gate_restores_the_choice_of_an_earlier_release() -> None:
     plan = Plan.build({"target": "raft", "nemeses": ["kill"]})
     stated = Stated(plan, frozenset({"target", "nemeses"}), Expectation.parse("linearizable"))
     chosen = plan.model_copy(update={"recovery": 90.0}).model_dump(mode="json", exclude={"patience"})
-    restored = search.restored({"claim": "9e888d3aad2e01fa", "plan": chosen}, stated)
+    assert stated.digest == "9e888d3aad2e01fa"
+    restored = choices.restored({"claim": stated.digest, "plan": chosen}, stated)
     assert restored and (restored.recovery, restored.patience) == (90, 0)
