@@ -24,6 +24,7 @@ from splitbrain.harness.cli._preparing import prepared_plan
 from splitbrain.harness.cli.gate_progress import GateProgress
 from splitbrain.harness.cli.output import echo, saving, settled
 from splitbrain.harness.contracts import files, plugins
+from splitbrain.harness.contracts._spelling import spelled
 from splitbrain.harness.contracts.errors import PlanError, Unsupported, UsageError
 from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.running.execution._starting.admission import admit
@@ -49,7 +50,7 @@ def run_gate(path: Path, budget: str | None, jobs: int | None, as_json: bool, **
     cases = [replace(case, plan=case.plan.with_quotas(quotas)) for case in _admitted(in_file, given["only"])]
     cases = [replace(case, plan=prepared_plan(case.plan, given["runs_root"])) for case in cases]
     not_run = {case.name for case in in_file} - {case.name for case in cases}
-    record = given["runs_root"] / "gates" / f"{path.stem}.json"
+    record = given["runs_root"] / "gates" / f"{'piped' if pipes.is_descriptor(path) else path.stem}.json"
     accepted = baseline.load(given["baseline"], in_file) if given["baseline"] and _reads_baseline(given) else []
     workers, pool = machines.workers(given["ray"], jobs, [case.plan for case in cases])
     memory = Memory(given["runs_root"], path, in_file)
@@ -122,7 +123,10 @@ def _reads_baseline(given: dict[str, Any]) -> bool:
 
 def _admitted(cases: list[Case], only: tuple[str, ...]) -> list[Case]:
     """Returns the selected cases. Raises `UsageError` if one is invalid or cannot run here."""
-    selected = {claim for name in only for claim in _claims_named(name, cases)}
+    known = {case.claim for case in cases}
+    selected = {spelled(name, known) for name in only}
+    if unknown := sorted(selected - known):
+        raise UsageError(f"--only: {no_such('claim', unknown[0], known)}")
     cases = [case for case in cases if not only or case.claim in selected]
     admitted: set[str] = set()
     for case in cases:
@@ -133,15 +137,6 @@ def _admitted(cases: list[Case], only: tuple[str, ...]) -> list[Case]:
             except (Unsupported, UsageError) as problem:
                 raise PlanError(f"{case.name}: {problem}", file=case.file, line=case.line) from problem
     return cases
-
-
-def _claims_named(name: str, cases: list[Case]) -> set[str]:
-    """Returns the claim with an ID, or else those whose IDs differ only in hyphens and underscores."""
-    known = {case.claim for case in cases}
-    alike = {claim for claim in known if claim.replace("_", "-") == name.replace("_", "-")}
-    if not alike:
-        raise UsageError(f"--only: {no_such('claim', name, known)}")
-    return {name} if name in known else alike
 
 
 def _update(path: Path, found: dict[str, Any], accepted: list[Accepted], standings: list[CaseStatus]) -> None:

@@ -227,8 +227,8 @@ class CaseStatus:
         if result.verdict is Verdict.PASS and not (run.purpose.measures or varied):
             self.experiments.add_clean(run)
         for recheck in [varied] if varied else [recheck for recheck in self.rechecks if recheck.is_replayed_by(run)]:
-            if violation := self._recurrence(recheck, judged):
-                recheck.note_recurrence(violation, is_accepted=self._is_accepted(violation))
+            if recurrence := self._recurrence(recheck, judged):
+                recheck.note_recurrence(recurrence, is_accepted=self._is_accepted(recurrence))
             elif varied:
                 recheck.note_variation(result)
             else:

@@ -97,12 +97,12 @@ class Memory:
         except (ValidationError, UnicodeError):
             self.unreadable[path] = "it is damaged, or from a later release"
         else:
-            if self._claim(failure):
+            if self._takes_over(failure):
                 self._failures[path] = failure
                 self._stored_text[path] = text
 
-    def _claim(self, failure: Failure) -> bool:
-        """Returns whether a failure belongs to this file. It follows a claim or a file that was renamed."""
+    def _takes_over(self, failure: Failure) -> bool:
+        """Returns whether a failure belongs to this file. Updates its names if its claim or file was renamed."""
         is_of_this_file = failure.file == self._file
         if not is_of_this_file and os.path.isfile(self._folder.resolve() / failure.file):  # noqa: PTH113 - no errors
             return False

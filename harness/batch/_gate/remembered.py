@@ -50,10 +50,10 @@ class Failure(BaseModel):
     anomaly: str = ""
     subject: str = ""
     causes: list[str] = []
-    violation_s: float | None = Field(None, ge=0, allow_inf_nan=False)
-    variation: int = Field(_FIRST_VARIATION, ge=0, lt=_NUMBER_MAX)
-    passed: int = Field(0, ge=0, lt=_NUMBER_MAX)
-    needed: int = Field(VARIATIONS, ge=1, lt=_NUMBER_MAX)
+    violation_s: float | None = Field(default=None, ge=0, allow_inf_nan=False)
+    variation: int = Field(default=_FIRST_VARIATION, ge=0, lt=_NUMBER_MAX)
+    passed: int = Field(default=0, ge=0, lt=_NUMBER_MAX)
+    needed: int = Field(default=VARIATIONS, ge=1, lt=_NUMBER_MAX)
 
     @classmethod
     def of(cls, case: Case, seed: int, today: date, choice: Any = None) -> Failure:

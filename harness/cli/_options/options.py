@@ -91,7 +91,7 @@ _PLAN_OPTIONS = (
         shell_complete=names("workloads"),
         help="Client workload; see `splitbrain list workloads`.  [default: the first that the target supports]",
     ),
-    click.option("--concurrency", type=int, help="Number of concurrent clients.  [default: 10]"),
+    click.option("--concurrency", type=int, help="Number of concurrent clients.  [default: 10, or one per node]"),
     click.option(
         "--rate", type=float, help="Operations per second of all clients together.  [default: the workload's]"
     ),
