@@ -1,7 +1,6 @@
 """The gate over the history of a repository. Everything is real except the runs, whose results a `Build` decides."""
 
 import json
-import os
 from dataclasses import dataclass, field
 from pathlib import Path
 from random import Random
@@ -15,8 +14,9 @@ from splitbrain.harness.batch._workers import machines
 from splitbrain.harness.batch._workers.worker_processes import Done, Pool
 from splitbrain.harness.cli.gate_command import command
 from splitbrain.harness.contracts.verdict import Verdict
+from tests.tiers import examples
 
-HISTORIES = 60 if os.environ.get("SPLITBRAIN_TEST_LONG") else 3
+HISTORIES = examples(3, 60)
 CLAIMS = """\
 defaults: {target: raft, time: 4s, seeds: 2}
 claims:
