@@ -87,6 +87,7 @@ def test_the_table_names_only_installed_plugins() -> None:
         ("works-again", "scenario", False),
         ("availability", "commands", True),
         ("linearizable", "api", False),
+        ("converges", "api", False),
         ("works-again", "api", True),
         ("exit-codes", "register", False),
         ("replicas-agree", "register", False),

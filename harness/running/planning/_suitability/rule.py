@@ -29,7 +29,7 @@ UNLISTED: Mapping[str, Sequence[str]] = {
     "catches_up": ("fenced-lock",),
     "causal-reverse": _SETS,
     "contained": _WITH_KEYS,
-    "converges": ("api", "fenced-lock"),
+    "converges": ("fenced-lock",),
     "fresh-reads": _SETS,
     "loss-window": _SETS,
     "monotonic-writes": ("catalog", "dns"),
