@@ -65,7 +65,7 @@ class WorksAgain:
     """Works again: after the faults and a quiet period, every kind of operation that worked before works again.
 
     Args:
-        within: time after the last heal by which the operations must work.
+        within: time after the last heal by which the operations must work; in a run, its `patience` by default.
         faults: the fault families from which the system must recover; all by default.
     """
 

@@ -25,11 +25,11 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._models.consistency_models import LADDER
 from splitbrain.harness.judging.flows import HasFlows
 from splitbrain.harness.running._launch.run import Outcome, execute, launch
-from splitbrain.harness.running.execution._settling.patience import default_patience_s
 from splitbrain.harness.running.execution.live_checks import Standings
 from splitbrain.harness.running.planning._loads.fixed_load import fixed_rate
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning._resolving.factories import make, offer_of
+from splitbrain.harness.running.planning._resolving.time_to_recover import default_patience_s
 from splitbrain.harness.running.planning.plan import Plan
 
 TELL_S = 0.25

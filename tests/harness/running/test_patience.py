@@ -188,3 +188,18 @@ def test_a_gate_restores_the_choice_of_an_earlier_release() -> None:
     assert stated.digest == "9e888d3aad2e01fa"
     restored = choices.restored({"claim": stated.digest, "plan": chosen}, stated)
     assert restored and (restored.recovery, restored.patience) == (90, 0)
+
+
+@pytest.mark.parametrize(
+    ("fields", "options"),
+    [
+        ({}, {"within": "90s"}),
+        ({"recovery": "200s"}, {"within": "200s"}),
+        ({"expect": [{"works-again": {"within": "2s"}}]}, {"within": "2s"}),
+        ({"patience": 0}, {}),
+    ],
+    ids=["default", "recovery", "stated", "stored plan"],
+)
+def test_works_again_allows_the_same_time_unless_it_states_another(fields: dict, options: dict) -> None:
+    [claim] = resolve(Plan.build({"target": "raft", "expect": ["works-again"]} | fields)).claims
+    assert claim.expect.options == options

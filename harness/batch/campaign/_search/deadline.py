@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from splitbrain.harness.running.execution._settling.patience import default_patience_s
+from splitbrain.harness.running.planning._resolving.time_to_recover import default_patience_s
 from splitbrain.harness.running.planning.plan import Plan
 
 

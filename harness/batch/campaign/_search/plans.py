@@ -23,8 +23,8 @@ from splitbrain.harness.contracts._load.traits import traits_of
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.target import Trial
 from splitbrain.harness.contracts.units import duration_s
-from splitbrain.harness.running.execution._settling.patience import default_patience_s
 from splitbrain.harness.running.planning import swarm
+from splitbrain.harness.running.planning._resolving.time_to_recover import default_patience_s
 from splitbrain.harness.running.planning._script.entries import Entry
 from splitbrain.harness.running.planning._script.trimming import within_load
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec

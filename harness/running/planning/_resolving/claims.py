@@ -12,10 +12,13 @@ from splitbrain.harness.contracts._spelling import spelled
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.errors import UnknownName, UsageError
 from splitbrain.harness.contracts.nemesis import Nemesis
+from splitbrain.harness.contracts.observations import WORKS_AGAIN
 from splitbrain.harness.contracts.suggestions import listed
 from splitbrain.harness.contracts.target import Target
+from splitbrain.harness.contracts.units import format_duration
 from splitbrain.harness.running.planning._loads.offer import Offer
 from splitbrain.harness.running.planning._resolving.factories import checker_factory
+from splitbrain.harness.running.planning._resolving.time_to_recover import time_to_recover_s
 from splitbrain.harness.running.planning.plan import Plan
 
 
@@ -30,6 +33,18 @@ def claims_of(plan: Plan, target: Target, nemeses: Sequence[Nemesis] = ()) -> li
     If the plan has expectations, each expectation becomes a claim. Otherwise, returns the target's claims that cover
     the plan's workload and faults.
     """
+    return [_with_default_bound(claim, plan, target) for claim in _selected(plan, target, nemeses)]
+
+
+def _with_default_bound(claim: Claim, plan: Plan, target: Target) -> Claim:
+    """Gives `works-again` the plan's time to recover, unless it states its own. Plans of earlier releases have none."""
+    if claim.expect.name != WORKS_AGAIN or "within" in claim.expect.options or plan.patience == 0:
+        return claim
+    options = {**claim.expect.options, "within": format_duration(time_to_recover_s(plan, target))}
+    return replace(claim, expect=replace(claim.expect, options=options))
+
+
+def _selected(plan: Plan, target: Target, nemeses: Sequence[Nemesis]) -> list[Claim]:
     if plan.expect:
         named = zip(_claim_ids(plan.expect), plan.expect, strict=True)
         return [_spelled(Claim.of(id, raw, workload=plan.workload.name, nemeses=plan.families)) for id, raw in named]
