@@ -148,3 +148,10 @@ def test_a_wrong_refusal_of_a_lock_is_reported_during_the_run() -> None:
     assert during_the_run("mutex", ops) is None
     wrong = Op("acquire", 0, 7000, 7001, "fail", error=MISMATCH)
     assert during_the_run("mutex", [*ops, wrong]).type == "wrong-refusal"
+
+
+def test_a_release_that_was_still_open_does_not_replace_the_refusal_in_the_proof() -> None:
+    refusal = Op("acquire", 2, 0, 3, "fail", error=MISMATCH)
+    ops = [refusal, Op("release", 1, 2, 7), Op("acquire", 1, 4, 5)]
+    [anomaly] = check(recorded(ops), "mutex").anomalies
+    assert anomaly.message.endswith("although the lock was free during the whole request.")

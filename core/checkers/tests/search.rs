@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::fast_verdict::FastVerdict;
 use crate::limits::Limits;
-use crate::register::{decide, numbered, reduce, Decision, Reduced};
+use crate::register::{decide, numbered, reduce, Action, Decision, Reduced};
 use crate::search::{fast_verdict, is_span_impossible, search, Answer};
 use crate::tests::common::{is_linearizable, random_history, scaled, Plain, Random, Shape};
 
@@ -79,4 +79,28 @@ fn every_register_gets_an_answer_and_every_violation_a_proof() {
             other => panic!("case {case}: {other:?} for {history:?}"),
         }
     }
+}
+
+#[test]
+fn refusals_among_unique_values_are_placed_exactly() {
+    let mut random = Random(34);
+    let mut wrong = 0;
+    for case in 0..scaled(200_000) {
+        let mut history = random_history(&mut random, Shape { ops_max: 10, values: 0, negations: true });
+        for op in &mut history.ops {
+            if let (Action::Read(value), true) = (op.action, random.chance(50)) {
+                op.action = Action::Not(value);
+            }
+        }
+        let is_valid = is_linearizable(&history.ops, 0);
+        match decide(&history, &Plain, limits()).outcome {
+            Decision::Linearizable => assert!(is_valid, "case {case}: missed {history:?}"),
+            Decision::Violation(proof) => {
+                assert!(!is_valid && !is_linearizable(&proof.ops, 0), "case {case}: {proof:?} in {history:?}");
+                wrong += usize::from(proof.kind == "wrong-refusal");
+            }
+            other => panic!("case {case}: {other:?} for {history:?}"),
+        }
+    }
+    assert!(wrong > scaled(5_000), "{wrong}");
 }

@@ -2,12 +2,12 @@
 //!
 //! The value of an acquire is its token, and a release frees the lock only if it has the holder's token. If the
 //! acquires and releases themselves contradict this, their values are only labels, and the lock has no owners.
-use super::proof::{prove, Trace};
+use super::proof::{prove, until, Trace};
 use super::{argument, wrong_refusal, Refusal};
 use crate::events::Events;
 use crate::intern::FastMap;
 use crate::limits::Limits;
-use crate::model::{Interval, Machine, Timed, BEFORE, NEVER};
+use crate::model::{Interval, Machine, Timed, BEFORE};
 use crate::models::{PermitOp, Permits};
 use crate::objects::{Finding, Object};
 use crate::refusal::Reason;
@@ -167,7 +167,7 @@ pub(super) fn check(
     let mut answer = search(&mut machine, &ops, limits);
     if let Answer::Illegal(refutation) = &answer {
         // Later events must not change the verdict, because it may already have stopped the run.
-        let so_far = until(&ops[..trace.first_refusal], ops[refutation.stuck_at as usize].ret);
+        let so_far = until(ops[..trace.first_refusal].iter().copied(), ops[refutation.stuck_at as usize].ret);
         match search(&mut machine, &so_far, limits) {
             Answer::Linearizable => {}
             Answer::Unknown(stopped) => return Finding::OutOfBudget(stopped),
@@ -186,12 +186,6 @@ pub(super) fn check(
             trace.finding(events, proof, |refusal, rows| explain(events, &tokens, &trace, refusal, rows))
         }
     }
-}
-
-/// Returns the operations as they were known at the moment `end`.
-fn until(ops: &[Interval], end: i64) -> Vec<Interval> {
-    let known = |op: &Interval| Interval { ret: if op.ret > end { NEVER } else { op.ret }, ..*op };
-    ops.iter().filter(|op| op.call <= end).map(known).collect()
 }
 
 /// Reports a refusal whose reported state would have allowed the request.

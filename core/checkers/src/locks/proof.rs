@@ -4,7 +4,7 @@ use crate::brute;
 use crate::events::Events;
 use crate::fast_verdict::FastVerdict;
 use crate::limits::Limits;
-use crate::model::{Interval, Machine, Timed, BEFORE};
+use crate::model::{Interval, Machine, Timed, BEFORE, NEVER};
 use crate::models::{PermitOp, Permits};
 use crate::objects::{Finding, Object};
 use crate::refusal::among_others;
@@ -53,6 +53,12 @@ impl<A> Trace<A> {
     }
 }
 
+/// Returns the operations as they were known at the moment `end`.
+pub fn until(ops: impl Iterator<Item = Interval>, end: i64) -> Vec<Interval> {
+    let known = |op: Interval| Interval { ret: if op.ret > end { NEVER } else { op.ret }, ..op };
+    ops.filter(|op| op.call <= end).map(known).collect()
+}
+
 /// Returns the indices of a few operations that prove `refutation`, or `None` if brute force contradicts it.
 pub fn prove(
     machine: &mut impl Machine,
@@ -63,7 +69,7 @@ pub fn prove(
 ) -> Option<Vec<u32>> {
     let Refutation { ops: mut members, span_start: mut start, stuck_at } = refutation;
     let (end, limits) = (ops[stuck_at as usize].ret, limits.half());
-    let intervals = |members: &[u32]| Vec::from_iter(members.iter().map(|&member| ops[member as usize]));
+    let intervals = |members: &[u32]| until(members.iter().map(|&member| ops[member as usize]), end);
     let mut is_impossible = |members: &[u32], start: Option<i64>| {
         let (ops, limits) = (intervals(members), limits.linear(members.len()));
         match start {

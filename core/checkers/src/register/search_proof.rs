@@ -97,17 +97,21 @@ impl Refuted {
     }
 
     /// Omits the indeterminate writes that were invoked before `start`, from the confirmed proof of one wrong refusal.
-    /// All of them were considered, but unless their values were seen, they do not help to understand it.
+    /// All of them were considered, but only the last write of each value that was seen helps to understand the proof.
     fn omit_idle_writes(&mut self, start: i64) {
         if self.ops.iter().filter(|op| op.is_mismatch()).count() != 1 {
             return;
         }
         let is_early = |op: &RegisterOp| op.is_pending() && op.call < start;
-        let seen: FastSet<Value> =
+        let mut unexplained: FastSet<Value> =
             self.ops.iter().filter(|op| !is_early(op)).filter_map(|op| op.action.observed()).collect();
-        let is_idle = |op: &RegisterOp| is_early(op) && op.action.written().is_some_and(|value| !seen.contains(&value));
-        let kept = self.ops.iter().zip(&self.optional).filter(|(op, _)| !is_idle(op));
-        (self.ops, self.optional) = kept.map(|(&op, &is_optional)| (op, is_optional)).unzip();
+        for at in (0..self.ops.len()).rev() {
+            let op = self.ops[at];
+            if is_early(&op) && op.action.written().is_some_and(|value| !unexplained.remove(&value)) {
+                self.ops.remove(at);
+                self.optional.remove(at);
+            }
+        }
     }
 
     /// Returns whether the operations have no linearization, or `None` if the budget runs out. Uses brute force if

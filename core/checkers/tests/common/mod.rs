@@ -158,7 +158,7 @@ impl Source<'_> {
             ret = ret.max(call);
         }
         let action = match self.random.below(10) {
-            0 | 1 => Action::Read(self.found()),
+            0..=3 => Action::Read(self.found()),
             4..=6 => Action::Write(self.new_value()),
             7 | 8 => Action::Cas(self.found(), self.new_value()),
             _ if self.shape.negations => {
