@@ -13,7 +13,7 @@ not count.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
@@ -97,6 +97,7 @@ class NoLostOrder:
         "acknowledged orders lost": "lost_order",
         "orders doubled": "doubled_order",
     }
+    measures: ClassVar[Mapping[str, Sequence[str]]] = {"lost_writes": ("lost_order",)}
 
     def check(self, history: History, *, budget: Budget) -> Result:
         """Checks the recorded orders. `stats` has `orders`, `acknowledged`, `final_reads` and a count per anomaly kind.

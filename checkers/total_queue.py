@@ -12,7 +12,7 @@ acknowledged, or the option `drained` is set. The value is not lost if an indete
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from splitbrain.checkers.collection import CollectionChecker, count
@@ -37,6 +37,7 @@ class TotalQueue(CollectionChecker):
     name: ClassVar[str] = "total-queue"
     kinds: ClassVar[tuple[str, ...]] = KINDS
     figures: ClassVar[Mapping[str, str]] = {"elements lost": "lost", "elements that came out twice": "duplicate"}
+    measures: ClassVar[Mapping[str, Sequence[str]]] = {"lost_writes": ("lost",)}
 
     @declared("total-queue")
     def __init__(

@@ -66,6 +66,16 @@ QUESTIONS = (
 When each target has its own row, the page omits metrics whose column heading is empty.
 """
 
+_FIELDS = {
+    "faults": "latency_ms",
+    "stalest": "staleness_ms",
+    "stale": "stale_reads",
+    "converged": "convergence_s",
+    "lost": "lost_writes",
+    "recovery": "recovery_s",
+}
+"""The field of the results under whose conditions each of the `QUESTIONS` was measured, unless it names them."""
+
 _SHELL = Shell(styles=(*STYLES, "compare.css"))
 _UNSAFE = re.compile(r"[^A-Za-z0-9._-]+")
 
@@ -243,6 +253,7 @@ def comparison(rows: Sequence[ComparisonRow]) -> str:
         footer=f"splitbrain - {' - '.join(row.target for row in rows)}",
         rows=rows,
         questions=[question for question in QUESTIONS if is_known.get(question[0], True)],
+        fields=_FIELDS,
         across=len(rows) <= TARGETS_ACROSS_MAX,
         workloads=list(dict.fromkeys(run.workload for run in runs)),
         refusals=_shared(rows, lambda row: row.refusals),
@@ -329,7 +340,7 @@ def _shared(rows: Sequence[ComparisonRow], names: Callable[[ComparisonRow], Iter
 STANCES = {
     "CP": "stayed consistent, and did not serve every client",
     "AP": "served every kind of request on both sides",
-    "neither": "were neither consistent nor available on both sides",
+    "neither": "were neither consistent nor available",
     "outage": "stopped serving, or never served some kind of request",
 }
 

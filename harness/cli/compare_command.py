@@ -25,8 +25,7 @@ from splitbrain.harness.cli.completion import names
 @click.option(
     "--no-extra-runs",
     is_flag=True,
-    help="Do not add runs that cut off the leader or overload the system. "
-    'A label that needs them then says "not tested".',
+    help='Make only the runs of the plan. A label that needs further runs then says "not tested".',
 )
 @batch_options(scope="Every target still runs the first seed, and each seed that has begun.")
 @click.option(
@@ -41,6 +40,7 @@ from splitbrain.harness.cli.completion import names
     type=click.Path(dir_okay=False, path_type=Path),
     help="Also write every figure to this CSV file.",
 )
+@click.option("--verbose", is_flag=True, help="Print every figure, the extra runs and the notes.")
 @runs_option
 @json_option
 def command(targets: tuple[str, ...], plan_file: Path | None, runs_root: Path, **given: Any) -> int:
@@ -49,15 +49,18 @@ def command(targets: tuple[str, ...], plan_file: Path | None, runs_root: Path, *
     A TARGET is a compose file, a target file or a name, optionally followed by :OPTION=VALUE,... The option `label`
     names it in the results. Without TARGETs, the plan's `contenders` are compared.
 
+    Unless the plan or --nemesis chooses the faults, the leader and then each node is cut off from the others.
+    `--nemesis none` compares without faults.
+
     Violations do not fail the command. The exit code is 0 if all targets were measured, 3 if a target served no
     request, and 4 if a target could not be measured.
 
     \b
     Examples:
-      splitbrain compare raft multi-leader --nemesis partition --time 60s --seed 7
+      splitbrain compare raft multi-leader
       splitbrain compare quorum:n=5,r=3,w=3 quorum:n=5,r=1,w=1 raft --plan regions.yaml --seeds 10
       splitbrain compare old/compose.yaml:label=before new/compose.yaml:label=after --nemesis kill
-      splitbrain compare --all --nemesis partition --time 30s --seed 7
+      splitbrain compare --all --seed 7
     """
     from splitbrain.harness.cli._comparing.compare import compare
 

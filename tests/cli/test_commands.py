@@ -51,7 +51,7 @@ def test_compare_asks_what_is_worse_to_refuse_customers_or_to_oversell(splitbrai
     refused = {target: column["refusals"]["orders"] for target, column in compared.items()}
     assert refused["raft"]["refused"] > 0
     assert (refused["multi-leader"]["refused"], refused["multi-leader"]["unanswered"]) == (0, 0)
-    table = splitbrain(*words, "--seed", "7", "--no-extra-runs").stdout
+    table = splitbrain(*words, "--seed", "7", "--no-extra-runs", "--verbose").stdout
     assert "units oversold" in table and "acknowledged orders lost" in table
     said = " ".join(table.split())
     assert all(" ".join(column["summary"].split()) in said for column in compared.values())
@@ -59,9 +59,8 @@ def test_compare_asks_what_is_worse_to_refuse_customers_or_to_oversell(splitbrai
 
 
 def test_compare_prints_a_table(splitbrain: Splitbrain) -> None:
-    done = splitbrain(
-        "compare", "raft", "multi-leader", *BRIEF_PARTITIONS, "--no-extra-runs", "--seed", "7", "--markdown", "t.md"
-    )
+    words = ("compare", "raft", "multi-leader", *BRIEF_PARTITIONS, "--no-extra-runs", "--seed", "7")
+    done = splitbrain(*words, "--verbose", "--markdown", "t.md")
     assert done.returncode == 0, done.stderr
     assert "| linearizable? (register) | never stale |" in (splitbrain.folder / "t.md").read_text()
     assert "strongest model not refuted" in done.stdout

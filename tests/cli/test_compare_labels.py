@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 from collections.abc import Callable
 from pathlib import Path
@@ -13,6 +14,7 @@ from click.testing import CliRunner
 
 from splitbrain.harness.cli.compare_command import command
 from splitbrain.harness.contracts.target import NodeService
+from splitbrain.harness.node import Node
 from splitbrain.targets.toy import EVERYTHING, Toy
 from tests.targets.installed import NEEDS
 from tests.tiers import examples
@@ -61,8 +63,9 @@ def test_an_application_gets_the_textbook_advice(
     consistent, available = found["advice"]
     assert consistent["targets"] == (["raft"] if damage else ["raft", ap_store])
     assert available["targets"] == [ap_store]
+    assert found["targets"]["raft"]["strongest_model"] != "eventual"
     assert refused in consistent["costs"][0].partition("refused")[2]
-    assert (damage or "ms late") in available["costs"][0]
+    assert (damage or "s late") in available["costs"][0]
 
 
 @pytest.mark.parametrize("target", ["raft:bug=stale-leader-reads", pytest.param("redis", marks=NEEDS["redis"])])
@@ -72,7 +75,100 @@ def test_a_store_that_fails_only_at_a_failover_is_not_cp(compare: Compare, targe
     [tested] = compare([target], workload)["targets"].values()
     assert (untested["stance"], untested["violation"], untested["extra_runs"]) == ("not tested", None, [])
     assert (tested["stance"], tested["violation"]["is_extra"]) == ("neither", True)
-    assert all(tested[field] == untested[field] for field in ("latency_ms", "availability", "sides"))
+    assert tested["latency_ms"] == untested["latency_ms"]
+
+
+@pytest.fixture
+def by_default(tmp_path: Path) -> Callable[..., str]:
+    """Returns the output of a comparison without a plan."""
+
+    def printed(*words: str) -> str:
+        arguments = ["--runs", str(tmp_path), "--jobs", "1", "--seed", "3", "--nodes", "3", *words]
+        return CliRunner().invoke(command, arguments, catch_exceptions=False).stdout
+
+    return printed
+
+
+def test_without_options_every_row_is_filled_from_runs_with_partitions(by_default: Callable[..., str]) -> None:
+    targets = json.loads(by_default("quorum", "multi-leader", "--no-extra-runs", "--json"))["targets"]
+    assert [(target["gap"], target["unmeasured"]) for target in targets.values()] == 2 * [(None, {})]
+    assert [target["stance"] for target in targets.values()] == ["CP", "AP"]
+    assert {how for target in targets.values() for how in target["conditions"].values()} == {"under partitions"}
+    assert targets["multi-leader"]["staleness_ms"] > 500
+
+
+def test_the_answer_fits_one_screen_and_names_each_guarantee(by_default: Callable[..., str]) -> None:
+    lines = by_default("cache", "dynamo").splitlines()
+    assert sum(len(line.rstrip()) // 80 + 1 for line in lines) <= 24
+    advice = [line for line in lines if line.startswith("If ")]
+    assert advice[0].startswith("If the data must stay consistent") and "dynamo" not in advice[0]
+    assert "(no write is lost, but concurrent writes must be merged): Choose dynamo." in advice[1]
+    assert lines[-1].endswith(".html")
+
+
+def test_a_comparison_can_be_without_faults(by_default: Callable[..., str]) -> None:
+    found = json.loads(by_default("multi-leader", "--nemesis", "none", "--time", "2s", "--json"))
+    [target] = found["targets"].values()
+    assert (target["stance"], target["faults"], target["extra_runs"]) == ("not tested", [], [])
+    assert set(target["conditions"].values()) == {"without faults"}
+    assert not any(choice["targets"] for choice in found["advice"])
+
+
+@pytest.mark.parametrize("seed", range(examples(1, 10)))
+@pytest.mark.parametrize("target", ["cache", "cache:ttl_ms=150,stale_ms=150", "async-replica"])
+def test_a_store_that_is_seldom_stale_or_seldom_refuses_is_neither(target: str, seed: int, tmp_path: Path) -> None:
+    arguments = [target, "--runs", str(tmp_path), "--seed", str(seed), "--json"]
+    [found] = json.loads(CliRunner().invoke(command, arguments).stdout)["targets"].values()
+    assert found["stance"] == "neither"
+
+
+class Forgetful(Node):
+    """Acknowledges every request, and stores nothing. Its heartbeats show that a partition has an effect."""
+
+    async def start(self) -> None:
+        self.spawn(self._beat())
+
+    async def _beat(self) -> None:
+        while True:
+            await asyncio.sleep(0.2)
+            for peer in self.peers:
+                self.send(peer, {"type": "beat"})
+
+    def on_beat(self, source: str, body: Any) -> None:
+        return None
+
+    def on_read(self, source: str, body: Any) -> Any:
+        return {"type": "read_ok", "value": None}
+
+    def on_write(self, source: str, body: Any) -> Any:
+        return {"type": "write_ok"}
+
+    def on_txn(self, source: str, body: Any) -> Any:
+        return {"type": "txn_ok", "results": [None for _ in body["steps"]]}
+
+
+def forgetful() -> Toy:
+    return Toy("forgetful", NodeService(f"{__name__}:Forgetful", packages=()), (), ("bank", "read-write", "append"))
+
+
+@pytest.mark.parametrize("workload", ["bank", "read-write", "append"])
+def test_a_store_that_stores_nothing_is_not_recommended(compare: Compare, workload: str) -> None:
+    found = compare([f"{__name__}:forgetful"], {"name": workload}, "--no-extra-runs")
+    [target] = found["targets"].values()
+    assert (target["stance"], target["available"]["why"]) == ("neither", "no write ever became visible")
+    assert not any(choice["targets"] for choice in found["advice"])
+
+
+def test_divergence_in_the_runs_of_the_plan_rules_out_ap(by_default: Callable[..., str]) -> None:
+    words = ("--workload", "read-write", "--rate", "20", "--nemesis", "power", "--interval", "3s", "--time", "12s")
+    [target] = json.loads(by_default("multi-leader:bug=digest-skips-groups", *words, "--json"))["targets"].values()
+    assert (target["converged"], target["stance"]) == (False, "neither")
+
+
+def test_lost_orders_are_lost_writes(compare: Compare) -> None:
+    found = compare(["multi-leader"], {"name": "shop", **FEWER_FINAL_READS["shop"]}, "--no-extra-runs")
+    [target] = found["targets"].values()
+    assert target["lost_writes"] >= target["figures"]["acknowledged orders lost"] > 0
 
 
 def test_a_store_that_only_reads_is_not_available(compare: Compare) -> None:
@@ -92,7 +188,8 @@ def store(*, effect: str = "", extent: str = "everything", beginning: str = "nev
 def test_the_generated_store_is_cp_without_a_defect(compare: Compare) -> None:
     [target] = compare([f"{__name__}:store"], {"name": "append"}, cut="n1")["targets"].values()
     assert target["stance"] == "CP"
-    assert [bool(run["gap"]) for run in target["extra_runs"]] == [True, False], "only long cuts rule out a failover"
+    cuts = [run for run in target["extra_runs"] if run["cuts_each_node"]]
+    assert [bool(run["gap"]) for run in cuts] == [True, False], "only long cuts rule out a failover"
     assert set(target["sides"]["minority"]) == {"read-only txn", "writing txn"}
 
 

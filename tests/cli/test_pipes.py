@@ -39,7 +39,7 @@ def pipe(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Pipe]:
 
 
 def test_lint_reads_every_kind_of_file(pipe: Pipe) -> None:
-    texts = ["target: kv.yaml", "contenders: [raft, paxos]", "command: sleep 600", "accepted: []"]
+    texts = ["target: kv.yaml", "contenders: [raft, kv.yaml]", "command: sleep 600", "accepted: []"]
     texts.append("claims: [{target: kv.yaml, expect: linearizable}]")
     assert lint(list(map(pipe, texts))) == (1, [])
 

@@ -26,6 +26,7 @@ SET_FINAL = "kv.yaml:4: set-final does not suit the workload read-write: "
         ("gate claims.yaml", "; expected one of siblings, availability, recovers, converges, "),
         ("lint plan.yaml", f"plan.yaml:5: {SIBLINGS}"),
         ("run --plan plan.yaml", f"plan.yaml:5: {SIBLINGS}"),
+        ("compare dynamo --plan plan.yaml", f"plan.yaml:5: {SIBLINGS}"),
         ("run raft --expect set-final", "; or change the workload to set or broadcast"),
         ("lint kv.yaml", SET_FINAL),
         ("run kv.yaml", SET_FINAL),

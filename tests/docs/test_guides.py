@@ -19,6 +19,7 @@ FAILED_RUN = pages.read(DOCS / "runs.md").commands[0].script
 
 PREPARATIONS = {
     "campaign.md": "",
+    "cap-table.md": "",
     "checkers.md": "",
     "client-faults.md": "",
     "dependencies.md": "",
@@ -62,8 +63,7 @@ def guides() -> list[str]:
     return re.findall(r"\]\(([\w-]+\.md)\)", table)
 
 
-# The output on cap-table.md is a generated table, which test_tutorial.py checks.
-@pytest.mark.parametrize("page", sorted({*guides(), *PREPARATIONS} - {"many-machines.md", "cap-table.md"}))
+@pytest.mark.parametrize("page", sorted({*guides(), *PREPARATIONS} - {"many-machines.md"}))
 def test_a_guide_shows_output_and_only_that_of_commands_which_are_run(page: str) -> None:
     quoting = [command for command in pages.read(DOCS / page).commands if command.told]
     assert quoting

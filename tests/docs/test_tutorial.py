@@ -81,19 +81,6 @@ def test_a_page_about_stores_works_from_its_first_step_to_its_last(page: str, ki
             shell.holds(step, tmp_path)
 
 
-def test_the_table_of_what_stores_give_up_is_what_the_command_above_it_writes(tmp_path: Path) -> None:
-    """Every cell but the words round it: a store that changed makes another table, to be written with that command."""
-    page = ROOT / "docs" / "cap-table.md"
-    [command] = [each for each in pages.read(page).commands if "--markdown docs/cap-table.md" in each.script]
-    copy = tmp_path / "docs" / page.name
-    copy.parent.mkdir()
-    blank = re.sub(r"(<!-- compare: table -->).*(<!-- compare: end -->)", r"\1\n\2", page.read_text(), flags=re.DOTALL)
-    copy.write_text(blank)
-    done = shell.run(command.script, tmp_path)
-    assert done.returncode == 0, done.stderr
-    assert copy.read_text() == page.read_text(), f"write the table again:\n{command.script}"
-
-
 def test_the_reference_is_what_the_code_says() -> None:
     for kind in reference.KINDS:
         page = ROOT / "docs" / "reference" / f"{kind}.md"

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from typing import Any
 
 from splitbrain.harness.batch._comparing import prices
 from splitbrain.harness.batch._comparing.finding import Finding, Stance, Status
 from splitbrain.harness.batch._comparing.prices import Targets
+from splitbrain.harness.batch._comparing.rules import APPLICATION, GUARANTEES, name_of
 from splitbrain.harness.batch._comparing.wording import listed
 
 
@@ -20,6 +22,8 @@ class Choice:
     targets: Sequence[str]
     answer: str
     costs: Sequence[str]
+    priced: Sequence[str]
+    """The targets whose costs are listed. They include those that are not recommended."""
 
 
 def advise(targets: Targets) -> list[Choice]:
@@ -27,9 +31,9 @@ def advise(targets: Targets) -> list[Choice]:
     if not targets or not all("stance" in column for column in targets.values()):
         return []
     choices = []
-    for rule in dict.fromkeys(column["rule"]["words"] for column in targets.values()):
-        judged = {label: column for label, column in targets.items() if column["rule"]["words"] == rule}
-        choices.append(_choice(f"If the data must stay consistent ({rule})", "consistent", judged))
+    for need in dict.fromkeys(_need(column["rule"]) for column in targets.values()):
+        judged = {label: column for label, column in targets.items() if _need(column["rule"]) == need}
+        choices.append(_choice(need, "consistent", judged))
     choices.append(_choice("If clients must be served while they are cut off", "available", targets))
     recommended = {label for choice in choices for label in choice.targets}
     others = [label for label in targets if label not in recommended]
@@ -38,8 +42,17 @@ def advise(targets: Targets) -> list[Choice]:
     for heading, labels in (("Not recommended", rejected), ("Undecided", undecided)):
         if labels:
             costs = [prices.price(label, targets[label]) for label in labels]
-            choices.append(Choice(heading, None, [], f"{listed(labels, 'and')}.", costs))
+            choices.append(Choice(heading, None, [], f"{listed(labels, 'and')}.", costs, labels))
     return choices
+
+
+def _need(rule: Mapping[str, Any]) -> str:
+    """Names a guarantee for what it is. Only a strict model is consistency in the sense of CAP."""
+    if not rule["is_invariant"]:
+        return f"If the data must stay consistent ({rule['words']}: {GUARANTEES[rule['words']]})"
+    if name_of(rule) == APPLICATION:
+        return f"If the application's invariant must hold ({rule['words']})"
+    return f"If this guarantee is enough ({rule['words']})"
 
 
 def _choice(need: str, requires: str, targets: Targets) -> Choice:
@@ -47,9 +60,11 @@ def _choice(need: str, requires: str, targets: Targets) -> Choice:
     suitable = {label: targets[label] for label, finding in findings.items() if finding.holds}
     untested = [label for label, finding in findings.items() if finding.status is Status.UNTESTED]
     answer = f"Choose {listed(list(suitable), 'or')}." if suitable else "No target can be recommended."
-    if both := [label for label, column in suitable.items() if prices.meets_both_needs(column)]:
-        answer += f" {listed(both, 'and')} kept the invariant and served both sides."
+    both = [label for label, column in suitable.items() if prices.meets_both_needs(column)]
+    if both and requires == "consistent":
+        answer += f" {listed(both, 'and')} also served both sides."
     if untested:
         answer += f" Not tested: {listed(untested, 'and')}."
     costs = [prices.price(label, column) for label, column in suitable.items()]
-    return Choice(need, requires, list(suitable), answer, [*costs, *prices.ties(suitable), *prices.latencies(suitable)])
+    costs += [*prices.ties(suitable), *prices.latencies(suitable)]
+    return Choice(need, requires, list(suitable), answer, costs, list(suitable))

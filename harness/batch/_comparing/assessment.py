@@ -7,21 +7,24 @@ from dataclasses import dataclass
 from typing import Any
 
 from splitbrain.harness.batch._comparing import availability
-from splitbrain.harness.batch._comparing.extra_runs import ExtraRuns, Run
+from splitbrain.harness.batch._comparing.all_runs import AllRuns, Run, conditions, is_extra, is_quick
 from splitbrain.harness.batch._comparing.figure import Certainty, Figure
 from splitbrain.harness.batch._comparing.finding import Finding, Stance, Status
-from splitbrain.harness.batch._comparing.rules import STRICT_MODELS
+from splitbrain.harness.batch._comparing.rules import NEEDING_AGREEMENT, STRICT_MODELS
+from splitbrain.harness.batch._comparing.visibility import NEVER_VISIBLE
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._models.consistency_models import LADDER, Rung
+
+DIVERGED = "its copies did not agree again"
+_LOST = "acknowledged writes were lost"
 
 
 @dataclass(frozen=True, slots=True)
 class Assessment:
-    """`figures` are the pooled figures of the `planned` runs."""
+    """The findings follow from the pooled `figures`. The `runs` add where a fact was seen, and what was not tested."""
 
     figures: Mapping[str, Any]
-    planned: Sequence[Run]
-    extra: ExtraRuns
+    runs: AllRuns
 
     def to_json(self) -> dict[str, Any]:
         consistent, available = self._consistent(), self._available()
@@ -39,27 +42,41 @@ class Assessment:
         }
 
     def verdicts(self) -> dict[str, str]:
-        """Returns the worst verdict on each model that the plan's workload checks. Other workloads can only refute."""
-        own = self._of_own_workload
+        """Returns the worst verdict on each model that was checked."""
         verdicts = {}
         for rung in LADDER:
+            checking = self.checking(rung.name)
             if self._refutation(rung):
                 verdicts[rung.name] = Verdict.FAIL.value
-            elif own and all(rung.name in run["models"] for run in own):
-                verdicts[rung.name] = Verdict.worst(Verdict(run["models"][rung.name]) for run in own).value
+            elif checking and all(rung.name in run["models"] for run in checking):
+                verdicts[rung.name] = Verdict.worst(Verdict(run["models"][rung.name]) for run in checking).value
         return verdicts
 
-    @property
-    def _runs(self) -> list[Run]:
-        return [run for run in (*self.planned, *self.extra.runs) if run["models"] is not None]
+    def checking(self, model: str | None) -> list[Run]:
+        """Returns the runs that can confirm a model. Any run can refute it.
 
-    @property
-    def _of_own_workload(self) -> list[Run]:
-        return [run for run in self._runs if run["workload"] == self.figures["workload"]]
+        An application's workload checks few models, so the workload that shows its losses checks the others.
+        """
+        candidates = [self.runs.of_own_workload]
+        if self.figures["rule"]["is_invariant"]:
+            candidates.append(self.runs.of_other_workloads)
+        return next((runs for runs in candidates if any(model in run["models"] for run in runs)), [])
 
     @property
     def _outage(self) -> str:
-        return next((_placed(run, run["outage"]) for run in self._runs if run["outage"]), "")
+        return next((_placed(run, run["outage"]) for run in self.runs.recorded if run["outage"]), "")
+
+    @property
+    def _loss(self) -> str:
+        return next((_placed(run, _LOST) for run in self.runs.recorded if run["lost_writes"]), "")
+
+    @property
+    def _divergence(self) -> str:
+        return next((_placed(run, DIVERGED) for run in self.runs.recorded if run["converged"] is False), "")
+
+    @property
+    def _emptiness(self) -> str:
+        return NEVER_VISIBLE if self.figures["writes_became_visible"] is False and not self._outage else ""
 
     def _stance(self, consistent: Finding, available: Finding) -> Stance:
         if self._outage:
@@ -71,102 +88,91 @@ class Assessment:
         return Stance.CP if consistent.holds else Stance.NEITHER
 
     def _consistent(self) -> Finding:
-        rule = self.figures["rule"]
+        rule, own = self.figures["rule"], self.runs.of_own_workload
         if not rule["is_invariant"]:
             return self._model(next(rung for rung in LADDER if rung.name == rule["words"]))
-        own = self._of_own_workload
-        others = [run for run in self._runs if run["workload"] != self.figures["workload"]]
         for run in own:
             if run["invariant"]["verdict"] == Verdict.FAIL.value:
                 return Finding(Status.REFUTED, _placed(run, run["invariant"]["why"]))
-        for run in others:
+        if why := self._emptiness:
+            return Finding(Status.REFUTED, why)
+        for run in self.runs.of_other_workloads:
             if run["lost_writes"]:
-                return Finding(Status.REFUTED, _placed(run, "acknowledged writes were lost"))
+                return Finding(Status.REFUTED, _placed(run, _LOST))
         doubts = [run["invariant"]["why"] for run in own if run["invariant"]["verdict"] != Verdict.PASS.value]
-        doubts += [_placed(run, "the nodes disagreed at the end") for run in own if run["converged"] is False]
-        if rule["hides_losses"] and not others and not self.extra.omitted:
+        doubts += filter(None, [self._divergence])
+        if rule["hides_losses"] and not self.runs.of_other_workloads and not self.runs.extra.omitted:
             doubts.append("the invariant survives a lost write, and the target has no workload set to show one")
         return self._unrefuted(doubts)
 
     def _model(self, rung: Rung) -> Finding:
         if why := self._refutation(rung):
             return Finding(Status.REFUTED, why)
-        own, verdicts = self._of_own_workload, self.verdicts()
-        if own and rung.name not in verdicts:
+        recorded, verdicts = self.runs.recorded, self.verdicts()
+        if recorded and rung.name not in verdicts:
             return Finding(Status.UNTESTED, f"the workload {self.figures['workload']} cannot test it")
-        doubts = [run["doubts"][rung.name] for run in own if rung.name in run["doubts"]]
+        doubts = [run["doubts"][rung.name] for run in self.checking(rung.name) if rung.name in run["doubts"]]
         is_implied = any(verdicts.get(model) == Verdict.PASS.value for model in STRICT_MODELS)
-        losses = [Figure.of(run, "lost_writes") for run in self._runs]
+        losses = [Figure.of(run, "lost_writes") for run in recorded]
         if rung.keeps_writes and not is_implied and all(lost.certainty is not Certainty.MEASURED for lost in losses):
             doubts += [lost.why for lost in losses]
-        doubts += [
-            _placed(run, "acknowledged writes were lost")
-            for run in self._runs
-            if run["lost_writes"] and rung.name not in run["models"]  # which that workload could not check
-        ]
-        return self._unrefuted(doubts)
+        if "converges" not in rung.checkers:  # a later write hid the loss, or its workload could not check this model
+            doubts += filter(None, [self._loss])
+        if rung.name in NEEDING_AGREEMENT and self._available().holds:
+            doubts.append("no store that serves both sides keeps it, so the runs missed the violation")
+        return self._unrefuted([*filter(None, [self._emptiness]), *doubts])
 
     def _refutation(self, rung: Rung) -> str:
-        if not any(rung.name in run["models"] for run in self._of_own_workload):
+        if not self.checking(rung.name):
             return ""
-        for run in self._runs:
-            # Convergence is a matter of each data type. Replicas of a set may even differ merely in their order.
-            applies = run["workload"] == self.figures["workload"] or "converges" not in rung.checkers
-            if applies and run["models"].get(rung.name) == Verdict.FAIL.value:
+        is_strict = rung.name in STRICT_MODELS
+        for run in self.runs.recorded:
+            if run["models"].get(rung.name) == Verdict.FAIL.value:
                 return _placed(run, run["anomalies"].get(rung.name, "a violation"))
-            if (rung.name in STRICT_MODELS or rung.keeps_writes) and run["lost_writes"]:
-                return _placed(run, "acknowledged writes were lost")
-            if rung.name in STRICT_MODELS and Verdict.FAIL.value in map(run["models"].get, STRICT_MODELS):
+            if is_strict and Verdict.FAIL.value in map(run["models"].get, STRICT_MODELS):
                 return _placed(run, "another strict model was violated")
-        return ""
+        reasons = [self._loss, self._emptiness] if is_strict or rung.keeps_writes else []
+        if is_strict or "converges" in rung.checkers:
+            reasons.append(self._divergence)
+        return next(filter(None, reasons), "")
 
     def _unrefuted(self, doubts: Sequence[str]) -> Finding:
         reasons = [*self._problems(), *filter(None, [self._outage]), *doubts, *self._gaps()]
         return Finding(Status.UNTESTED, reasons[0]) if reasons else Finding(Status.TESTED)
 
     def _problems(self) -> Iterator[str]:
-        for run in (*self.planned, *self.extra.runs):
+        for run in (*self.runs.planned, *self.runs.extra.runs):
             if run["problem"] or run["models"] is None:
                 yield _placed(run, run["problem"] or "nothing was recorded")
 
     def _gaps(self) -> Iterator[str]:
         """Yields a reason for each workload that was needed, and of which no run was a test."""
-        for workload in dict.fromkeys(run["workload"] for run in self._runs):
-            gaps = [run["gap"] for run in self._runs if run["workload"] == workload]
+        recorded, omitted = self.runs.recorded, self.runs.extra.omitted
+        if omitted and not self.figures["is_partitioned"]:
+            yield f"no run had a partition; {omitted}"
+        for workload in dict.fromkeys(run["workload"] for run in recorded):
+            gaps = [run["gap"] for run in recorded if run["workload"] == workload and not is_quick(run)]
             if all(gaps):
-                yield "; ".join(filter(None, [gaps[-1], self.extra.omitted]))
-        if self.extra.omitted:
-            yield f"this workload can hide a lost write; {self.extra.omitted}"
+                yield "; ".join(filter(None, [gaps[-1], omitted]))
+        if omitted:
+            yield f"this workload can hide a lost write; {omitted}"
 
     def _available(self) -> Finding:
-        """Judges the plan's runs together, and then each extra run of the same workload."""
-        if self._outage:
-            return Finding(Status.REFUTED, self._outage)
-        nouns = self.figures["nouns"]
-        finding = availability.judged(self.figures["sides"], nouns)
+        """Answers count only if they come from a store: one that keeps writes, and whose copies meet again."""
+        if why := self._outage or self._emptiness:
+            return Finding(Status.REFUTED, why)
+        finding = availability.judged(self.figures["sides"], self.figures["nouns"])
         if finding.is_refuted:
-            return finding
-        shares = [counts["share"] for kinds in self.figures["sides"].values() for counts in kinds.values()]
-        for run in self.extra.runs:
-            if run["workload"] != self.figures["workload"] or not run["cuts_each_node"]:
-                continue  # quick failovers are too short to say anything about availability
-            of_run = availability.judged(run["sides"], nouns)
-            if of_run.is_refuted:
-                return Finding(Status.REFUTED, _placed(run, of_run.why))
-            if of_run.holds and min(shares, default=1) >= availability.AVAILABLE_MIN:
-                finding = of_run
-        if finding.holds and self._of_own_workload[-1]["converged"] is False:
-            return self._diverged(self._of_own_workload[-1])
+            run = next(run for run in self.runs.for_availability if any(run["sides"].values()))
+            return Finding(Status.REFUTED, _placed(run, finding.why))
+        if why := self._divergence:
+            return Finding(Status.REFUTED, f"it served both sides, but {why}" if finding.holds else why)
         problem = next(self._problems(), "")
         return Finding(Status.UNTESTED, problem) if problem else finding
 
-    @staticmethod
-    def _diverged(run: Run) -> Finding:
-        """Copies that never meet are not one available store. Only an extra run waits long enough to show that."""
-        status = Status.REFUTED if "experiment" in run else Status.UNTESTED
-        return Finding(status, _placed(run, "it served both sides, but from copies that did not agree again"))
-
 
 def _placed(run: Run, fact: str) -> str:
-    """Marks a fact that the plan's own figures do not show."""
-    return f"{fact}, in an extra run of {run['workload']}" if "experiment" in run else fact
+    """Says where a fact was seen, unless that was under the plan's own partitions."""
+    if is_extra(run):
+        return f"{fact}, in an extra run of {run['workload']}"
+    return fact if run["is_partitioned"] or run["models"] is None else f"{fact}, {conditions([run])}"

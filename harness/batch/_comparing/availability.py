@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from splitbrain.harness.batch._comparing.finding import Finding, Status
@@ -15,15 +15,15 @@ Kinds = Mapping[str, Mapping[str, Any]]
 AVAILABLE_MIN = 0.9
 """The share of each kind of operation that an available target serves on each side of a partition."""
 
-_PLACES = {"minority": "while cut off", "majority": "on the majority side"}
+PLACES = {"minority": "while cut off", "majority": "on the majority side"}
 
 
 def judged(sides: Mapping[str, Kinds], nouns: Mapping[str, str]) -> Finding:
     """Returns whether both sides were served. `nouns` has an application's names for its kinds of operation."""
-    lacking = {side: _lacking(sides[side]) for side in _PLACES}
+    lacking = {side: _lacking(sides[side]) for side in PLACES}
     refusing = [side for side, kinds in lacking.items() if _asked(kinds) >= ASKED_MIN]
     if refusing:
-        parts = [f"{_PLACES[side]}, {_refusals(sides[side], lacking[side], nouns)}" for side in refusing]
+        parts = [f"{PLACES[side]}, {_refusals(sides[side], lacking[side], nouns)}" for side in refusing]
         return Finding(Status.REFUTED, "; ".join(parts))
     cut_off = sides["minority"]
     if not cut_off:
@@ -32,6 +32,31 @@ def judged(sides: Mapping[str, Kinds], nouns: Mapping[str, str]) -> Finding:
     if _asked(writes) < ASKED_MIN or any(lacking.values()) or sides["majority"].keys() - cut_off.keys():
         return Finding(Status.UNTESTED, "too few requests of some kind were sent during partitions")
     return Finding(Status.TESTED)
+
+
+def total(of_runs: Sequence[Mapping[str, Kinds]]) -> dict[str, Kinds]:
+    """Adds up the field `sides` of several runs."""
+    return {
+        side: {
+            kind: added([sides[side][kind] for sides in of_runs if kind in sides[side]])
+            for kind in dict.fromkeys(kind for sides in of_runs for kind in sides[side])
+        }
+        for side in ("majority", "minority")
+    }
+
+
+def reads_and_writes(kinds: Kinds) -> Kinds:
+    """Reduces the kinds of one side to `reads` and `writes`."""
+    groups = {
+        "reads": [counts for kind, counts in kinds.items() if not is_write(kind)],
+        "writes": [counts for kind, counts in kinds.items() if is_write(kind)],
+    }
+    return {name: added(group) for name, group in groups.items() if group}
+
+
+def added(parts: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
+    asked, served = (sum(counts[name] for counts in parts) for name in ("asked", "served"))
+    return {"asked": asked, "served": served, "share": round(served / asked, 6)}
 
 
 def _lacking(kinds: Kinds) -> Kinds:

@@ -19,7 +19,7 @@ _OUTAGE = "the target stopped serving"
 
 def fields(measure: Measure, history: History, *, is_outage: bool) -> dict[str, Any]:
     """Returns the standard measures and the workload's own counts, with `unmeasured` and `lower_bounds`."""
-    figures = {name: measure.figure(name) for name in MEASURES}
+    figures = {name: measure.figure(name) for name in MEASURES} | {"lost_writes": measure.lost_writes()}
     counts = measure.counts()
     figures["recovery_s"] = _recovery(figures["recovery_s"], measure, history, is_outage=is_outage)
     figures["convergence_s"] = _convergence(figures["convergence_s"], measure, history, is_outage=is_outage)

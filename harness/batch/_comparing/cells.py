@@ -9,7 +9,9 @@ from splitbrain.harness.batch._comparing.figure import Figure
 from splitbrain.harness.batch._comparing.figure import at as at
 from splitbrain.harness.batch._comparing.finding import Finding
 from splitbrain.harness.batch._comparing.regions import ASKED_MIN, operation_order
-from splitbrain.harness.batch._comparing.rules import STRICT_MODELS
+from splitbrain.harness.batch._comparing.rules import STRICT_MODELS, name_of
+from splitbrain.harness.batch._comparing.wording import digits as digits
+from splitbrain.harness.batch._comparing.wording import duration as duration
 
 Figures = Mapping[str, Any]
 
@@ -32,18 +34,14 @@ def beside(value: str, remark: str) -> str:
     return f"{value} ({remark})" if remark else value
 
 
-def digits(number: float) -> str:
-    """Formats a number with three significant digits, and without an exponent."""
-    return f"{number:,.{2 if number < 9.995 else 1 if number < 99.95 else 0}f}"
-
-
 def points(share: float) -> str:
     """Formats a share as percentage points. Only 0 and 1 are rounded to 0.0 and 100.0."""
     return f"{100 * share if share in (0, 1) else min(max(100 * share, 0.1), 99.9):.1f}"
 
 
-def duration(seconds: float) -> str:
-    return f"{digits(seconds * 1e3)} ms" if seconds < 0.9995 else f"{digits(seconds)} s"
+def percent(share: float) -> str:
+    """Formats a share as a whole percentage. Only 0 and 1 are rounded to 0 and 100."""
+    return f"{100 * share if share in (0, 1) else min(max(100 * share, 1), 99):.0f} %"
 
 
 def time_spread(figures: Figures, *path: str) -> str:
@@ -61,6 +59,28 @@ def count(figures: Figures, *path: str) -> str:
     return beside(Figure.of(figures, *path).text(), per_run(figures, *path))
 
 
+def time(figures: Figures, field: str, nothing: str = "at once") -> str:
+    """Formats a time without its spread. The name of the field ends in its unit, `_ms` or `_s`."""
+    unit_s = 1e-3 if field.endswith("_ms") else 1
+    return Figure.of(figures, field).text(lambda number: duration(number * unit_s), nothing)
+
+
+def conditions(figures: Figures, field: str) -> str:
+    """Returns the conditions under which a field was measured. The results of earlier releases have none."""
+    return str(at(figures, "conditions", field) or "")
+
+
+def common_conditions(targets: Iterable[Figures], field: str) -> str:
+    """Returns the conditions under which a field was measured for most of the targets."""
+    known = [conditions(figures, field) for figures in targets if conditions(figures, field)]
+    return max(known, key=known.count, default="")
+
+
+def other_conditions(figures: Figures, field: str, common: str) -> str:
+    """Returns the conditions under which one target's field was measured, if they are not the `common` ones."""
+    return "" if conditions(figures, field) == common else conditions(figures, field)
+
+
 def model(figures: Figures) -> str:
     """Formats the strongest model that was not refuted. A question mark says that it was not tested either."""
     name, models = figures["strongest_model"], figures.get("models")
@@ -70,14 +90,18 @@ def model(figures: Figures) -> str:
     return f"{name}{'?' if model_doubt(figures) else ''}{', no stronger one tested' if is_highest_checked else ''}"
 
 
+def model_workload(figures: Figures) -> str:
+    """Returns the workload that tested the strongest model."""
+    return str(figures.get("model_workload") or figures["workload"])
+
+
 def model_doubt(figures: Figures) -> str:
     """Returns why the strongest model that was not refuted is untested, if it is."""
     return str(at(figures, "model_results", figures["strongest_model"], "why") or figures.get("undecided") or "")
 
 
 def consistency(figures: Figures) -> str:
-    rule = figures["rule"]
-    return f"{'invariant' if rule['is_invariant'] else rule['words']}: {Finding.of(figures, 'consistent').word}"
+    return f"{name_of(figures['rule'])}: {Finding.of(figures, 'consistent').word}"
 
 
 def kept(figures: Figures) -> str:
@@ -94,11 +118,17 @@ def side(figures: Figures, name: str) -> str:
 def extra_runs(targets: Mapping[str, Figures]) -> list[list[str]]:
     """Returns the headings and the rows of the table of extra runs, or no rows at all if there were none."""
     rows = [
-        [label, f"{run['workload']}, {run['experiment']}", _extra_result(run), count(run, "lost_writes")]
+        [
+            label,
+            f"{run['workload']}, {run['experiment']}",
+            _extra_result(run),
+            count(run, "lost_writes"),
+            time(run, "staleness_ms", "never stale"),
+        ]
         for label, figures in targets.items()
         for run in figures.get("extra_runs", ())
     ]
-    return [["target", "extra run", "result", "writes lost"], *rows] if rows else []
+    return [["target", "extra run", "result", "writes lost", "stalest read"], *rows] if rows else []
 
 
 def _extra_result(run: Figures) -> str:
@@ -115,7 +145,7 @@ def _extra_result(run: Figures) -> str:
 
 
 def reasons(targets: Mapping[str, Figures], field: str) -> list[tuple[str, str, str]]:
-    """Groups the entries of `unmeasured` or `lower_bounds` by reason, as (figures, targets, reason)."""
+    """Groups the entries of `conditions`, `unmeasured` or `lower_bounds` by reason, as (figures, targets, reason)."""
     grouped: dict[tuple[str, str], list[str]] = {}
     for label, figures in targets.items():
         by_reason: dict[str, list[str]] = {}
@@ -193,14 +223,35 @@ def unserved_when_calm(label: str, figures: Figures) -> str:
     return f"Even without faults, {label} served only {', '.join(shares)}." if shares else ""
 
 
+def _conditions_notes(targets: Mapping[str, Figures]) -> Iterator[str]:
+    groups = reasons(targets, "conditions")
+    if len({how for _, _, how in groups}) == 1:
+        yield f"Unless its name says otherwise, every figure was measured in runs {groups[0][2]}."
+    else:
+        yield from (f"measured in runs {how}: {names} of {labels}." for names, labels, how in groups)
+
+
+def budget_note(targets: Mapping[str, Figures]) -> str:
+    """Says how many seeds ran, if a budget left some out."""
+    runs = _seeds_run(targets)
+    planned = max((figures.get("seeds_planned", runs) for figures in targets.values()), default=0)
+    if runs >= planned:
+        return ""
+    return f"The budget ended after {runs} of {planned} seeds. Every target ran with the same seeds."
+
+
+def _seeds_run(targets: Mapping[str, Figures]) -> int:
+    return max((len(figures.get("seeds", ())) for figures in targets.values()), default=0)
+
+
 def notes(targets: Mapping[str, Figures]) -> Iterator[str]:
     """Yields what a reader must know about the figures."""
+    yield from _conditions_notes(targets)
     for field, words in (("unmeasured", NOT_MEASURED), ("lower_bounds", "lower bound")):
         yield from (f"{words}: {names} of {labels}: {why}." for names, labels, why in reasons(targets, field))
-    runs = max((len(figures.get("seeds", ())) for figures in targets.values()), default=0)
-    planned = max((figures.get("seeds_planned", runs) for figures in targets.values()), default=0)
-    if runs < planned:
-        yield f"The budget ended after {runs} of {planned} seeds. Every target ran with the same seeds."
+    runs = _seeds_run(targets)
+    if budget := budget_note(targets):
+        yield budget
     if runs > 1:
         yield (
             f"Each target ran with {runs} seeds. Counts are totals, times are worst cases, and latencies are medians "

@@ -12,12 +12,12 @@ from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-from splitbrain.harness.batch._comparing import bounds, conditions, contenders, evidence, tradeoff
+from splitbrain.harness.batch._comparing import bounds, conditions, contenders, evidence, tradeoff, visibility
 from splitbrain.harness.batch._comparing.measure import MEASURES, PERIODS, Measure
 from splitbrain.harness.batch._comparing.regions import Requests
 from splitbrain.harness.batch._comparing.rules import Rule, needs_loss_workload, rule_of
 from splitbrain.harness.contracts import plugins
-from splitbrain.harness.contracts.faults import spans
+from splitbrain.harness.contracts.faults import Effect, spans
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.target import NodeService, Target
@@ -130,7 +130,15 @@ def columns(outcome: Outcome) -> dict[str, Any]:
         "models": None,
         "doubts": {},
         "anomalies": {},
-        "rule": {"words": rule.words, "is_invariant": rule.is_invariant, "hides_losses": needs_loss_workload(workload)},
+        "rule": {
+            "name": rule.name,
+            "words": rule.words,
+            "is_invariant": rule.is_invariant,
+            "hides_losses": needs_loss_workload(workload),
+        },
+        "faults": [],
+        "is_partitioned": False,
+        "writes_became_visible": None,
         "invariant": None,
         "gap": evidence.Gap.LEADER.value,
         "outage": "",
@@ -161,16 +169,20 @@ def columns(outcome: Outcome) -> dict[str, Any]:
     measure = Measure(outcome.experiment, outcome.history)
     requests = Requests(outcome.history)
     outage = evidence.outage(outcome.history, requests)
-    has_flows = isinstance(workload, HasFlows)
+    has_flows, has_regions = isinstance(workload, HasFlows), conditions.has_own_regions(outcome.experiment)
+    applied = [fault for fault in spans(outcome.history) if fault.applied]
     measured |= {
         **_consistency(measure, rule),
+        "faults": sorted({fault.family for fault in applied}),
+        "is_partitioned": any(fault.has(Effect.CUTS) for fault in applied),
+        "writes_became_visible": visibility.writes_became_visible(outcome.history),
         "gap": evidence.gap(outcome.experiment, outcome.history),
         "outage": outage,
         **_availability(outcome.experiment, measure, requests),
         "sides": {side: requests.kinds_on_side(side, plan.node_names, has_flows=has_flows) for side in SIDES},
         "latency_ms": measure.latencies(),
         "latency_ms_by_f": requests.latencies(),
-        "regions": requests.by_region(outcome.experiment.layout),
+        "regions": requests.by_region(outcome.experiment.layout) if has_regions else {},
         "stale_reads": measure.stale_reads(),
         "unconfirmed_faults": conditions.unconfirmed(spans(outcome.history)),
         "served": requests.served(),

@@ -10,6 +10,7 @@ from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import FaultSpan, Status
 from splitbrain.harness.running.planning._loads import capacity
 from splitbrain.harness.running.planning._loads.fixed_load import FREE_CLIENTS_MAX, fixed_rate
+from splitbrain.harness.running.planning._regions.regions import Region, Regions
 from splitbrain.harness.running.planning._resolving.clusters import cluster_class
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning._resolving.factories import first_workload, make, offer_of
@@ -85,6 +86,23 @@ def _with_spare_clients(experiment: Experiment) -> Plan:
     return plan.model_copy(update={"concurrency": max(plan.concurrency, per_node * nodes)})
 
 
+def region_for_each_node(experiment: Experiment) -> Regions:
+    """Puts the clients of simulated programs behind the partitions. Without regions, they would reach every node."""
+    system = experiment.system
+    if not issubclass(experiment.cluster_class, SupervisedCluster) or len(system.roles) > 1:
+        return {}
+    regions: Regions = {}
+    for number, node in enumerate(system.names, start=1):
+        fields = {"nodes": [node], "round_trip": dict.fromkeys(regions, "0ms")}
+        regions[f"side-{number}"] = Region.model_validate(fields)
+    return regions
+
+
+def has_own_regions(experiment: Experiment) -> bool:
+    """Returns whether the user has set regions. Those that only place the clients are not shown."""
+    return bool(experiment.plan.regions) and experiment.plan.regions != region_for_each_node(experiment)
+
+
 def limits(experiment: Experiment) -> Iterator[str]:
     """Yields what a reader must know about the latencies of a run."""
     plan = experiment.plan
@@ -97,7 +115,7 @@ def limits(experiment: Experiment) -> Iterator[str]:
         yield "A node with a capacity also takes a fixed time for each answer, and its requests wait for their turn."
     if issubclass(experiment.cluster_class, SupervisedCluster) and plan.cluster.options.get("stall_reads") != 0:
         yield "The plan enables thread stalls, which exist to find bugs. They add to the latencies."
-    if plan.regions and plan.cluster.name != "ssh":
+    if has_own_regions(experiment) and plan.cluster.name != "ssh":
         yield "The round trips between regions are those of the plan, without the variation of a real network."
 
 

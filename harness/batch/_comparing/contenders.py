@@ -60,7 +60,7 @@ class Contender:
         written = spellings.written(self.name, self.options)
         if self.document is None:
             return written
-        return target_files.expanded(written, Path(self.document.file).parent, self.document, self.location)
+        return target_files.expanded(written, self.document.folder, self.document, self.location)
 
     @contextmanager
     def located(self) -> Iterator[None]:

@@ -15,7 +15,6 @@ from enum import StrEnum
 from splitbrain.harness.batch._comparing.regions import ASKED_MIN, Requests, is_write
 from splitbrain.harness.contracts.faults import FaultSpan, load_end_ns, spans
 from splitbrain.harness.contracts.history import History
-from splitbrain.harness.contracts.optional_attributes import OfWorkload
 from splitbrain.harness.contracts.system import System
 from splitbrain.harness.judging._pass_rule import attempts, measuring
 from splitbrain.harness.judging._pass_rule.attempts import Attempt, Reply, Scope
@@ -25,6 +24,9 @@ from splitbrain.harness.running.planning._resolving.experiment import Experiment
 
 CONTENDED_KEYS = 2
 """The fewest keys on which a store can reorder the writes of different keys, as causal consistency forbids."""
+
+KEY_OPTIONS = ("keys", "products")
+"""The options with which workloads set their number of keys."""
 
 FAILOVER_S_MAX = 45.0
 """A store that has not failed over after this time is taken to have no failover. Slow detectors wait for 30 s."""
@@ -48,12 +50,13 @@ class _Cut:
 
 def gap(experiment: Experiment, history: History) -> Gap | None:
     """Returns what keeps a run from being a test, or None if it is one."""
-    cuts = [cut for fault in spans(history) if fault.applied for cut in _cuts(fault, history)]
+    end_ns = load_end_ns(history)
+    cuts = [cut for fault in spans(history) if fault.applied for cut in _cuts(fault, history, end_ns)]
     if not _hit_every_node(cuts, experiment.system):
         return Gap.LEADER
     if not _hit_every_node([cut for cut in cuts if cut.allowed_failover], experiment.system):
         return Gap.FAILOVER
-    if (OfWorkload(experiment.workload).keys or 0) > CONTENDED_KEYS:
+    if any(_key_count(experiment.workload, option) > CONTENDED_KEYS for option in KEY_OPTIONS):
         return Gap.CONTENTION
     return None
 
@@ -74,18 +77,23 @@ def replicated(system: System) -> list[list[str]]:
     return [nodes for nodes in roles if len(nodes) > 1] or [[nodes[0] for nodes in roles]]
 
 
+def _key_count(workload: object, option: str) -> int:
+    count = getattr(workload, option, None)
+    return count if isinstance(count, int) else 0
+
+
 def _hit_every_node(cuts: Sequence[_Cut], system: System) -> bool:
     cut_off = {node for cut in cuts for node in cut.nodes}
     return all(map(cut_off.issuperset, replicated(system)))
 
 
-def _cuts(fault: FaultSpan, history: History) -> Iterator[_Cut]:
+def _cuts(fault: FaultSpan, history: History, load_ends_ns: int) -> Iterator[_Cut]:
     """Yields a cut for the smaller side of a complete partition, or for both sides if they are equally large."""
     drops = fault.resolved.get("drops", {})
     sides = {frozenset(senders) for senders in drops.values()}
     if len(sides) != 2 or sorted(node for side in sides for node in side) != sorted(drops):
         return
-    end_ns = min(fault.end_ns, load_end_ns(history))
+    end_ns = min(fault.end_ns, load_ends_ns)
     sent = list(attempts.of_rows(history, client_answers(history).between(fault.start_ns, end_ns)))
     for side in sides:
         inside = [request for request in sent if request.node in side]

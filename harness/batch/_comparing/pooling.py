@@ -1,8 +1,8 @@
-"""Pools the figures of one target's runs into figures of the same form, with the spread of each.
+"""Computes each figure of a target once, from the runs that `all_runs` selects. Every output reads it from here.
 
 Counts are added, shares are those of all requests together, worst cases stay worst cases, and a latency percentile is
-the median of the runs' percentiles. `spread` has the same structure as the figures, and holds the `min` and `max` of
-the single runs in place of each number.
+the median of the runs' percentiles. `conditions` names the faults of the runs behind each field. `spread` has the same
+structure as the figures, and holds the `min` and `max` of the single runs in place of each number.
 """
 
 from __future__ import annotations
@@ -11,12 +11,20 @@ import statistics
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from splitbrain.harness.batch._comparing import tradeoff
+from splitbrain.harness.batch._comparing import availability, tradeoff
+from splitbrain.harness.batch._comparing.all_runs import (
+    AllRuns,
+    ExtraRuns,
+    conditions,
+    for_worst_case,
+    is_extra,
+    measuring,
+)
 from splitbrain.harness.batch._comparing.assessment import Assessment
 from splitbrain.harness.batch._comparing.comparison import why_no_model
-from splitbrain.harness.batch._comparing.extra_runs import ExtraRuns
 from splitbrain.harness.batch._comparing.figure import Figure, as_fields
 from splitbrain.harness.batch._comparing.measure import MEASURES
+from splitbrain.harness.batch._comparing.wording import is_loss
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule.tally import RunResult, Tally
 
@@ -44,34 +52,34 @@ NUMERIC = (
 _LAYOUT = ("nodes", "round_trip_ms")
 
 
-def pooled(label: str, runs: Sequence[Figures], extra: ExtraRuns | None = None) -> dict[str, Any]:
-    """Returns the figures of all runs together. `run` remains the directory of the first.
-
-    The `extra` runs count for the models and the label, but for no figure.
-    """
-    extra = extra or ExtraRuns()
-    measured = [run for run in runs if run["models"] is not None]
-    tally = Tally.of(RunResult(Verdict(run["verdict"]), is_outage=run["is_outage"]) for run in runs)
-    figures: dict[str, Any] = dict(runs[0]) | {
+def pooled(label: str, planned: Sequence[Figures], extra: ExtraRuns | None = None) -> dict[str, Any]:
+    """Returns the figures and the label of all runs together. `run` remains the directory of the first."""
+    runs = AllRuns(planned, extra or ExtraRuns())
+    tally = Tally.of(RunResult(Verdict(run["verdict"]), is_outage=run["is_outage"]) for run in planned)
+    figures: dict[str, Any] = dict(planned[0]) | {
         "verdict": tally.verdict(is_enough=tally.passes == tally.runs).value,
         "is_outage": bool(tally.outages),
-        "problem": _first(runs, "problem"),
+        "problem": _first(planned, "problem"),
+        "extra_runs": [{field: run[field] for field in _OF_EXTRA_RUNS} for run in runs.extra.runs],
+        "seeds": [run["seed"] for run in planned],
+        "runs": [{field: run[field] for field in _OF_EACH_RUN} for run in planned],
+        "spread": dict.fromkeys(NUMERIC),
+        "conditions": {},
+        "damage": [],
     }
-    if measured:
-        figures |= _numbers(measured) | _totals_and_maxima(runs) | _evidence([*measured, *extra.runs])
-        figures |= _model(Assessment(figures, runs, extra).verdicts(), [*measured, *extra.runs])
-        figures["unmeasured"] |= _unmeasured(measured, figures)
+    if runs.of_plan:
+        sources = _sources(runs)
+        figures |= _service(sources) | _totals_and_maxima(sources) | _evidence(runs)
+        figures |= _model(Assessment(figures, runs), runs.recorded)
+        figures["unmeasured"] |= _unmeasured(sources, figures)
+        figures["spread"] = {field: _each([_figure(run, field) for run in sources[field]], _range) for field in NUMERIC}
+        figures["conditions"] = {field: conditions(sources[field]) for field in NUMERIC}
+        figures["damage"] = _damage(runs)
         figures["summary"] = tradeoff.sentence(label, figures)
-    return figures | {
-        **Assessment(figures, runs, extra).to_json(),
-        "extra_runs": [{field: run[field] for field in _OF_EXTRA_RUNS} for run in extra.runs],
-        "seeds": [run["seed"] for run in runs],
-        "spread": {field: _each([_figure(run, field) for run in measured], _range) for field in NUMERIC},
-        "runs": [{field: run[field] for field in _OF_EACH_RUN} for run in runs],
-    }
+    return figures | Assessment(figures, runs).to_json()
 
 
-_RESULTS = ("seed", "problem", "strongest_model", "violation", "invariant", "converged", "gap", "outage")
+_RESULTS = ("seed", "problem", "strongest_model", "violation", "invariant", "converged", "gap", "outage", "faults")
 _REASONS = ("unmeasured", "lower_bounds")
 _OF_EACH_RUN = (*_RESULTS, "verdict", "is_outage", *NUMERIC, *_REASONS)
 _OF_EXTRA_RUNS = (
@@ -83,45 +91,88 @@ _OF_EXTRA_RUNS = (
     "run",
     "models",
     "lost_writes",
+    "staleness_ms",
     "figures",
     "sides",
     *_REASONS,
 )
 
 
-def _totals_and_maxima(runs: Sequence[Figures]) -> dict[str, Any]:
-    def of(combine: Callable[[list[float]], float], *path: str) -> Figure:
-        return Figure.pooled([Figure.of(run, *path) for run in runs], combine)
-
-    measures = {name: of(sum if name == "lost_writes" else max, name) for name in MEASURES}
-    counted = dict.fromkeys(words for run in runs for words in run["figures"])
-    return as_fields(measures, {words: of(sum, "figures", words) for words in counted})
+Sources = Mapping[str, Sequence[Figures]]
+"""The runs from which each field is computed."""
 
 
-def _evidence(runs: Sequence[Figures]) -> dict[str, Any]:
-    """Returns the worst verdict on the invariant, and what kept every run from being a test."""
-    runs = [run for run in runs if run["workload"] == runs[0]["workload"]]
-    invariants = {Verdict(run["invariant"]["verdict"]): run["invariant"] for run in runs if run["invariant"]}
+def _sources(runs: AllRuns) -> Sources:
     return {
-        "invariant": invariants[Verdict.worst(invariants)] if invariants else None,
-        "gap": runs[0]["gap"] if all(run["gap"] for run in runs) else None,
+        **dict.fromkeys(("latency_ms", "latency_ms_by_f", "served", "regions"), runs.of_plan),
+        **dict.fromkeys(("availability", "asked", "availability_by_f", "sides", "refusals"), runs.for_availability),
+        "recovery_s": runs.for_recovery,
+        "convergence_s": for_worst_case(runs.recorded, "convergence_s"),
+        "stale_reads": runs.for_stale_share,
+        **_sources_of_damage(runs.recorded),
     }
 
 
-def _numbers(runs: Sequence[Figures]) -> dict[str, Any]:
-    def of(field: str, combine: Callable[[list[Any]], Any]) -> Any:
-        return _each([run[field] for run in runs], combine)
-
-    converged = [run["converged"] for run in runs if run["converged"] is not None]
+def _sources_of_damage(runs: Sequence[Figures]) -> Sources:
     return {
-        **{field: of(field, sum) for field in ("asked", "refusals", "unconfirmed_faults")},
+        "lost_writes": measuring(runs, "lost_writes"),
+        "staleness_ms": for_worst_case(runs, "staleness_ms"),
+        "figures": [run for run in runs if run["figures"]] or runs,
+    }
+
+
+def _damage(runs: AllRuns) -> list[dict[str, Any]]:
+    """Divides the damage between the runs with partitions and the others, so that neither is blamed for the other."""
+    parts = []
+    for is_partitioned in (True, False):
+        if alike := [run for run in runs.recorded if run["is_partitioned"] == is_partitioned]:
+            about = {"conditions": conditions(alike), "is_partitioned": is_partitioned}
+            parts.append(about | _totals_and_maxima(_sources_of_damage(alike)))
+    return parts
+
+
+def _totals_and_maxima(sources: Sources) -> dict[str, Any]:
+    def of(combine: Callable[[list[float]], float], field: str, *path: str) -> Figure:
+        return Figure.pooled([Figure.of(run, field, *path) for run in sources[field]], combine)
+
+    measures = {name: of(sum if name == "lost_writes" else max, name) for name in MEASURES if name in sources}
+    counted = dict.fromkeys(words for run in sources["figures"] for words in run["figures"])
+    counts = {words: of(sum, "figures", words) for words in counted}
+    if not measures["lost_writes"].value and (losses := [words for words in counts if is_loss(words, counts[words])]):
+        measures["lost_writes"] = Figure(1, f"the workload counts only {losses[0]}")
+    return as_fields(measures, counts)
+
+
+def _evidence(runs: AllRuns) -> dict[str, Any]:
+    """Returns the facts that are no numbers. One run is enough to show divergence, or to break the invariant."""
+    own = runs.of_own_workload
+    invariants = {Verdict(run["invariant"]["verdict"]): run["invariant"] for run in own if run["invariant"]}
+    return {
+        "invariant": invariants[Verdict.worst(invariants)] if invariants else None,
+        "gap": own[0]["gap"] if all(run["gap"] for run in own) else None,
+        "converged": _each([run["converged"] for run in runs.recorded], all),
+        "writes_became_visible": _each([run["writes_became_visible"] for run in own], any),
+        "faults": sorted({family for run in runs.recorded for family in run["faults"]}),
+        "is_partitioned": any(run["is_partitioned"] for run in runs.recorded),
+        "unconfirmed_faults": sum(run["unconfirmed_faults"] for run in runs.of_plan),
+    }
+
+
+def _service(sources: Sources) -> dict[str, Any]:
+    """Returns the figures about served requests."""
+
+    def of(field: str, combine: Callable[[list[Any]], Any]) -> Any:
+        return _each([run[field] for run in sources[field]], combine)
+
+    served, regions = ([run[field] for run in sources[field]] for field in ("served", "regions"))
+    return {
+        **{field: of(field, sum) for field in ("asked", "refusals")},
         **{field: of(field, _median) for field in ("latency_ms", "latency_ms_by_f")},
-        **{field: _weighted(runs, field) for field in ("availability", "availability_by_f")},
-        "sides": {side: _with_shares(kinds) for side, kinds in of("sides", sum).items()},
+        **{field: _weighted(sources[field], field) for field in ("availability", "availability_by_f")},
+        "sides": availability.total([run["sides"] for run in sources["sides"]]),
         "stale_reads": _with_share(of("stale_reads", sum), "stale", "reads"),
-        "converged": all(converged) if converged else None,
-        "served": {period: _served([run["served"][period] for run in runs]) for period in runs[0]["served"]},
-        "regions": {name: _region([run["regions"][name] for run in runs]) for name in runs[0]["regions"]},
+        "served": {period: _served([of_run[period] for of_run in served]) for period in served[0]},
+        "regions": {name: _region([of_run[name] for of_run in regions]) for name in regions[0]},
     }
 
 
@@ -155,11 +206,12 @@ def _weighted(runs: Sequence[Figures], field: str) -> dict[str, Any]:
     return {side: _each([weighed(run[field][side], run["asked"][side] or 1) for run in runs], mean) for side in sides}
 
 
-def _model(models: Mapping[str, str], runs: Sequence[Figures]) -> dict[str, Any]:
+def _model(assessment: Assessment, runs: Sequence[Figures]) -> dict[str, Any]:
     """Finds the strongest model that no run refuted.
 
     That may be none of the runs' own strongest models, because some models are not comparable.
     """
+    models = assessment.verdicts()
     strongest = next((name for name in models if models[name] != Verdict.FAIL.value), None)
     is_undecided = models.get(strongest or "") == Verdict.INCONCLUSIVE.value
     doubts = (run["doubts"].get(strongest) for run in runs)
@@ -169,6 +221,7 @@ def _model(models: Mapping[str, str], runs: Sequence[Figures]) -> dict[str, Any]
         "doubts": {name: why for run in runs for name, why in run["doubts"].items()},
         "anomalies": {name: kind for run in reversed(runs) for name, kind in run["anomalies"].items()},
         "strongest_model": strongest,
+        "model_workload": next((run["workload"] for run in assessment.checking(strongest)), runs[0]["workload"]),
         "undecided": next(filter(None, doubts), None) if is_undecided else None,
         "violation": next(filter(None, violations), None),
     }
@@ -180,12 +233,16 @@ def _violation(run: Figures, planned: Figures) -> dict[str, Any] | None:
     if run["workload"] != planned["workload"] and planned["rule"]["is_invariant"]:
         message = f"acknowledged writes were lost under the workload {run['workload']}"
         violation = {"model": "lost_writes", "type": "lost-write", "message": message} if run["lost_writes"] else None
-    return {**violation, "seed": run["seed"], "is_extra": "experiment" in run} if violation else None
+    return {**violation, "seed": run["seed"], "is_extra": is_extra(run)} if violation else None
 
 
-def _unmeasured(runs: Sequence[Figures], figures: Figures) -> dict[str, str]:
+def _unmeasured(sources: Sources, figures: Figures) -> dict[str, str]:
+    """Returns the reasons for the shares and latencies that none of their runs measured."""
     reasons = {
-        field: why for field, why in runs[0]["unmeasured"].items() if all(field in run["unmeasured"] for run in runs)
+        name: why
+        for field in ("availability", "latency_ms", "stale_reads")
+        for name, why in sources[field][0]["unmeasured"].items()
+        if name.partition(".")[0] == field and all(name in run["unmeasured"] for run in sources[field])
     }
     return reasons | ({} if figures["strongest_model"] else {"strongest_model": why_no_model(figures)})
 

@@ -3,16 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import filterfalse, islice
 from typing import Any
 
-from splitbrain.harness.batch._comparing import cells
-from splitbrain.harness.batch._comparing.figure import Figure, at
+from splitbrain.harness.batch._comparing import availability, cells
+from splitbrain.harness.batch._comparing.assessment import DIVERGED
+from splitbrain.harness.batch._comparing.figure import at
 from splitbrain.harness.batch._comparing.finding import Finding, Status
-from splitbrain.harness.batch._comparing.wording import counted, damage_found, listed
+from splitbrain.harness.batch._comparing.rules import APPLICATION, name_of
+from splitbrain.harness.batch._comparing.visibility import NEVER_VISIBLE
+from splitbrain.harness.batch._comparing.wording import damage_found, is_staleness, listed
 from splitbrain.harness.contracts.verdict import Verdict
 
 Column = Mapping[str, Any]
 Targets = Mapping[str, Column]
+
+_BRIEF_DAMAGES = 3
+"""As many kinds of damage as fit in about one line."""
 
 _NOISE = 1.1
 """The factor by which figures must differ beyond their ranges. A single run has no range, but varies about as much."""
@@ -30,6 +37,8 @@ def behaviour(column: Column) -> str:
     if column["outage"]:
         violation = f"{_consistency(column, consistent)}, and " if consistent.is_refuted else ""
         return f"{violation}had an outage: {column['outage']}"
+    if column.get("writes_became_visible") is False:
+        return f"stored nothing: {NEVER_VISIBLE}"
     service = {
         Status.TESTED: "it served every kind of request on both sides",
         Status.REFUTED: available.why,
@@ -43,7 +52,8 @@ def _consistency(column: Column, consistent: Finding) -> str:
     if consistent.status is Status.UNTESTED:
         return f"was not tested for consistency ({consistent.why})"
     if rule["is_invariant"]:
-        return "kept the invariant" if consistent.holds else f"broke the invariant ({consistent.why})"
+        noun = "the invariant" if name_of(rule) == APPLICATION else "the guarantee"
+        return f"kept {noun}" if consistent.holds else f"broke {noun} ({consistent.why})"
     if consistent.holds:
         return f"stayed {rule['words']}"
     if column["strongest_model"] == "serializable":
@@ -53,18 +63,58 @@ def _consistency(column: Column, consistent: Finding) -> str:
 
 def price(label: str, column: Column) -> str:
     sentences = [f"{label} {behaviour(column)}."]
-    if harm := damage_found(column):
-        sentences.append(f"The damage: {listed(harm, 'and')}.")
+    sentences += [f"{' '.join(['The damage', *how.split()])}: {listed(harm, 'and')}." for how, harm in _damage(column)]
     if at(column, "violation", "is_extra") and not Finding.of(column, "consistent").is_refuted:
         sentences.append(f"An extra run found an anomaly that the invariant allows: {column['violation']['type']}.")
-    if losing := next((run for run in reversed(column["extra_runs"]) if run["lost_writes"]), None):
-        lost = counted("acknowledged writes", Figure.of(losing, "lost_writes"))
-        sentences.append(f"An extra run of {losing['workload']} lost {lost}.")
     if column["converged"] is False:
         sentences.append("Its nodes still disagreed at the end.")
     if column["verdict"] == Verdict.FAIL.value:
         sentences.append("It violated its own claims.")
     return " ".join(filter(None, [*sentences, cells.unserved_when_calm(label, column)]))
+
+
+def brief_price(label: str, column: Column) -> str:
+    """Says only what a target gave up, and what was not tested. It names one side that lacked service."""
+    if column["models"] is None or column["outage"] or column["writes_became_visible"] is False:
+        return f"{label} {behaviour(column)}."
+    consistent, available = Finding.of(column, "consistent"), Finding.of(column, "available")
+    costs = list(islice(_unserved(column), 1)) if available.is_refuted else []
+    for how, harm in _damage(column):
+        worst = list(filterfalse(is_staleness, harm)) or harm  # the delay says more than the number of stale reads
+        costs.append(f"{listed(worst[:_BRIEF_DAMAGES], 'and')} {how}")
+    if column["converged"] is False:
+        costs.append(DIVERGED)
+    if consistent.status is Status.UNTESTED or (consistent.is_refuted and not any(_damage(column))):
+        costs.append(f"it {_consistency(column, consistent)}")
+    elif available.status is Status.UNTESTED:
+        costs.append(f"its availability was not tested ({available.why})")
+    sentences = [f"{label}: {'; '.join(costs) or 'no cost was seen'}.", cells.unserved_when_calm(label, column)]
+    return " ".join(filter(None, sentences))
+
+
+def _damage(column: Column) -> Iterator[tuple[str, list[str]]]:
+    """Yields the conditions and the damage of each group of runs. Earlier releases did not divide the runs."""
+    for part in column.get("damage", [column]):
+        if harm := damage_found(part):
+            yield part.get("conditions", ""), harm
+
+
+def _unserved(column: Column) -> Iterator[str]:
+    """Yields what each side lacked: an application's kinds of request, or else reads and writes."""
+    for side, place in availability.PLACES.items():
+        kinds = column["sides"][side]
+        if kinds and not any(counts["served"] for counts in kinds.values()):
+            yield f"no request is served {place}"
+            continue
+        lacking = {kind: counts for kind, counts in kinds.items() if counts["share"] < availability.AVAILABLE_MIN}
+        if nouns := column["nouns"]:
+            named: availability.Kinds = {nouns.get(kind, f"{kind} requests"): lacking[kind] for kind in lacking}
+        else:
+            groups = availability.reads_and_writes(kinds)
+            named = {name: groups[name] for name in availability.reads_and_writes(lacking)}
+        if named:
+            shares = [f"{cells.percent(1 - counts['share'])} of {name}" for name, counts in named.items()]
+            yield f"{listed(shares, 'and')} go unserved {place}"
 
 
 def ties(targets: Targets) -> Iterator[str]:
@@ -105,7 +155,7 @@ def _are_alike(one: Column, other: Column) -> bool:
     if any(one[field] != other[field] for field in ("workload", "stance", "strongest_model")):
         return False
     both = [one, other]
-    if len({any(run["lost_writes"] for run in column["extra_runs"]) for column in both}) > 1:
+    if bool(one["lost_writes"]) != bool(other["lost_writes"]):
         return False
     paths = [(*path, f, "p50") for path in cells.latency_paths(both).values() for f in cells.operations(both)]
     paths += [("sides", side, kind, "share") for side, kinds in one["sides"].items() for kind in kinds]

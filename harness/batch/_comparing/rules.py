@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from typing import Any
 
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.optional_attributes import OfChecker, OfWorkload
@@ -14,11 +15,43 @@ from splitbrain.harness.running.planning._resolving.factories import checker_fac
 STRICT_MODELS = ("strict serializable", "linearizable")
 """The models that imply every weaker one. Serializability is not among them, because it allows stale reads."""
 
+NEEDING_AGREEMENT = (
+    "serializable",
+    "snapshot isolation",
+    "parallel snapshot isolation",
+    "repeatable read",
+    "sequential",
+)
+"""The weaker models that a store cannot keep while it serves both sides of a partition."""
+
+APPLICATION = "invariant"
+"""The name of a rule that an application's workload states."""
+
+GUARANTEES = {
+    "strict serializable": "no stale reads, and no interleaved transactions",
+    "linearizable": "no stale reads, and no lost writes",
+    "siblings": "no write is lost, but concurrent writes must be merged",
+    "set-full": "no element is lost, but it may appear late",
+    "counter-bounds": "every read counts all acknowledged additions",
+    "log": "no message is lost, doubled or reordered",
+    "fencing": "no write with an outdated token is accepted",
+    "watches": "every watch reports each change once and in order",
+    "long-fork": "all reads see writes in one order, but they may be stale",
+    "adya-g2": "at most one insert of each key succeeds",
+    "unique-ids": "no identifier is issued twice",
+    "echo": "every response equals its request",
+    "api": "no update or item is lost, doubled or brought back",
+    "protocol": "the nodes send only valid messages",
+    "exit-codes": "every test passes",
+}
+"""What each strict model, and the first checker of each other bundled workload, guarantees."""
+
 
 @dataclass(frozen=True, slots=True)
 class Rule:
-    """`words` is the name of a model, or states the invariants."""
+    """`name` is a model, a checker or `APPLICATION`. `words` is the name of a model, or states the guarantee."""
 
+    name: str
     words: str
     checkers: Sequence[str]
     is_invariant: bool = True
@@ -27,14 +60,25 @@ class Rule:
 def rule_of(workload: Workload) -> Rule:
     """Returns the rule. A workload without invariants or a strict model is judged by its first checker of data."""
     if invariants := OfWorkload(workload).invariants:
-        return Rule("; ".join(invariants.values()), list(invariants))
+        return Rule(APPLICATION, "; ".join(invariants.values()), list(invariants))
     for rung in LADDER:
         if rung.name in STRICT_MODELS and set(rung.checkers) <= set(workload.expectations):
-            return Rule(rung.name, rung.checkers, is_invariant=False)
+            return Rule(rung.name, rung.name, rung.checkers, is_invariant=False)
     for name in workload.expectations:
         if not Expectation.parse(name).measures_time:
-            return Rule(f"the check {name} passes", [name])
-    return Rule("the workload has no rule", [])
+            return Rule(name, GUARANTEES.get(name) or _summary_of(name), [name])
+    return Rule("no rule", "the workload has no rule", [])
+
+
+def _summary_of(checker: str) -> str:
+    """Returns the first line of a plugin's docstring, in which a checker states what it requires."""
+    summary = (checker_factory(checker).__doc__ or "").strip().partition("\n")[0].rstrip(".")
+    return summary or f"the checker {checker} finds no violation"
+
+
+def name_of(rule: Mapping[str, Any]) -> str:
+    """Returns the name of the rule in a target's results. Those of earlier releases have none."""
+    return str(rule.get("name") or (APPLICATION if rule["is_invariant"] else rule["words"]))
 
 
 def shows_losses(workload: Workload) -> bool:

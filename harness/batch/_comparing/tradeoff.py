@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
 
-from splitbrain.harness.batch._comparing.figure import Figure
+from splitbrain.harness.batch._comparing.figure import Figure, at
 from splitbrain.harness.batch._comparing.wording import damage_found, listed
 from splitbrain.harness.contracts._load.arrivals import SPARE_PROCESS
 from splitbrain.harness.contracts.faults import load_end_ns
@@ -61,12 +61,13 @@ def sentence(target: str, column: Mapping[str, Any]) -> str:
     harm = damage_found(column)
     spared = [words for words in column["figures"] if Figure.of(column, "figures", words) == Figure(0)]
     damage = [listed(harm, "and")] if harm else []
-    damage += [f"no {listed(spared, 'or')}"] if spared else []
+    damage += [listed([f"no {words}" for words in spared], "and")] if spared else []
     if not refused:
         return f"{target}: {'; '.join(damage)}" if damage else ""
-    return f"{target} refused or left unanswered {listed(refused, 'and')}" + (
-        f": {'; '.join(damage)}" if damage else ""
-    )
+    refusals_in, damage_in = (at(column, "conditions", field) for field in ("refusals", "figures"))
+    service = " ".join(filter(None, [f"{target} refused or left unanswered {listed(refused, 'and')}", refusals_in]))
+    scope = f". In all runs, {damage_in}" if column.get("extra_runs") else ""
+    return f"{service}{scope}: {'; '.join(damage)}" if damage else service
 
 
 def turned_away(counts: Mapping[str, int]) -> str:

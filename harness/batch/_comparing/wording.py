@@ -12,16 +12,37 @@ _FIRST_PLURAL = re.compile(r"(?<=[a-z])s\b")
 
 
 def damage_found(column: Mapping[str, Any]) -> list[str]:
-    """Lists the damage that was found, the worst first."""
-    counts = {words: Figure.of(column, "figures", words) for words in column["figures"]}
-    if not any("lost" in words and figure.value for words, figure in counts.items()):
-        counts = {"acknowledged writes lost": Figure.of(column, "lost_writes"), **counts}
+    """Lists the damage that was found, the worst first. Losses that the workload names are not counted twice."""
+    counts = {words: Figure.of(column, "figures", words) for words in sorted(column["figures"], key=is_staleness)}
+    lost = Figure.of(column, "lost_writes")
+    if (lost.value or 0) > sum(figure.value or 0 for words, figure in counts.items() if is_loss(words, figure)):
+        counts = {"acknowledged writes lost": lost, **counts}
     harm = [counted(words, figure) for words, figure in counts.items() if figure.value]
     late_ms = Figure.of(column, "staleness_ms")
     if late_ms.value:
         extent = "up to" if late_ms.certainty is Certainty.MEASURED else "at least"
-        harm.append(f"reads {extent} {late_ms.value:,.0f} ms late")
+        harm.append(f"reads {extent} {duration(late_ms.value / 1000)} late")
     return harm
+
+
+def is_loss(words: str, count: Figure) -> bool:
+    """Returns whether one of a workload's own counts reports that something was lost."""
+    return "lost" in words.split() and bool(count.value)
+
+
+def is_staleness(words: str) -> bool:
+    """Returns whether one of a workload's own counts reports the mildest damage, a stale read."""
+    return "stale" in words.split()
+
+
+def digits(number: float) -> str:
+    """Formats a number with three significant digits, and without an exponent."""
+    return f"{number:,.{2 if number < 9.995 else 1 if number < 99.95 else 0}f}"
+
+
+def duration(seconds: float) -> str:
+    """Formats a time. Only 0 is rounded to 0."""
+    return f"{digits(max(seconds * 1e3, 0.01) if seconds else 0)} ms" if seconds < 0.9995 else f"{digits(seconds)} s"
 
 
 def counted(words: str, figure: Figure) -> str:

@@ -1,4 +1,4 @@
 """The terminal interface of `splitbrain compare`.
 
-`compare` executes the command. `cap_table` and `csv_rows` present its figures.
+`compare` executes the command. `answer`, `cap_table` (for `--verbose` and Markdown) and `csv_rows` present it.
 """

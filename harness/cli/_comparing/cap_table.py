@@ -10,7 +10,6 @@ from typing import Any
 
 from splitbrain.harness.batch._comparing import cells, tipping
 from splitbrain.harness.batch._comparing.advice import advise
-from splitbrain.harness.batch._comparing.figure import Figure
 from splitbrain.harness.batch._comparing.tradeoff import turned_away
 from splitbrain.harness.contracts import files
 from splitbrain.harness.contracts.errors import UsageError
@@ -208,7 +207,7 @@ def _cell(text: str) -> str:
 def _model(column: Column) -> str:
     if column.get("models", {}) is None:
         return cells.NOT_MEASURED
-    return f"{cells.model(column)} ({column['workload']})"
+    return f"{cells.model(column)} ({cells.model_workload(column)})"
 
 
 def _claims(column: Column) -> str:
@@ -228,11 +227,11 @@ def _none(column: Column) -> str:
 
 
 def _stalest(column: Column) -> str:
-    return _duration(column, "staleness_ms", 1e-3, "never stale")
+    return _duration(column, "staleness_ms", "never stale")
 
 
 def _recovery(column: Column) -> str:
-    return _duration(column, "recovery_s", 1)
+    return _duration(column, "recovery_s")
 
 
 def _latency(column: Column, period: str) -> str:
@@ -246,12 +245,11 @@ def _latency(column: Column, period: str) -> str:
 
 
 def _converged(column: Column) -> str:
-    return "never" if column["converged"] is False else _duration(column, "convergence_s", 1)
+    return "never" if column["converged"] is False else _duration(column, "convergence_s")
 
 
-def _duration(column: Column, field: str, unit_s: float, nothing: str = "at once") -> str:
-    text = Figure.of(column, field).text(lambda number: cells.duration(number * unit_s), nothing)
-    return cells.beside(text, cells.time_spread(column, field))
+def _duration(column: Column, field: str, nothing: str = "at once") -> str:
+    return cells.beside(cells.time(column, field, nothing), cells.time_spread(column, field))
 
 
 def _turned_away(column: Column, noun: str) -> str:

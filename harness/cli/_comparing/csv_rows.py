@@ -47,6 +47,8 @@ def _rows(figures: Mapping[str, Any]) -> Iterator[tuple[Any, ...]]:
         for name in ("workload", "experiment", "violation.type", "gap", "outage", "problem"):
             yield "", f"extra_runs.{number}.{name}", cells.at(run, *name.split("."))
         yield _figure("", f"extra_runs.{number}.lost_writes", Figure.of(run, "lost_writes"), {})
+    for field, conditions in figures.get("conditions", {}).items():
+        yield "", f"conditions.{field}", conditions
     for name, value in figures.get(tipping.FIELD, {}).items():
         yield "", f"{tipping.FIELD}.{name}", value
     for field in NUMERIC:

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from splitbrain.harness.batch._comparing import comparison, extra_runs, tipping
-from splitbrain.harness.batch._comparing.extra_runs import ExtraRuns
+from splitbrain.harness.batch._comparing.all_runs import ExtraRuns
 from splitbrain.harness.batch._overload.tipping_point import TippingPoint
 from splitbrain.harness.batch._workers import parallel
 from splitbrain.harness.batch._workers.spending import Spending, _with_cpu_time
@@ -53,11 +53,14 @@ class Runner:
                 found[label].append(figures)
         return {label: sorted(own, key=lambda run: seeds.index(run["seed"])) for label, own in found.items()}
 
-    def add_extra_runs(self, runs: Mapping[str, Sequence[Figures]], *, is_wanted: bool) -> dict[str, ExtraRuns]:
-        """Returns the extra runs of each target. A budget omits them for all targets or for none."""
+    def add_extra_runs(self, runs: Mapping[str, Sequence[Figures]], *, omitted: str) -> dict[str, ExtraRuns]:
+        """Returns the extra runs of each target, unless there is a reason why they are `omitted`.
+
+        A budget omits them for all targets or for none.
+        """
         needs = [label for label, plan in self._plans.items() if extra_runs.needed(plan, runs[label])]
-        if not is_wanted:
-            return dict.fromkeys(needs, ExtraRuns(omitted="--no-extra-runs omitted the test"))
+        if omitted:
+            return dict.fromkeys(needs, ExtraRuns(omitted=omitted))
         if not self._spending.within():
             return dict.fromkeys(needs, ExtraRuns(omitted="the budget ended before the extra runs"))
         return self._execute_extra_runs(runs)
@@ -71,9 +74,9 @@ class Runner:
         }
         return self._perform(tasks)
 
-    def tipping_points(self, *, is_wanted: bool) -> dict[str, TippingPoint]:
+    def tipping_points(self, plans: Mapping[str, Plan], *, is_wanted: bool) -> dict[str, TippingPoint]:
         """Returns the highest loads of each target with a capacity. A budget omits them for all targets or for none."""
-        limited = {label: plan for label, plan in self._plans.items() if tipping.subject_of(plan)}
+        limited = {label: plan for label, plan in plans.items() if tipping.subject_of(plan)}
         if not is_wanted:
             return dict.fromkeys(limited, TippingPoint(gap="--no-extra-runs omitted the search"))
         if not (limited and self._spending.within()):

@@ -5,30 +5,33 @@ from __future__ import annotations
 import csv
 import io
 import json
+import re
 from collections import Counter
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 from random import Random
 from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch._comparing import extra_runs
+from splitbrain.harness.batch._comparing import extra_runs, plans
 from splitbrain.harness.batch._comparing.advice import advise
+from splitbrain.harness.batch._comparing.all_runs import ExtraRuns
 from splitbrain.harness.batch._comparing.comparison import columns
 from splitbrain.harness.batch._comparing.evidence import Gap
-from splitbrain.harness.batch._comparing.extra_plans import plan_for
-from splitbrain.harness.batch._comparing.extra_runs import ExtraRuns
 from splitbrain.harness.batch._comparing.figure import Certainty, Figure
-from splitbrain.harness.batch._comparing.pooling import NUMERIC, pooled
-from splitbrain.harness.cli._comparing import cap_table, csv_rows
+from splitbrain.harness.batch._comparing.pooling import pooled
+from splitbrain.harness.cli._comparing import answer, cap_table, csv_rows
 from splitbrain.harness.running._launch.run import Outcome
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run_directory import RunFolder
-from splitbrain.reports.compare import ComparisonRow, comparison
+from splitbrain.reports.compare import ComparisonRow, comparison, sentence
 from tests.histories import FAIL, Script
 from tests.reports.markup import parse
+from tests.reports.synthetic import passing_partition
+from tests.tiers import examples
 
 NODES = ("n1", "n2", "n3")
 EXTRA = {"experiment": "cuts", "cuts_each_node": True}
@@ -86,21 +89,100 @@ def test_cp_needs_the_whole_experiment(script: Script, keys: int, gap: Gap | Non
     assert needed == (["register", "set"] if gap else ["set"])
 
 
-def test_a_loss_in_an_extra_run_changes_the_label_and_no_figure() -> None:
+def test_a_loss_in_an_extra_run_changes_the_label_and_the_damage_but_no_latency() -> None:
     run = measured(partitions())
-    extra = run | EXTRA | {"workload": "set", "models": {"eventual": "fail"}, "lost_writes": 27, "lower_bounds": {}}
-    before, after = pooled("a", [run]), pooled("a", [run], ExtraRuns([extra]))
+    of_sets = measured(partitions(took=0.5)) | {"workload": "set", "lost_writes": 27, "lower_bounds": {}}
+    of_sets["models"] = {"eventual": "pass"}
+    before, after = pooled("a", [run]), pooled("a", [run], ExtraRuns([of_sets | EXTRA]))
     assert (before["stance"], after["stance"]) == ("CP", "neither")
-    assert [after[field] for field in NUMERIC] == [before[field] for field in NUMERIC]
+    assert dict(cap_table.across({"a": after}))["acknowledged writes lost"] == "at least 27"
+    assert after["latency_ms_by_f"] == before["latency_ms_by_f"]
     statuses = [after["model_results"][model]["status"] for model in ("causal", "strong eventual", "eventual")]
     assert statuses == ["untested", "refuted", "tested"]
-    assert "An extra run of set lost 27 acknowledged writes." in advise({"a": after})[-1].costs[0]
+    assert "The damage under partitions: at least 27 acknowledged writes lost." in advise({"a": after})[-1].costs[0]
+
+
+def test_many_served_requests_do_not_hide_an_experiment_in_which_a_side_was_refused() -> None:
+    refusing = measured(partitions())
+    serving = {"write": {"asked": 9000, "served": 9000, "share": 1}}
+    kind = refusing | {
+        "sides": dict.fromkeys(refusing["sides"], serving),
+        "availability": {"majority": 1, "minority": 1},
+    }
+    found = pooled("a", [kind], ExtraRuns([refusing | EXTRA]))
+    assert (found["stance"], found["availability"]["minority"], found["sides"]) == ("CP", 0, refusing["sides"])
+
+
+def test_a_store_that_serves_both_sides_is_not_confirmed_to_be_sequential() -> None:
+    run = measured(partitions())
+    serving = dict.fromkeys(run["sides"], run["sides"]["majority"])
+    found = pooled("a", [run | {"sides": serving, "models": run["models"] | {"linearizable": "fail"}}])
+    assert found["stance"] == "AP"
+    assert [found["model_results"][model]["status"] for model in ("sequential", "causal")] == ["untested", "tested"]
+
+
+def default_plans(*targets: str, **fields: Any) -> list[Plan]:
+    written = [Plan.build({"target": target, "seed": 1, "arrivals": "fixed", **fields}) for target in targets]
+    return plans.by_default(written, fields)
+
+
+def test_by_default_all_contenders_meet_the_same_cuts_and_a_contended_load() -> None:
+    raft, cache = default_plans("raft", "cache", workload="catalog")
+    victims = [entry.options["targets"] for entry in raft.script]
+    assert victims == ["primaries", ["n1", "n2"], ["n1", "n2"], ["n3", "n4"], ["n5"]]
+    assert (raft.script, raft.time, raft.workload) == (cache.script, cache.time, cache.workload)
+    assert raft.workload.options == {"rate": 30, "products": 2, "mix": {"read": 1, "write": 1}}
+
+
+@pytest.mark.parametrize(("time_s", "cuts"), [(1, 5), (10, 5), (120, 15)])
+def test_the_default_cuts_fit_what_the_user_states(time_s: float, cuts: int) -> None:
+    workload = {"name": "register", "rate": 7, "keys": 9}
+    [completed] = default_plans("raft", time=time_s, timeout=0.5, workload=workload)
+    assert (completed.time, completed.timeout, completed.workload.plain()) == (time_s, 0.5, workload)
+    assert len(completed.script) == cuts
+    assert 0.8 * time_s < completed.script[-1].at + completed.script[-1].lasts < time_s
+
+
+def test_the_default_cuts_off_whole_regions() -> None:
+    regions = {"east": {"nodes": ["n1", "n5"], "round_trip": {"west": "300ms"}}, "west": {"nodes": ["n2", "n3", "n4"]}}
+    [completed] = default_plans("raft", regions=regions)
+    assert completed.script[1].options["targets"] == ["n1", "n5"]
+    assert (completed.timeout, completed.script[1].lasts) == (3, 9)
+
+
+def test_a_single_node_keeps_its_plan() -> None:
+    [completed] = default_plans("raft", nodes=1)
+    assert (completed.families, completed.time, completed.workload.options) == ([], 60, {})
+
+
+def test_a_cluster_that_cannot_partition_keeps_its_plan(monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster = resolve(plan()).cluster_class
+    lacking = {**cluster.probe(), "partition": "nftables is missing"}
+    monkeypatch.setattr(cluster, "probe", lambda: lacking)
+    [completed] = default_plans("raft")
+    assert not completed.families
+    assert plans.obstacle(resolve(completed)).endswith("nftables is missing")
+
+
+def test_the_default_load_stays_below_a_capacity() -> None:
+    [completed] = default_plans("multi-leader", capacity={"all": 20})
+    assert completed.workload.options["rate"] == 10
+
+
+def test_sets_that_differ_only_in_their_order_have_converged() -> None:
+    def converged(last_read: list[int]) -> Any:
+        script = Script().phase("load", 0).op(1, f="add", value=1).op(2, f="add", value=2).phase("heal", 3)
+        script.phase("final", 4).op(5, "n1", value=[1, 2]).op(5, "n2", value=last_read)
+        experiment = resolve(plan(workload="set"))
+        return columns(Outcome(experiment, RunFolder(Path("run")), [], [], {}, script.history()))["converged"]
+
+    assert (converged([2, 1]), converged([2])) == (True, False)
 
 
 @pytest.mark.parametrize("mix", [{"read": 19, "write": 1}, {"read": 1}, {"write": 1}])
 def test_an_extra_run_keeps_the_contender_and_both_reads_and_writes(mix: dict[str, int]) -> None:
     users = plan(target="raft:election_ms=400", workload={"name": "register", "mix": mix}, nemeses=["kill"])
-    extra = plan_for(resolve(users), users.workload, is_long=False)
+    extra = plans.each_node_cut(resolve(users), users.workload, is_long=False)
     workload = resolve(extra).workload
     assert (extra.target, extra.nodes, extra.families) == (users.target, 3, ["partition"])
     assert (workload.keys, workload.mix) == (2, {"read": 1, "write": 1, "cas": 0, "delete": 0})
@@ -111,7 +193,7 @@ def test_an_extra_run_keeps_the_contender_and_both_reads_and_writes(mix: dict[st
 )
 def test_an_impossible_extra_run_has_a_reason(fields: dict[str, Any], reason: str, tmp_path: Path) -> None:
     users = plan(**fields)
-    extra = extra_runs.execute(users, [measured(partitions())], tmp_path, lambda progress: None)
+    extra = extra_runs.execute(users, [measured(partitions(["n3"]))], tmp_path, lambda progress: None)
     assert not extra.runs
     assert reason in extra.omitted
 
@@ -166,7 +248,7 @@ def test_writes_to_another_shard_are_no_failover() -> None:
 
 def test_an_extra_run_waits_as_long_as_the_plan() -> None:
     users = plan(timeout=10)
-    extra = plan_for(resolve(users), users.workload, is_long=False)
+    extra = plans.each_node_cut(resolve(users), users.workload, is_long=False)
     assert (extra.timeout, extra.script[0].lasts) == (10, 30)
 
 
@@ -182,51 +264,81 @@ def test_an_invariant_that_survives_losses_needs_a_run_that_shows_them() -> None
 def test_an_ap_store_must_converge(converged: bool, stance: str) -> None:
     run = measured(partitions())
     run |= {"sides": dict.fromkeys(run["sides"], run["sides"]["majority"]), "models": {"linearizable": "fail"}}
-    assert pooled("a", [run], ExtraRuns([run | EXTRA | {"converged": converged}]))["stance"] == stance
+    last = run | {"converged": converged}
+    assert pooled("a", [last, run], ExtraRuns([run | EXTRA]))["stance"] == stance
+    assert pooled("a", [run], ExtraRuns([run | EXTRA, last | EXTRA]))["stance"] == stance
+    assert pooled("a", [run], ExtraRuns([last | EXTRA | {"workload": "set"}]))["stance"] == stance
 
 
-def generated(random: Random, sound: Run, *, is_invariant: bool, write_share: float) -> Run:
+CALM_DAMAGE = 7
+"""The lost writes and the staleness in milliseconds of a run without partitions. Other damage is far greater."""
+
+
+def generated(random: Random, sound: Run, *, is_invariant: bool, write_share: float, faults: list[str]) -> Run:
     """Returns a run with random defects. `drawn` is its verdict on consistency."""
 
     def rarely(value: Any, usual: Any) -> Any:
-        return value if random.random() < 0.08 else usual
+        return value if random.random() < 0.06 else usual
 
     def side(share: float) -> Run:
         writes = {"asked": 20, "served": int(20 * share), "share": share}
         return {"read": {"asked": 400, "served": 400, "share": 1}, "write": writes}
 
     verdict = random.choices(["pass", "fail", "inconclusive"], [10, 2, 1])[0]
+    is_partitioned = "partition" in faults
+    damage = (1000 if is_partitioned else CALM_DAMAGE) * (verdict == "fail")
+    sides = {"majority": side(rarely(0, 1)), "minority": rarely({}, side(write_share))}
+    sides = sides if is_partitioned else {name: {} for name in sides}
     run = sound | {
         "drawn": verdict,
-        "gap": random.choice([None, None, *Gap]),
+        "faults": faults,
+        "is_partitioned": is_partitioned,
+        "gap": random.choice([None, None, *Gap]) if is_partitioned else Gap.LEADER,
         "outage": rarely("no write was served", ""),
         "problem": rarely("a heal failed", None),
-        "sides": {"majority": side(rarely(0, 1)), "minority": rarely({}, side(write_share))},
+        "converged": rarely(False, True),
+        "sides": sides,
+        "lost_writes": random.choice([0, damage]),
+        "staleness_ms": random.choice([0, damage]),
+        "violation": {"model": "linearizable", "type": "stale-read", "message": "x"} if damage else None,
     }
     if is_invariant:
         return run | {
-            "rule": {"words": "no loss", "is_invariant": True, "hides_losses": False},
+            "rule": {"name": "invariant", "words": "no loss", "is_invariant": True, "hides_losses": False},
             "invariant": {"verdict": verdict, "why": "x"},
         }
     doubts = {"linearizable": "no budget"} if verdict == "inconclusive" else {}
     return run | {"models": sound["models"] | {"linearizable": verdict}, "doubts": doubts}
 
 
-def test_no_target_is_recommended_for_what_it_violated_or_was_not_tested_for() -> None:
-    random, sound, stances = Random(1), measured(partitions()), Counter[str]()
-    for _ in range(120):
+def generated_target(random: Random, sound: Run) -> tuple[list[Run], ExtraRuns]:
+    traits = {"is_invariant": random.random() < 0.5, "write_share": random.choice([0, 1])}
+    sound = sound | {"writes_became_visible": random.random() > 0.05}
+    faults = random.choice([["partition"], ["partition"], ["kill"], []])
+    planned = [generated(random, sound, faults=faults, **traits) for _ in range(random.randint(1, 2))]
+    extra = [generated(random, sound, faults=["partition"], **traits) | EXTRA for _ in range(random.randint(0, 1))]
+    extra.append(sound | EXTRA | {"workload": "set", "lost_writes": random.choice([0, 0, 0, 2000])})
+    return planned, ExtraRuns(extra, "no budget" if random.random() < 0.1 else "")
+
+
+@pytest.fixture(scope="module")
+def comparisons() -> list[dict[str, tuple[list[Run], ExtraRuns]]]:
+    random, sound = Random(1), measured(partitions())
+    return [{label: generated_target(random, sound) for label in ("P", "Q", "R")} for _ in range(examples(120, 1000))]
+
+
+def test_no_target_is_recommended_for_what_it_violated_or_was_not_tested_for(comparisons: list[Any]) -> None:
+    stances = Counter[str]()
+    for contenders in comparisons:
         targets, runs_of, consistent = {}, {}, set()
-        for label in "abc":
-            traits = {"is_invariant": random.random() < 0.5, "write_share": random.choice([0, 1])}
-            planned = [generated(random, sound, **traits) for _ in range(random.randint(1, 2))]
-            extra = [generated(random, sound, **traits) | EXTRA for _ in range(random.randint(0, 1))]
-            omitted = "no budget" if random.random() < 0.1 else ""
-            lost = random.choice([0, 0, 0, 27])
-            of_sets = sound | EXTRA | {"workload": "set", "lost_writes": lost}
-            targets[label] = pooled(label, planned, ExtraRuns([*extra, of_sets], omitted))
-            runs = runs_of[label] = planned + extra
+        for label, (planned, extra) in contenders.items():
+            targets[label] = pooled(label, planned, extra)
+            *own, of_sets = planned + extra.runs
+            runs = runs_of[label] = own
             is_clean = all(run["drawn"] == "pass" and not run["outage"] and not run["problem"] for run in runs)
-            if is_clean and not omitted and not lost and any(run["gap"] is None for run in runs):
+            is_store = all(run["converged"] and run["writes_became_visible"] for run in runs)
+            is_tested = not extra.omitted and any(run["gap"] is None for run in runs)
+            if is_clean and is_store and is_tested and not of_sets["lost_writes"]:
                 consistent.add(label)
             stances[targets[label]["stance"]] += 1
             assert targets[label]["stance"] != "CP" or label in consistent
@@ -236,6 +348,72 @@ def test_no_target_is_recommended_for_what_it_violated_or_was_not_tested_for() -
         for runs in map(runs_of.get, available):
             assert any(run["sides"]["minority"] for run in runs)
             assert not any(run["outage"] or run["problem"] for run in runs)
+            assert all(run["converged"] and run["writes_became_visible"] for run in runs)
             assert all(kinds["write"]["served"] for run in runs for kinds in run["sides"].values() if kinds)
         assert {cost.split()[0] for choice in advice for cost in choice.costs} >= set(targets), "each has its price"
     assert len(stances) == 5 and min(stances.values()) >= 10
+
+
+def words(element: Any) -> str:
+    return " ".join(element.text.split())
+
+
+def number(text: str) -> int:
+    digits = re.search(r"\d[\d,]*", text)
+    return int(digits[0].replace(",", "")) if digits else 0
+
+
+def test_no_two_statements_contradict_each_other(comparisons: list[Any], tmp_path: Path) -> None:
+    """Reads the rendered page and the terminal, and compares them with each other and with the runs."""
+    recorded, seen = passing_partition(), Counter[str]()
+    for contenders in comparisons[: examples(40, 1000)]:
+        targets = {label: pooled(label, *runs) for label, runs in contenders.items()}
+        rows = [ComparisonRow.of(label, figures, tmp_path) for label, figures in targets.items()]
+        page = parse(comparison(rows))
+        table = {
+            words(row.one("th")): row.all("td") for row in page.one("table", class_="matrix").one("tbody").all("tr")
+        }
+        choices = advise(targets)
+        terminal = {row[0].strip(): row[1:] for row in answer.across(targets)}
+        for place, (label, (planned, extra)) in enumerate(contenders.items()):
+            runs = [*planned, *extra.runs]
+            cell = {head: words(cells[place]) for head, cells in table.items()}
+
+            def cell_of(beginning: str, cell: dict[str, str] = cell) -> str:
+                [text] = [text for head, text in cell.items() if head.startswith(beginning)]
+                return text
+
+            stance = cell_of("Choice").split()[0]
+            headline = sentence(replace(rows[place], run=recorded))
+            costs = {words(item) for item in page.one("section", id="choice").all("li")}
+            [price] = [cost for cost in costs if cost.startswith(f"{label} ")]
+            [brief] = [line for lines in answer.costs(choices, targets) for line in lines if line[0] == label]
+            assert price.startswith(headline)
+            assert terminal["choice under partition"][place].startswith(stance)
+
+            lost = sum(run["lost_writes"] for run in runs)
+            assert number(cell_of("Acknowledged writes lost")) == lost
+            for text in (price, brief) if stance != "outage" and "stored nothing" not in brief else (price,):
+                assert sum(map(number, re.findall(r"[\d,]+ acknowledged writes lost", text))) == lost
+                assert ("late" in text) != cell_of("Stalest read").startswith("never stale")
+            if lost:
+                assert "held" not in cell_of("Consistency") and stance != "CP"
+                assert not re.search("stayed linearizable|kept the invariant", price)
+                assert not re.match("linearizable|strong eventual", cell_of("Strongest model"))
+            has_diverged = cell_of("Time to converge").startswith("never")
+            assert has_diverged == any(run["converged"] is False for run in runs) == ("still disagreed" in price)
+            if has_diverged:
+                assert stance != "AP" and "eventual" not in cell_of("Strongest model")
+            assert (stance == "AP") == ("it served every kind of request on both sides" in price)
+            if stance == "AP":
+                assert "write 0 %" not in cell_of("Answered on the minority") + cell_of("Answered on the majority")
+            if "while cut off, it served only read" in price:
+                assert "write 0 %" in cell_of("Answered on the minority")
+
+            about_partitions = re.findall(r"The damage under partitions: (.*?)\.(?: |$)", price)
+            about_partitions += re.findall(r"[:;] ([^;]*) under partitions", brief)
+            for text in about_partitions:
+                assert number(text) % 1000 in (0, 1) and " ms late" not in text, "it quotes a run without a partition"
+            seen.update(calm=any(run["lost_writes"] == CALM_DAMAGE for run in runs) and bool(about_partitions))
+            seen.update(lost=bool(lost), diverged=has_diverged, available=stance == "AP")
+    assert min(seen.values()) >= 1, seen

@@ -65,7 +65,7 @@ def test_the_same_operation_is_something_else_in_another_flow() -> None:
     [
         (
             column({"units oversold": 0, "orders lost": 0}, refused=214),
-            "raft refused or left unanswered 214 of 1,020 orders: no units oversold or orders lost",
+            "raft refused or left unanswered 214 of 1,020 orders: no units oversold and no orders lost",
         ),
         (
             column({"units oversold": 1_037, "orders lost": 1, "orders doubled": 0}),
@@ -78,16 +78,17 @@ def test_the_same_operation_is_something_else_in_another_flow() -> None:
         ),
         (
             column({"stale reads": 12, "x": None}, late_ms=1234.4),
-            "raft refused or left unanswered none of 1,020 orders: 12 stale reads and reads up to 1,234 ms late",
+            "raft refused or left unanswered none of 1,020 orders: 12 stale reads and reads up to 1.23 s late",
         ),
         (
             column(refused=None, late_ms=1234.4, lost=116),
-            "raft: 116 acknowledged writes lost and reads up to 1,234 ms late",
+            "raft: 116 acknowledged writes lost and reads up to 1.23 s late",
         ),
         (
             column({"orders lost": 2}, refused=None, lost=2),
             "raft: 2 orders lost",
         ),
+        (column(refused=None, late_ms=0.3), "raft: reads up to 0.30 ms late"),
         (column(), "raft refused or left unanswered none of 1,020 orders"),
         (column(refused=None), ""),
     ],

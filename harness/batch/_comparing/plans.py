@@ -1,0 +1,329 @@
+"""The plans that a comparison makes itself: the default one, and those of the extra runs."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from itertools import cycle, islice, zip_longest
+from typing import Any
+
+from splitbrain.harness.batch._comparing import conditions, evidence
+from splitbrain.harness.batch._comparing.comparison import judged_on_something
+from splitbrain.harness.batch._comparing.rules import rule_of, shows_losses
+from splitbrain.harness.batch._gate import search
+from splitbrain.harness.batch._gate.stated import Stated
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
+from splitbrain.harness.batch.campaign._schedules.groups import OF_A_GROUP
+from splitbrain.harness.batch.campaign._search.drafting import drafts
+from splitbrain.harness.batch.campaign._search.loads import CLIENTS
+from splitbrain.harness.batch.campaign._search.plans import RECOVERY_S, plan_of
+from splitbrain.harness.batch.campaign._search.schedule import fault
+from splitbrain.harness.contracts._draws.parameters import PRIMARIES
+from splitbrain.harness.contracts.claims import Expectation
+from splitbrain.harness.contracts.errors import Unsupported, UsageError
+from splitbrain.harness.contracts.optional_attributes import OfTarget, OfWorkload
+from splitbrain.harness.contracts.randomness import Streams
+from splitbrain.harness.contracts.workload import Workload
+from splitbrain.harness.running.execution._starting.admission import admit
+from splitbrain.harness.running.planning._loads import capacity
+from splitbrain.harness.running.planning._loads.fixed_load import clients_needed
+from splitbrain.harness.running.planning._nemeses.aiming import SPARE
+from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
+from splitbrain.harness.running.planning._resolving.factories import make, offer_of
+from splitbrain.harness.running.planning._script.entries import Entry
+from splitbrain.harness.running.planning.plan import Plan, PluginSpec
+
+_REQUESTS_PER_CUT = 180
+"""Enough requests that a new leader serves dozens of writes, even if it takes over only for the last third."""
+
+_NODE_REQUESTS_PER_CUT = 30
+"""In a large cluster, a node that is cut off must still get several reads and writes of each key."""
+
+_SET_RATE_SHARE = 5 / 8
+"""Four of five requests of `set` are writes, so this share of the rate sends as many writes as an even mix."""
+
+_RECOVERIES_PER_CUT = 3
+"""The length of a partition in recovery times: one to notice it, one to fail over, and one with two leaders."""
+
+_BRIEF_CUT_S, _BRIEF_CUTS = 0.4, 6
+"""A cached copy is most likely to be served stale as a cut begins, so many beginnings show more than long cuts."""
+
+_BRIEF_NODE_RATE = 30
+"""With these requests a second, a node that is cut off reads each key about five times during a brief cut."""
+
+_BRIEF_READS_PER_WRITE = 4
+"""Every write invalidates all cached copies, so a node has one only if reads are more frequent."""
+
+_RECOVERIES_OF_FAILOVERS = 8
+"""The duration of a run of quick failovers in recovery times, with which it costs about as much as the other runs."""
+
+_CLIENTS_PER_NODE = 4
+"""A sustained load needs few clients, because stand-ins replace those that hang. Each repeats all final reads."""
+
+_ROUND_TRIPS_PER_RECOVERY = 10
+"""Election timeouts are commonly set to ten round trips."""
+
+_CAPACITY_SHARE = 0.5
+"""The default load uses at most this share of a node's capacity, so that it measures no overload."""
+
+_READS = ("read", "r")
+"""The names of reads in a workload's `mix`."""
+
+_OF_OWN_FAULTS = ("nemeses", "script", "faults", "fault_times", "branch", "stop_on_violation", "await_recovery")
+"""The fields of the user's plan that an extra run resets, because they describe the plan's own faults."""
+
+_OF_THE_SYSTEM = frozenset({"nodes", "first_node", "names", "packages", "budget", "watchdog", "reuse_disks", "regions"})
+"""The fields that the search for failovers takes from the contender, besides the target and the cluster."""
+
+_Victims = Sequence[str | list[str]]
+"""The nodes that each partition cuts off, in turn."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Pace:
+    """The lengths of the cuts and of the pauses between them."""
+
+    cut_s: float
+    pause_s: float
+
+    @classmethod
+    def of(cls, recovery_s: float) -> _Pace:
+        return cls(_RECOVERIES_PER_CUT * recovery_s, recovery_s)
+
+    def time_s(self, cuts: int) -> float:
+        return round(self.pause_s + cuts * (self.cut_s + self.pause_s), 3)
+
+
+def by_default(plans: Sequence[Plan], stated: Collection[str]) -> list[Plan]:
+    """Gives plans that say nothing about faults a contended load, and cuts that are the same for all contenders.
+
+    `stated` names the fields that the user has set; they and the workload's options are kept. A contender that cannot
+    be cut gets only the load. If none can, the plans stay as they are.
+    """
+    contenders = [resolve(judged_on_something(plan)) for plan in plans]
+    cuttable = [contender for contender in contenders if not obstacle(contender)]
+    if not cuttable:
+        return list(plans)
+    recovery_s = max(map(_recovery_s, cuttable))
+    pace, cuts = _Pace.of(recovery_s), max(len(_victims(contender, with_followers=True)) for contender in cuttable)
+    rate = max(_rate(contender, pace) for contender in cuttable)
+    capacities = [limit for contender in contenders for limit in capacity.of_nodes(contender.system).values()]
+    rate = min([rate, *(_CAPACITY_SHARE * limit for limit in capacities)])
+    if "time" in stated:
+        cuts = max(cuts, round(plans[0].time / (pace.cut_s + pace.pause_s)))
+        pace = _Pace.of(recovery_s * plans[0].time / pace.time_s(cuts))
+    timing = {"time": pace.time_s(cuts), "timeout": recovery_s}
+    completed = []
+    for plan, contender in zip(plans, contenders, strict=True):
+        fields: dict[str, Any] = {}
+        if not obstacle(contender):
+            fields = _cutting(contender, pace, _repeated(_victims(contender, with_followers=True), cuts))
+        fields |= {name: getattr(plan, name) if name in stated else value for name, value in timing.items()}
+        load = _contended(contender.workload, rate)
+        unstated = {option: value for option, value in load.items() if option not in plan.workload.options}
+        completed.append(_with_options(plan.model_copy(update=fields), unstated))
+    return completed
+
+
+def obstacle(contender: Experiment) -> str:
+    """Returns the reason why a contender's nodes cannot be cut off from each other, if there is one."""
+    if not contender.load.has_clients:
+        return "this load does not send its requests to chosen nodes"
+    if len(contender.system.serving) < 2:
+        return "a test needs clients on both sides of a partition, and only one node serves clients"
+    trial = _cutting(contender, _Pace.of(RECOVERY_S), _victims(contender)) | {"expect": [conditions.NO_CLAIM]}
+    try:
+        admit(resolve(_without_own_faults(contender.plan).model_copy(update=trial)))
+    except UsageError as problem:
+        return str(problem)
+    return ""
+
+
+def loss_workload(contender: Experiment) -> PluginSpec | None:
+    """Returns a workload that shows lost writes, if the plan's own can hide them and the target offers one."""
+    if shows_losses(contender.workload):
+        return None
+    offered = offer_of(contender.plan.target).workloads
+    is_transactional = "serializable" in contender.workload.expectations
+    names = ["append", "set"] if is_transactional else ["set", "append"]
+    if rule_of(contender.workload).is_invariant:
+        names.remove("append")  # its checkers do not tell a loss from a stale read, which an invariant may allow
+    return next((PluginSpec(name=name) for name in names if name in offered), None)
+
+
+def has_full_cuts(contender: Experiment) -> bool:
+    """Returns whether the plan's own cuts last as long as those of `each_node_cut`."""
+    cut_s = _Pace.of(_recovery_s(contender)).cut_s
+    return bool(contender.plan.script) and all(entry.lasts >= cut_s for entry in contender.plan.script)
+
+
+def each_node_cut(contender: Experiment, workload: PluginSpec, *, is_long: bool, with_followers: bool = False) -> Plan:
+    """Returns the plan that cuts off the leader, and then each node. Raises `UsageError` if there can be none."""
+    pace = _Pace.of(_recovery_s(contender))
+    if is_long:
+        pace = replace(pace, cut_s=pace.cut_s + evidence.FAILOVER_S_MAX)
+    rate = _rate(contender, pace) * (_SET_RATE_SHARE if workload.name == "set" else 1)
+    plan = _extra_plan(contender, workload, round(rate, 1))
+    return plan.model_copy(update=_cutting(contender, pace, _victims(contender, with_followers=with_followers)))
+
+
+def brief_cuts(contender: Experiment) -> Plan | None:
+    """Returns the plan that reads contended keys again and again across brief cuts, if the workload has reads."""
+    mix = _mix(contender.workload, _BRIEF_READS_PER_WRITE)
+    if mix is None:
+        return None
+    cut_s = max(_BRIEF_CUT_S, 2 * contender.layout.longest_round_trip_s)  # a write must finish during the cut
+    victims = _repeated(_victims(contender), _BRIEF_CUTS)
+    rate = _BRIEF_NODE_RATE * len(contender.system.serving)
+    plan = _with_options(_extra_plan(contender, contender.plan.workload, rate), {"mix": mix})
+    calm_s = contender.plan.timeout  # without it, a slow store might serve no write in the whole run
+    return plan.model_copy(update=_cutting(contender, _Pace(cut_s, cut_s), victims, after_s=calm_s))
+
+
+def failovers(contender: Experiment) -> Plan:
+    """Returns a plan of the search's schedule `failover`.
+
+    A leader that soon notices its isolation is wrong only for a moment, which a few long partitions mostly miss.
+    """
+    [schedule] = [schedule for schedule in OF_A_GROUP if schedule.name == "failover"]
+    recovery_s = _recovery_s(contender)
+    plan = _extra_plan(contender, contender.plan.workload, _rate(contender, _Pace(recovery_s, recovery_s)))
+    settings = {
+        "time": _RECOVERIES_OF_FAILOVERS * recovery_s,
+        "arrivals": "sustained",
+        "concurrency": min(plan.concurrency, _CLIENTS_PER_NODE * len(contender.system.serving)),
+    }
+    plan = plan.model_copy(update={**settings, "nemeses": [fault("partition", **_spared(contender.plan))]})
+    fields = _OF_THE_SYSTEM.union(settings, ("expect", "timeout", "patience", "extend", "capacity"))
+    stated = Stated(plan, fields, Expectation.parse(rule_of(contender.workload).checkers[0]))
+    space = search.space_of(stated)
+    [draft] = drafts(space, schedule, Streams(plan.seed).stream("extra"))
+    chosen = plan_of(space, Profile(), draft, plan.seed, 0)
+    return stated.imposed_on(chosen).model_copy(update={"workload": plan.workload})
+
+
+def _extra_plan(contender: Experiment, workload: PluginSpec, rate: float) -> Plan:
+    """Returns the contender with a contended load, and without faults. Raises `UsageError`."""
+    if reason := obstacle(contender):
+        raise Unsupported(reason)
+    made: Workload = make("workloads", workload, concurrency=min(CLIENTS, contender.plan.concurrency))
+    checkers = rule_of(made).checkers
+    if not checkers:
+        raise Unsupported(f"no checker of the workload {workload.name} judges data")
+    nodes = len(contender.system.serving)
+    settings = {
+        "expect": ["converges"] if "converges" in made.expectations else list(checkers),
+        "workload": workload,
+        "regions": contender.plan.regions or conditions.region_for_each_node(contender),
+        "timeout": _recovery_s(contender),
+        "extend": 0.0,
+        "value_size": 0,
+    }
+    if capacity.of_nodes(contender.system):
+        settings["capacity"] = {}  # the rate is chosen to test consistency, and may exceed it
+    plan = _without_own_faults(contender.plan).model_copy(update=settings)
+    with_fewest_clients = plan.model_copy(update={"concurrency": nodes})
+    clients = clients_needed(with_fewest_clients, rate, contender.layout, nodes, are_free=False)
+    plan = _if_valid(plan.model_copy(update={"concurrency": clients}), plan)
+    return _with_options(plan, _contended(made, rate))
+
+
+def _without_own_faults(plan: Plan) -> Plan:
+    return plan.model_copy(update={name: Plan.model_fields[name].default for name in _OF_OWN_FAULTS})
+
+
+def _cutting(contender: Experiment, pace: _Pace, victims: _Victims, *, after_s: float = 0) -> dict[str, Any]:
+    """Returns the fields of a plan that cuts off one group of nodes after the other."""
+    plan = contender.plan
+    script = [
+        Entry.of(
+            "partition",
+            {"targets": nodes, **_spared(plan)},
+            at_s=round(after_s + pace.time_s(earlier), 3),
+            lasts_s=round(pace.cut_s, 3),
+        )
+        for earlier, nodes in enumerate(victims)
+    ]
+    return {
+        "script": script,
+        "time": round(after_s + pace.time_s(len(victims)), 3),
+        "regions": plan.regions or conditions.region_for_each_node(contender),
+        "infer_leader": plan.infer_leader or plan.cluster.name == "sim",
+    }
+
+
+def _repeated(victims: _Victims, cuts_min: int) -> _Victims:
+    return list(islice(cycle(victims), max(cuts_min, len(victims))))
+
+
+def _victims(contender: Experiment, *, with_followers: bool = False) -> _Victims:
+    """Returns the leader, and then groups that each leave a majority of every role. A target need not report a leader.
+
+    A group stays within one of the user's regions, so that a region which is a minority is cut off as a whole.
+    Failovers can move the leader into each next group, and a leader that is cut off may go on serving. A test of
+    availability therefore needs `with_followers`, which cuts off the first group again after it has lost the leader.
+    """
+    has_regions = conditions.has_own_regions(contender)
+    of_roles = []
+    for nodes in evidence.replicated(contender.system):
+        size = max((len(nodes) - 1) // 2, 1)
+        regions = contender.layout.regions.values() if has_regions else [nodes]
+        places = [[node for node in nodes if node in region] for region in regions]
+        of_roles.append([place[first : first + size] for place in places for first in range(0, len(place), size)])
+    groups = [[node for nodes in turn for node in nodes or ()] for turn in zip_longest(*of_roles)]
+    return [PRIMARIES, *(groups[:1] if with_followers else ()), *groups]
+
+
+def _spared(plan: Plan) -> dict[str, list[str]]:
+    """Returns the option that spares every node which one of the plan's faults spares."""
+    names = []
+    for options in [nemesis.options for nemesis in plan.nemeses] + [entry.options for entry in plan.script]:
+        spared = options.get(SPARE) or []
+        names += spared if isinstance(spared, list) else [spared]
+    return {SPARE: names} if names else {}
+
+
+def _recovery_s(contender: Experiment) -> float:
+    """Returns the unit of the durations. It is also the timeout, so it is never below the user's."""
+    for_distance_s = _ROUND_TRIPS_PER_RECOVERY * contender.layout.longest_round_trip_s
+    return max(OfTarget(contender.target).recovery_s or 0, RECOVERY_S, for_distance_s, contender.plan.timeout)
+
+
+def _rate(contender: Experiment, pace: _Pace) -> float:
+    return round(max(_REQUESTS_PER_CUT, len(contender.system.serving) * _NODE_REQUESTS_PER_CUT) / pace.cut_s, 1)
+
+
+def _contended(workload: Workload, rate: float) -> dict[str, Any]:
+    """Returns the options of a load on few keys. It has as many reads as writes, if it had none or mostly reads."""
+    options: dict[str, Any] = {"rate": rate, **dict.fromkeys(evidence.KEY_OPTIONS, evidence.CONTENDED_KEYS)}
+    own, even = OfWorkload(workload).mix or {}, _mix(workload, 1)
+    if even and not 0 < sum(own.get(f, 0) for f in _READS) <= sum(own.values()) / 2:
+        options["mix"] = even
+    return options
+
+
+def _mix(workload: Workload, reads_per_write: int) -> Mapping[str, Any] | None:
+    """Returns the workload's mix with another share of reads, or None if it has no such mix."""
+    mix = OfWorkload(workload).mix or {}
+    read = next((f for f in _READS if f in mix), None)
+    writes = {f: weight for f, weight in mix.items() if f != read}
+    if read is None or not writes:
+        return None
+    writes = {f: weight for f, weight in writes.items() if weight} or {next(iter(writes)): 1}
+    return {read: reads_per_write * sum(writes.values()), **writes}
+
+
+def _with_options(plan: Plan, options: Mapping[str, Any]) -> Plan:
+    """Sets those options of the workload that it and the target accept."""
+    for option, value in options.items():
+        workload = PluginSpec(name=plan.workload.name, options=plan.workload.options | {option: value})
+        plan = _if_valid(plan.model_copy(update={"workload": workload}), plan)
+    return plan
+
+
+def _if_valid(wanted: Plan, fallback: Plan) -> Plan:
+    with suppress(UsageError):
+        resolve(judged_on_something(wanted))
+        return wanted
+    return fallback

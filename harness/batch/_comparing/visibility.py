@@ -1,0 +1,58 @@
+"""Decides whether a store stored anything. One that acknowledges writes and drops them keeps most invariants."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+from typing import Any
+
+from splitbrain.harness.batch._comparing.regions import ASKED_MIN, is_write
+from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.judging._pass_rule.attempts import TXN, subject_of
+from splitbrain.harness.judging.answers import client_answers
+
+NEVER_VISIBLE = "no write ever became visible"
+
+_TAKING = ("dequeue", "drain")
+"""The operations that change data, and return it as a read does."""
+
+
+def writes_became_visible(history: History) -> bool | None:
+    """Returns True if two reads of a key differ, False if none do despite enough writes in between, or else None."""
+    first_read: dict[str | None, Any] = {}
+    writes_since_read: Counter[str | None] = Counter()
+    unseen_writes = 0
+    for op in _served(history):
+        written, read = _effects(op)
+        for key, value in read.items():
+            if first_read.setdefault(key, value) != value:
+                return True
+            unseen_writes += writes_since_read.pop(key, 0)
+        for key in written:
+            writes_since_read.update(seen for seen in {key, None} if seen in first_read)  # None reads all keys
+    return False if unseen_writes >= ASKED_MIN else None
+
+
+def _served(history: History) -> Iterator[Operation]:
+    """Yields the completions of served requests, which include refusals such as "insufficient funds"."""
+    answers = client_answers(history)
+    served = {index for index, was_served in zip(answers.index, answers.served, strict=True) if was_served}
+    indices = history.column("index")
+    for row in range(len(history)):
+        invocation = history.invocation(row)
+        if invocation not in (None, row) and indices[invocation] in served:
+            yield history[row]
+
+
+def _effects(op: Operation) -> tuple[list[str | None], dict[str | None, Any]]:
+    """Returns the keys that an operation wrote, and the values that it read from other keys."""
+    key = None if op.key is None else str(op.key)
+    kind, keys = subject_of(op)
+    if op.f == TXN and kind != TXN:
+        written = keys if is_write(kind) else []
+        reads = [(str(key), value) for action, key, value in op.value if action == "r" and op.type is Type.OK]
+        return [*written], {key: value for key, value in reads if key not in written}
+    if is_write(kind) and kind not in _TAKING:
+        return [key], {}
+    return [], {key: op.value if op.type is Type.OK else None}

@@ -1,0 +1,145 @@
+"""The answer of `splitbrain compare` on one screen: the labels, the figures that differ, and the advice."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from functools import partial
+from itertools import filterfalse
+from typing import Any
+
+from splitbrain.harness.batch._comparing import availability, cells, prices, tipping
+from splitbrain.harness.batch._comparing.advice import Choice
+from splitbrain.harness.batch._comparing.figure import Figure, at
+from splitbrain.harness.batch._comparing.regions import is_write
+from splitbrain.harness.batch._comparing.wording import is_staleness
+from splitbrain.harness.batch._overload.tipping_point import TippingPoint
+
+Column = Mapping[str, Any]
+Targets = Mapping[str, Column]
+
+_COUNTS_MAX, _REGIONS_MAX = 3, 3
+"""The most rows for a workload's own counts, and for the latencies of regions, that still fit on the screen."""
+
+_CALM = "without faults"
+
+
+@dataclass(frozen=True, slots=True)
+class _Row:
+    """`field` is the key of the row's conditions. `head` is its short name, if a table of many targets shows it."""
+
+    words: str
+    field: str
+    cell: Callable[[Column], str]
+    head: str = ""
+
+    def conditions(self, targets: Targets) -> str:
+        return _CALM if self.field == _CALM else cells.common_conditions(targets.values(), self.field)
+
+    def texts(self, targets: Targets) -> list[str]:
+        """Returns the cells. One that was measured under other conditions than the row names them."""
+        common = self.conditions(targets)
+        return [
+            self.cell(column)
+            if self.cell(column) == cells.NOT_MEASURED
+            else cells.beside(self.cell(column), cells.other_conditions(column, self.field, common))
+            for column in targets.values()
+        ]
+
+
+def across(targets: Targets) -> list[list[str]]:
+    """Returns the headings and the rows of the table with a column for each target, grouped by conditions."""
+    table = [["", *targets]]
+    table.append(["choice under partition", *(column["stance"] for column in targets.values())])
+    table.append(["guarantee", *map(cells.consistency, targets.values())])
+    for conditions, rows in _by_conditions(_separating(targets), targets).items():
+        table.append([f"{conditions}:", *("" for _ in targets)])
+        table += [[f"  {row.words}", *row.texts(targets)] for row in rows]
+    return table
+
+
+def down(targets: Targets) -> tuple[list[list[str]], str]:
+    """Returns the headings and the rows of the table with a row for each target, and a line with the conditions."""
+    rows = [row for row in _separating(targets) if row.head]
+    columns = [["target", *targets], ["choice", *(column["stance"] for column in targets.values())]]
+    columns += [[row.head, *row.texts(targets)] for row in rows]
+    groups = _by_conditions(rows, targets).items()
+    legend = " ".join(f"{how.capitalize()}: {'; '.join(row.words for row in alike)}." for how, alike in groups)
+    return [list(row) for row in zip(*columns, strict=True)], legend
+
+
+def costs(choices: Sequence[Choice], targets: Targets) -> Iterator[list[str]]:
+    """Yields the lines below each choice. A target's price is given where it first appears."""
+    priced: set[str] = set()
+    for choice in choices:
+        lines = [prices.brief_price(label, targets[label]) for label in choice.priced if label not in priced]
+        priced.update(choice.priced)
+        yield [*lines, *prices.ties({label: targets[label] for label in choice.targets})]
+
+
+def _by_conditions(rows: Sequence[_Row], targets: Targets) -> dict[str, list[_Row]]:
+    groups: dict[str, list[_Row]] = {}
+    for row in rows:
+        groups.setdefault(row.conditions(targets), []).append(row)
+    return groups
+
+
+def _separating(targets: Targets) -> list[_Row]:
+    """Returns the rows in which the targets differ. Of a single target, it returns all that were measured."""
+
+    def separates(row: _Row) -> bool:
+        texts = set(row.texts(targets))
+        return len(texts) > 1 or (len(targets) == 1 and texts != {cells.NOT_MEASURED})
+
+    return list(filter(separates, _rows(list(targets.values()))))
+
+
+def _rows(columns: Sequence[Column]) -> Iterator[_Row]:
+    yield _Row("reads / writes served, cut off", "sides", partial(_served, side="minority"), "cut off")
+    yield _Row("reads / writes served, majority", "sides", partial(_served, side="majority"))
+    yield _Row(
+        "acknowledged writes lost", "lost_writes", lambda column: Figure.of(column, "lost_writes").text(), "lost"
+    )
+    yield _Row(
+        "stalest read", "staleness_ms", partial(cells.time, field="staleness_ms", nothing="never stale"), "stalest"
+    )
+    counted = dict.fromkeys(words for column in columns for words, count in column["figures"].items() if count)
+    for words in list(filterfalse(is_staleness, counted))[:_COUNTS_MAX]:
+        yield _Row(words, "figures", partial(_count, words=words))
+    if any(family != "partition" for column in columns for family in column["faults"]):
+        yield _Row("requests served", "served", lambda column: _share(at(column, "served", "during_faults")))
+    for region, path in list(cells.latency_paths(columns).items())[:_REGIONS_MAX]:
+        words = f"read / write ms in {region}" if region else "read / write ms"
+        yield _Row(words, _CALM, partial(_latency, path=path), "" if region else "ms")
+    if any(tipping.FIELD in column for column in columns):
+        yield _Row("highest load served", _CALM, _highest_load)
+
+
+def _served(column: Column, side: str) -> str:
+    kinds = availability.reads_and_writes(column["sides"][side])
+    if not kinds:
+        return cells.NOT_MEASURED
+    return " / ".join(_share(kinds[name]) if name in kinds else cells.DASH for name in ("reads", "writes"))
+
+
+def _share(counts: Mapping[str, Any] | None) -> str:
+    return cells.percent(counts["share"]) if counts and counts["asked"] else cells.NOT_MEASURED
+
+
+def _count(column: Column, words: str) -> str:
+    return Figure.of(column, "figures", words).text()
+
+
+def _latency(column: Column, path: Sequence[str]) -> str:
+    """Formats the median latencies of the slowest kind of read and of the slowest kind of write."""
+    medians = {f: percentiles["p50"] for f, percentiles in (at(column, *path) or {}).items()}
+    if not medians:
+        return cells.NOT_MEASURED
+    groups = [[ms for f, ms in medians.items() if is_write(f) == writes] for writes in (False, True)]
+    return " / ".join(cells.digits(max(group)) if group else cells.DASH for group in groups)
+
+
+def _highest_load(column: Column) -> str:
+    if tipping.FIELD not in column:
+        return cells.NOT_MEASURED
+    return TippingPoint.model_validate(column[tipping.FIELD]).served_text
