@@ -40,6 +40,7 @@ SMOKE = [
     ),
     smoke("checkers", r"valid 10,000 # s # s # s # MB # MB \| # s # s # MB #x", marks=(needs("go"),)),
     smoke("clocks", "run a program # µs untraced # µs traced", marks=(pytest.mark.privileged,)),
+    smoke("comparisons", "dynamo textbook: AP measured: 1 AP", "1 of 1 labels"),
     smoke("compose_files", r"(\d+) of \1 files load and agree with Compose", marks=(needs("docker-compose"),)),
     smoke("compose", *(f"1 1 MB {cache} # s # s # s # s # MB" for cache in ("empty", "filled", "rebuilt"))),
     smoke(
