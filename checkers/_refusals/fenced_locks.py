@@ -9,7 +9,7 @@ import json
 import math
 from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from itertools import accumulate
 from typing import Any
@@ -78,7 +78,7 @@ class _Zone:
 
     token: int
     since: float
-    until: int
+    until: float
     requests: list[Request] = field(default_factory=list)
 
     def add(self, request: Request) -> None:
@@ -128,7 +128,7 @@ def _of_writes(usage: Usage) -> Iterator[WrongRefusal]:
 def _against_the_tokens(zones: list[_Zone]) -> Iterator[tuple[_Zone, _Zone]]:
     """Yields each zone that lasted beyond the beginning of one with a higher token, with that other zone."""
     zones = sorted(zones, key=_since)
-    highest = list(accumulate(zones, lambda best, zone: zone if zone.token > best.token else best))
+    highest = _greatest_so_far(zones, lambda zone: zone.token)
     for zone in zones:
         begun = bisect_left(zones, zone.until, key=_since)
         if begun and highest[begun - 1].token > zone.token:
@@ -138,11 +138,18 @@ def _against_the_tokens(zones: list[_Zone]) -> Iterator[tuple[_Zone, _Zone]]:
 def _overlaps(zones: list[_Zone]) -> Iterator[tuple[_Zone, _Zone]]:
     """Yields pairs of zones that each began before the other ended."""
     zones = sorted(zones, key=_since)
-    longest = list(accumulate(zones, lambda best, zone: zone if zone.until > best.until else best))
+    longest = _greatest_so_far(zones, lambda zone: zone.until)
     for place, zone in enumerate(zones):
         begun = min(place, bisect_left(zones, zone.until, key=_since))
         if begun and longest[begun - 1].until > zone.since:
             yield zone, longest[begun - 1]
+
+
+def _greatest_so_far(zones: list[_Zone], measure: Callable[[_Zone], float]) -> list[_Zone]:
+    def greater(best: _Zone, zone: _Zone) -> _Zone:
+        return max(best, zone, key=measure)
+
+    return list(accumulate(zones, greater))
 
 
 def _since(zone: _Zone) -> float:
