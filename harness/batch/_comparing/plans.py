@@ -31,8 +31,11 @@ from splitbrain.harness.running.planning._loads.fixed_load import clients_needed
 from splitbrain.harness.running.planning._nemeses.aiming import SPARE
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning._resolving.factories import make, offer_of
-from splitbrain.harness.running.planning._script.entries import Entry
+from splitbrain.harness.running.planning._script.entries import ENTRIES_MAX, Entry
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
+
+TIME_S_MIN = 1.0
+"""A shorter load leaves each of the default cuts hardly any request."""
 
 _REQUESTS_PER_CUT = 180
 """Enough requests that a new leader serves dozens of writes, even if it takes over only for the last third."""
@@ -99,11 +102,11 @@ def by_default(plans: Sequence[Plan], stated: Collection[str]) -> list[Plan]:
     """Gives plans that say nothing about faults a contended load, and cuts that are the same for all contenders.
 
     `stated` names the fields that the user has set; they and the workload's options are kept. A contender that cannot
-    be cut gets only the load. If none can, the plans stay as they are.
+    be cut gets only the load. If none can, or the load is too short, the plans stay as they are.
     """
     contenders = [resolve(judged_on_something(plan)) for plan in plans]
     cuttable = [contender for contender in contenders if not obstacle(contender)]
-    if not cuttable:
+    if not cuttable or plans[0].time < TIME_S_MIN:
         return list(plans)
     recovery_s = max(map(_recovery_s, cuttable))
     pace, cuts = _Pace.of(recovery_s), max(len(_victims(contender, with_followers=True)) for contender in cuttable)
@@ -111,7 +114,7 @@ def by_default(plans: Sequence[Plan], stated: Collection[str]) -> list[Plan]:
     capacities = [limit for contender in contenders for limit in capacity.of_nodes(contender.system).values()]
     rate = min([rate, *(_CAPACITY_SHARE * limit for limit in capacities)])
     if "time" in stated:
-        cuts = max(cuts, round(plans[0].time / (pace.cut_s + pace.pause_s)))
+        cuts = min(max(cuts, round(plans[0].time / (pace.cut_s + pace.pause_s))), ENTRIES_MAX)
         pace = _Pace.of(recovery_s * plans[0].time / pace.time_s(cuts))
     timing = {"time": pace.time_s(cuts), "timeout": recovery_s}
     completed = []

@@ -7,6 +7,7 @@ from itertools import filterfalse, islice
 from typing import Any
 
 from splitbrain.harness.batch._comparing import availability, cells
+from splitbrain.harness.batch._comparing.all_runs import is_extra
 from splitbrain.harness.batch._comparing.assessment import DIVERGED
 from splitbrain.harness.batch._comparing.figure import at
 from splitbrain.harness.batch._comparing.finding import Finding, Status
@@ -93,10 +94,10 @@ def brief_price(label: str, column: Column) -> str:
 
 
 def _damage(column: Column) -> Iterator[tuple[str, list[str]]]:
-    """Yields the conditions and the damage of each group of runs. Earlier releases did not divide the runs."""
-    for part in column.get("damage", [column]):
+    """Yields the conditions and the damage of each group of runs. Earlier releases kept extra runs apart."""
+    for part in column.get("damage", [column, *column["extra_runs"]]):
         if harm := damage_found(part):
-            yield part.get("conditions", ""), harm
+            yield f"in an extra run of {part['workload']}" if is_extra(part) else part.get("conditions", ""), harm
 
 
 def _unserved(column: Column) -> Iterator[str]:

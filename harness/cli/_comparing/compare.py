@@ -162,7 +162,8 @@ def _experiments(
     uncut: dict[str, list[str]] = {}
     for label, experiment in zip(written, experiments, strict=True):
         if has_default_faults and not experiment.plan.script:
-            uncut.setdefault(own_plans.obstacle(experiment), []).append(label)
+            reason = own_plans.obstacle(experiment) or f"the load is shorter than {own_plans.TIME_S_MIN:g} s"
+            uncut.setdefault(reason, []).append(label)
     for reason, labels in uncut.items():
         echo(f"note: no partitions for {', '.join(labels)}: {reason}", err=True)
     if note := advice.before_run(experiments[0]):
@@ -185,12 +186,13 @@ def _caption(experiments: Sequence[Experiment], seeds: Sequence[int]) -> str:
     plans = [experiment.plan for experiment in experiments]
     plan = plans[0]
     workloads = ", ".join(dict.fromkeys(each.workload.name for each in plans))
-    nodes = " or ".join(map(str, sorted({each.nodes for each in plans})))
+    sizes = sorted({each.nodes for each in plans})
+    nodes = "1 node" if sizes == [1] else f"{' or '.join(map(str, sizes))} nodes"
     has_regions = len(plan.regions) > 1 and conditions.has_own_regions(experiments[0])
     regions = f" in {len(plan.regions)} regions" if has_regions else ""
     faults = " or ".join(dict.fromkeys(", ".join(each.families) or "none" for each in plans))
     used = f"seed {seeds[0]}" if len(seeds) == 1 else f"seeds {seeds[0]} to {seeds[-1]}"
-    return f"{workloads} on {plan.cluster.name}, {nodes} nodes{regions}, {plan.time:g} s, faults: {faults}, {used}"
+    return f"{workloads} on {plan.cluster.name}, {nodes}{regions}, {plan.time:g} s, faults: {faults}, {used}"
 
 
 def _fit_across(labels: Collection[str], width: int) -> bool:

@@ -102,6 +102,14 @@ def test_a_loss_in_an_extra_run_changes_the_label_and_the_damage_but_no_latency(
     assert "The damage under partitions: at least 27 acknowledged writes lost." in advise({"a": after})[-1].costs[0]
 
 
+def test_the_results_of_the_previous_release_keep_the_losses_of_their_extra_runs() -> None:
+    run = measured(partitions())
+    extra = run | EXTRA | {"workload": "set", "lost_writes": 27, "lower_bounds": {}}
+    stored = pooled("a", [run], ExtraRuns([extra])) | {"lost_writes": 0}
+    del stored["damage"], stored["conditions"]
+    assert "The damage in an extra run of set: 27 acknowledged writes lost." in advise({"a": stored})[-1].costs[0]
+
+
 def test_many_served_requests_do_not_hide_an_experiment_in_which_a_side_was_refused() -> None:
     refusing = measured(partitions())
     serving = {"write": {"asked": 9000, "served": 9000, "share": 1}}
@@ -134,7 +142,7 @@ def test_by_default_all_contenders_meet_the_same_cuts_and_a_contended_load() -> 
     assert raft.workload.options == {"rate": 30, "products": 2, "mix": {"read": 1, "write": 1}}
 
 
-@pytest.mark.parametrize(("time_s", "cuts"), [(1, 5), (10, 5), (120, 15)])
+@pytest.mark.parametrize(("time_s", "cuts"), [(1, 5), (10, 5), (120, 15), (36_000, 1000)])
 def test_the_default_cuts_fit_what_the_user_states(time_s: float, cuts: int) -> None:
     workload = {"name": "register", "rate": 7, "keys": 9}
     [completed] = default_plans("raft", time=time_s, timeout=0.5, workload=workload)
@@ -150,9 +158,10 @@ def test_the_default_cuts_off_whole_regions() -> None:
     assert (completed.timeout, completed.script[1].lasts) == (3, 9)
 
 
-def test_a_single_node_keeps_its_plan() -> None:
-    [completed] = default_plans("raft", nodes=1)
-    assert (completed.families, completed.time, completed.workload.options) == ([], 60, {})
+@pytest.mark.parametrize("fields", [{"nodes": 1}, {"time": 0}])
+def test_a_single_node_or_a_load_without_time_keeps_its_plan(fields: dict[str, Any]) -> None:
+    [completed] = default_plans("raft", **fields)
+    assert (completed.families, completed.time, completed.workload.options) == ([], fields.get("time", 60), {})
 
 
 def test_a_cluster_that_cannot_partition_keeps_its_plan(monkeypatch: pytest.MonkeyPatch) -> None:
