@@ -67,6 +67,8 @@ class Counterexample:
     """Whether the plan is, or varies, one that failed in an earlier gate."""
     claim: str = ""
     """The claim's ID in the run, if the run has violated other claims too."""
+    digest: str = ""
+    """See `PlannedRun.digest`."""
 
 
 @dataclass(slots=True)
@@ -333,7 +335,7 @@ class CaseStatus:
         is_replay = run.purpose in (Purpose.REPLAY, Purpose.VARIATION)
         violated = [judged for judged in trial.judged if judged.verdict is Verdict.FAIL]
         claim = next((judged.claim for judged in violated if sighting in judged.sightings), "") if violated[1:] else ""
-        return Counterexample(trial.seed, sighting, command, trial.folder, run.choice, is_replay, claim)
+        return Counterexample(trial.seed, sighting, command, trial.folder, run.choice, is_replay, claim, run.digest)
 
     @property
     def verdict(self) -> Verdict:

@@ -72,6 +72,7 @@ class Memory:
             failure = Failure.of(standing.case, example.seed, standing.today, example.choice)
             failure.note_violation(example.sighting)
             failure.violation_s = example.sighting.complete_s
+            failure.digest = example.digest
             self._add(failure)
         for path, failure in self._failures.items():
             if failure.case == standing.case.name:

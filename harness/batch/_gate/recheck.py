@@ -55,6 +55,7 @@ class Recheck:
         self._is_on_other_cluster = failure.cluster != case.plan.cluster.name
         self.replay = None if self._is_on_other_cluster else _replay(failure, case)
         self._is_obsolete = not self._is_on_other_cluster and not (self.replay and failure.violates(case))
+        self._is_altered = self.replay is not None and failure.digest not in ("", self.replay.digest)
         self._is_replayed = False
         self._variations: Variations | None = None
         self._tried = 0
@@ -62,6 +63,7 @@ class Recheck:
         self._why_undecided = ""
         self._is_concluded = False
         self._is_case_failing = False
+        self._has_enough_passes = False
 
     def is_replayed_by(self, run: PlannedRun) -> bool:
         """Returns whether a run is the awaited replay. The first run of the written plan may be that one too."""
@@ -91,7 +93,7 @@ class Recheck:
     def is_closed(self) -> bool:
         """Whether later gates need not know of the failure."""
         is_withdrawn = self._is_obsolete and self.state is State.UNSEEN and not self.is_untried
-        return self._is_concluded and (self.state is State.GONE or is_withdrawn)
+        return self._is_concluded and (self._has_enough_passes or is_withdrawn)
 
     def variation(self, ahead: int) -> PlannedRun:
         """Returns the next variation, after `ahead` others whose results are not noted yet."""
@@ -106,8 +108,9 @@ class Recheck:
             self._tried += 1
             rate = min(RATE, 1 / (failure.passed + 1) / _RARER)
             failure.needed = max(failure.needed, runs_for(CONFIDENCE, rate))
-        failure.passed = 0
-        failure.note_violation(violation)
+        failure.note_recurrence(self._case, violation)
+        if self._is_altered and self.replay:
+            failure.digest, failure.violation_s = self.replay.digest, None
         self._is_replayed = True
         self.state = State.ACCEPTED if is_accepted else State.RECURRED
 
@@ -118,7 +121,8 @@ class Recheck:
         if faults is None or result.verdict is Verdict.ERROR:
             self._why_undecided = result.why
         elif not self._is_obsolete:
-            self._variations = Variations(self._case, self.replay.plan, faults, self.failure.violation_s)
+            violation_s = None if self._is_altered else self.failure.violation_s
+            self._variations = Variations(self._case, self.replay.plan, faults, violation_s)
 
     def note_variation(self, result: RunResult) -> None:
         """Records that the next variation has not shown the violation."""
@@ -141,7 +145,8 @@ class Recheck:
             self.failure.passed = 0
         has_own_pass = self._tried > self._undecided_in_a_row
         has_passes = has_own_pass and self.failure.passed >= self.failure.needed
-        if self.state is State.UNSEEN and has_passes and verdict_of_case is Verdict.PASS:
+        self._has_enough_passes = self.state is State.UNSEEN and has_passes and verdict_of_case is Verdict.PASS
+        if self._has_enough_passes and not self._is_altered:
             self.state = State.GONE
 
     @property
@@ -163,6 +168,9 @@ class Recheck:
             return "its plan was not run"
         if self._is_obsolete:
             return "its claim has changed, so the gate forgets it"
+        if self._has_enough_passes:
+            passes = f"the altered plan and {failure.passed} of its variations pass"
+            return f"an edit of its claim has altered its plan; {passes}, so the gate forgets it"
         if self._is_case_failing:
             return "another run fails"
         if self._variations is None:

@@ -30,6 +30,7 @@ class Failure(BaseModel):
     Attributes:
         file: The claims file, relative to the directory of the stored failures.
         choice: See `PlannedRun.choice`.
+        digest: That of the run, if it is known. It tells whether an edit of the claim has altered the plan.
         violation_s: The time in the run at which the violation was complete, if it is known.
         variation: The number of the next variation to run. After a variation has failed, it is that one.
         passed: The number of variations that have passed since the case last failed.
@@ -47,6 +48,7 @@ class Failure(BaseModel):
     found: date
     seed: int = Field(ge=0, lt=1 << 63)
     choice: dict[str, Any] | None = None
+    digest: str = ""
     anomaly: str = ""
     subject: str = ""
     causes: list[str] = []
@@ -85,6 +87,14 @@ class Failure(BaseModel):
         self.anomaly = violation.anomaly
         self.subject = violation.subject
         self.causes = list(violation.causes)
+
+    def note_recurrence(self, case: Case, violation: Violation) -> None:
+        """Records that the run has refuted the claim as it is today, which may have been edited."""
+        self.note_violation(violation)
+        self.workload = case.plan.workload.name
+        self.nemeses = case.plan.families
+        self.expect = case.expect.to_json()
+        self.passed = 0
 
     def violates(self, case: Case) -> bool:
         """Returns whether a case still claims what this failure has refuted."""

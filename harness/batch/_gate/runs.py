@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import hashlib
+import json
 from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import Enum, auto
@@ -9,14 +11,16 @@ from typing import Any
 
 from splitbrain.harness.running.planning.plan import Plan
 
+_EXPERIMENT = {"cluster", "nodes", "regions", "workload", "concurrency", "nemeses", "script", "faults", "time"}
+
 
 class Purpose(Enum):
     REPLAY = auto()
     """A plan that failed in an earlier gate."""
     VARIATION = auto()
     """A variation of such a plan, if the plan itself no longer fails."""
-    SHORTENED = auto()
-    """The beginning of the plan of a known limit. Only a violation counts."""
+    CHEAPER = auto()
+    """The plan of a known limit, with a shorter or lighter load. Only a violation counts."""
     WRITTEN = auto()
     """The claim's plan as it is written. Only these runs are independent samples, which support a confidence."""
     MEASURING = auto()
@@ -49,6 +53,12 @@ class PlannedRun:
     schedule: str = ""
     choice: Mapping[str, Any] | None = None
     effort: float = 0.0
+
+    @property
+    def digest(self) -> str:
+        """A hash of the load and the faults. It stays the same for another build, and for settings that are added."""
+        fields = self.plan.model_dump(mode="json", include=_EXPERIMENT, exclude_defaults=True)
+        return hashlib.sha256(json.dumps(fields, sort_keys=True).encode()).hexdigest()[:16]
 
     @property
     def ends_search(self) -> bool:

@@ -3,7 +3,7 @@
 The cases that share a plan have one series, with these runs:
 
 1. The plans that failed in earlier gates.
-2. The plan as it is written, with all of its faults together. Known limits first get only its beginning.
+2. The plan as it is written, with all of its faults together. Known limits first get a cheaper form of it.
 3. The measuring runs, and the runs of the search.
 4. The written plan with further seeds, if the cases need samples for a confidence, or cannot be searched.
 
@@ -23,7 +23,7 @@ from dataclasses import dataclass, field
 from itertools import count
 from typing import Any
 
-from splitbrain.harness.batch._gate import choices, search
+from splitbrain.harness.batch._gate import choices, known_limits, search
 from splitbrain.harness.batch._gate.case_status import CaseStatus
 from splitbrain.harness.batch._gate.claim_fields import SEEDS
 from splitbrain.harness.batch._gate.judged_run import JudgedRun
@@ -37,9 +37,6 @@ from splitbrain.harness.contracts.errors import UsageError
 
 _Runs = Iterator[PlannedRun | None]
 """Yields None while the next plan depends on a run in progress."""
-
-_SHORTENED_SHARE = 0.25
-"""A quarter of the default load includes the first fault, which is enough to show most known limits."""
 
 
 @dataclass(slots=True, eq=False)
@@ -171,21 +168,13 @@ class ClaimSeries(Series):
                 if replay.plan not in planned:
                     planned.append(replay.plan)
                     yield replay
-        if self._may_shorten:
-            shortened = first.plan.model_copy(update={"time": first.plan.time * _SHORTENED_SHARE})
-            yield PlannedRun(Purpose.SHORTENED, first.seed, shortened)
+        are_known_limits = all(standing.case.expect.negated for standing in self.standings)
+        if are_known_limits and self._stated and (cheaper := known_limits.cheaper_plan(self._stated)):
+            yield PlannedRun(Purpose.CHEAPER, first.seed, cheaper)
         yield first
         if self._stated:
             yield from self._searched(self._stated, seeds)
         yield from map(self._written, seeds)
-
-    @property
-    def _may_shorten(self) -> bool:
-        """Whether one violation decides every case, and the claims say nothing that needs the usual time."""
-        stated = self._stated
-        if stated is None or stated.paced or stated.fields & {"time", "script", "faults", "fault_times"}:
-            return False
-        return all(standing.case.expect.negated for standing in self.standings)
 
     def _written(self, seed: int, effort: float = 0.0) -> PlannedRun:
         return PlannedRun(Purpose.WRITTEN, seed, self._case.plan_of(seed), effort=effort)

@@ -215,9 +215,18 @@ def test_a_measuring_run_that_failed_is_replayed_as_it_was(play):
 
 
 def test_a_known_limit_begins_with_a_short_run_unless_its_time_is_stated(play):
-    _, [short] = play(expect={"not": "converges"}, nemeses=FAULTS, workers=4)
+    _, [short] = play(expect={"not": "lost-writes"}, nemeses=FAULTS, workers=4)
     _, [stated] = play(expect={"not": "converges"}, nemeses=FAULTS, time="40s")
     assert (short.plan.time, stated.plan.time) == (15, 40)
+
+
+def test_a_known_limit_with_a_threshold_keeps_its_faults_under_a_lighter_load(play):
+    limit = {"expect": {"not": "availability"}, "nemeses": FAULTS}
+    standing, [light] = play(**limit)
+    assert light.plan.model_dump(exclude={"workload"}) == standing.case.plan.model_dump(exclude={"workload"})
+    assert light.plan.workload.options == {"rate": 20}
+    standing, [stated] = play(**limit, workload={"name": "register", "rate": 70})
+    assert stated.plan == standing.case.plan
 
 
 def test_a_known_limit_that_the_short_run_misses_gets_all_other_runs(play):

@@ -236,8 +236,9 @@ def test_another_file_with_the_same_name_leaves_a_failure_alone(gate, build):
     [
         (CLAIMS.replace("[kill]", "[pause]"), "has changed"),
         (CLAIMS.replace("crashes", "calm").replace("[kill]", "[]"), "was removed"),
+        (CLAIMS.replace("time: 4s", "time: 2s"), "has altered its plan"),
     ],
-    ids=["changed", "removed"],
+    ids=["changed", "removed", "shortened"],
 )
 def test_a_failure_of_a_withdrawn_claim_is_named_once(gate, build, edited, why):
     fail_once(gate, build)
@@ -245,6 +246,13 @@ def test_a_failure_of_a_withdrawn_claim_is_named_once(gate, build, edited, why):
     [failure] = gate()["earlier_failures"]
     assert (failure["state"], why in failure["why"]) == ("unseen", True)
     assert states(gate()) == {}
+
+
+def test_a_failure_that_recurs_after_an_edit_of_its_claim_belongs_to_the_new_claim(gate, build):
+    fail_once(gate, build)
+    Path("claims.yaml").write_text(CLAIMS.replace("crashes, expect: linearizable", "crashes, expect: lost-writes"))
+    fail_once(gate, build)
+    assert states(gate()) == {"crashes": "gone"}
 
 
 def test_a_failure_on_another_cluster_waits_for_that_cluster(gate, build):
