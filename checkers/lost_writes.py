@@ -7,16 +7,20 @@ A stale read during the load does not prove a loss, because the replica may only
 from __future__ import annotations
 
 import json
+from bisect import bisect_left
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from splitbrain.checkers import _discarded
+from splitbrain.checkers.collection import count
 from splitbrain.checkers.core_results import refusal
 from splitbrain.checkers.findings import at
 from splitbrain.checkers.requests import requests
 from splitbrain.checkers.values import json_text
 from splitbrain.harness import _core
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
+from splitbrain.harness.contracts.faults import phases
+from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.option_signatures import ANY, COUNT, FLAG, Takes, declared
 from splitbrain.harness.contracts.verdict import Verdict
 
@@ -58,6 +62,7 @@ class LostWrites:
 
         A key is undecided if a compare-and-set or a final read saw a value that was written to the key twice. In that
         case, `lost` is only a lower bound. The result is inconclusive, unless this lower bound already exceeds `max`.
+        So it is if all final reads of a key have failed.
 
         The check takes near-linear time and ignores the budget. Raises `HistoryError` if the history is not a register
         history.
@@ -93,6 +98,9 @@ class LostWrites:
                 where = "" if key["key"] is None else f"key {key['key']}: "
                 known = f"; {lost:,} of {acknowledged:,} acknowledged writes were certainly lost"
                 return Result(Verdict.INCONCLUSIVE, "lost_writes", anomalies, stats, f"{where}{key['unsure']}{known}")
+        if unread := _unread_keys(history, [key["key"] for key in keys if key["acknowledged"]]):
+            why = f"no final read of {count(len(unread), 'key')} was answered, such as {unread[0]}"
+            return Result(Verdict.INCONCLUSIVE, "lost_writes", anomalies, stats | {"keys_undecided": len(unread)}, why)
         within_limit = (
             f"{lost:,} of {acknowledged:,} acknowledged writes were lost, {self.max:,} are allowed" if lost else ""
         )
@@ -117,3 +125,12 @@ class LostWrites:
                 )
                 by_key[write.key]["lost"] += 1
                 by_key[write.key]["witnesses"].append((message, sorted({*write.ops, *read.ops})))
+
+
+def _unread_keys(history: History, written: Sequence[str | None]) -> list[str]:
+    """Returns the written keys for which the final phase has reads, but no answer."""
+    final = phases(history).get("final")
+    rows = range(bisect_left(history.column("index"), final.index), len(history)) if final else ()
+    reads = [op for op in map(history.__getitem__, rows) if op.f == "read"]
+    unanswered = {str(read.key) for read in reads} - {str(read.key) for read in reads if read.type is Type.OK}
+    return [key for key in map(str, written) if key in unanswered]

@@ -134,6 +134,9 @@ class OfChecker(_View):
     judges_final_reads: bool = False
     """Whether a final read that lacks a write is a violation, so that the run first waits for slow replicas."""
 
+    unseen_writes: str = ""
+    """The statistic that counts the acknowledged writes which no read has shown yet. The run waits for them too."""
+
     figures: Mapping[str, str] = _EMPTY
     """Maps the label of a count in `compare`, such as "units oversold", to a statistic of the checker's result."""
 

@@ -139,3 +139,16 @@ def test_no_command_passes_a_limit_that_never_ends(tmp_path: Path, command: str,
     store = limited(limit, 0, 10, requests=100, ends=False)
     exit_code, output = executed(tmp_path, command, store, 0)
     assert exit_code in (Verdict.FAIL.exit_code, Verdict.INCONCLUSIVE.exit_code), output
+
+
+def test_the_final_reads_of_a_quota_add_up_over_its_windows(tmp_path: Path) -> None:
+    store, options = {"quota": 25, "window_s": 20}, {"rate": 15, "keys": 30}
+    [claim] = judged(tmp_path, "read-write", store, options=options, expect=["converges"])
+    assert claim.verdict is Verdict.PASS, claim.why
+
+
+def test_a_key_that_no_final_read_reaches_is_not_known_to_be_kept(tmp_path: Path) -> None:
+    store, options = {"stalled_s": [LOAD_S, FOR_EVER]}, {"keys": 1}
+    [claim] = judged(tmp_path, "read-write", store, options=options, expect=["lost-writes"], patience=2)
+    assert claim.verdict is Verdict.INCONCLUSIVE
+    assert claim.why.startswith("no final read of 1 key was answered")

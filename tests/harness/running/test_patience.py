@@ -203,3 +203,11 @@ def test_a_gate_restores_the_choice_of_an_earlier_release() -> None:
 def test_works_again_allows_the_same_time_unless_it_states_another(fields: dict, options: dict) -> None:
     [claim] = resolve(Plan.build({"target": "raft", "expect": ["works-again"]} | fields)).claims
     assert claim.expect.options == options
+
+
+def test_a_log_whose_messages_arrive_late_is_waited_for(tmp_path: Path) -> None:
+    plan = Plan.build(_USUAL | _CUT | {"target": "raft", "workload": {"name": "log", "rate": 30}, "expect": ["log"]})
+    store = replace(slow_stores.make(kind="index", delay_s=30), workloads=("log",))
+    outcome = attempt(replace(resolve(plan), target=store), RunFolder.create(tmp_path, "slow", 1))
+    assert outcome.verdict is Verdict.PASS, outcome.claims[0].why
+    assert phases(outcome.history)["final"].time > 30e9

@@ -14,8 +14,10 @@ from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.optional_attributes import OfChecker
 from splitbrain.harness.contracts.units import duration_s
+from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule.members import removed_nodes
 from splitbrain.harness.judging.answers import Answers, client_answers
+from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning._resolving.factories import checker_factory
 
@@ -36,7 +38,18 @@ def awaited_claims(experiment: Experiment) -> list[Claim]:
         unclaimed = set(experiment.workload.expectations) - {claim.expect.name for claim in claims}
         names = sorted(unclaimed.intersection(plugins.names("checkers")))
         claims += [Claim.of(name, name, workload=experiment.plan.workload.name, nemeses=()) for name in names]
-    return [claim for claim in claims if OfChecker(checker_factory(claim.expect.name)).judges_final_reads]
+    return [claim for claim in claims if _checker(claim).judges_final_reads or _checker(claim).unseen_writes]
+
+
+def is_unsettled(claim: Claim, judged: ClaimVerdict) -> bool:
+    """Returns whether the final reads so far violate an awaited claim, or have yet to show an acknowledged write."""
+    checker = _checker(claim)
+    is_violated = checker.judges_final_reads and judged.verdict is Verdict.FAIL
+    return is_violated or bool(judged.stats.get(checker.unseen_writes))
+
+
+def _checker(claim: Claim) -> OfChecker:
+    return OfChecker(checker_factory(claim.expect.name))
 
 
 def stated_bound_s(expect: Expectation) -> float | None:

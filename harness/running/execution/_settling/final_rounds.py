@@ -2,23 +2,27 @@
 
 Each round begins the phase "final" anew, and only the last round counts as final. A system that has settled by the
 first round therefore has the history that it would have without the wait.
+
+A round that only lacks answers is not begun anew, but continued with a pass over those reads. Under a rate limit,
+no single pass may get all answers.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 
 from splitbrain.harness.contracts import faults
 from splitbrain.harness.contracts.claims import Claim
-from splitbrain.harness.contracts.generators import Generator, phases, sleep
+from splitbrain.harness.contracts.generators import Context, Generator, phases, sleep
 from splitbrain.harness.contracts.generators.protocol import Liftable
 from splitbrain.harness.contracts.history import History
-from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.execution._probes.resuming import Deferred
 from splitbrain.harness.running.execution._settling import awaited
 from splitbrain.harness.running.execution._settling.deadline_reads import JUST_AFTER_S
 from splitbrain.harness.running.execution._settling.patience import patience_s
+from splitbrain.harness.running.execution._settling.unanswered import only_unanswered
 from splitbrain.harness.running.execution.live_checks import Recorded
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 
@@ -30,9 +34,9 @@ _CONFIRMATIONS = 2
 
 
 def longest_wait_s(experiment: Experiment) -> float:
-    """Returns the latest time after the last heal for which a round is scheduled."""
+    """Returns the latest time after the last heal at which a pass over the reads may begin."""
     bounds_s = (awaited.stated_bound_s(claim.expect) or 0 for claim in experiment.claims)
-    return max([patience_s(experiment), *bounds_s])
+    return max([patience_s(experiment), *bounds_s]) + (1 + _CONFIRMATIONS) * patience_s(experiment)
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,6 +48,8 @@ class _Progress:
     responses: awaited.Responses | None = None
     violated: Sequence[Claim] = ()
     """The claims that the latest round violated with its `responses`."""
+    is_deciding: bool = False
+    """Whether the previous round was wrong, so that the answers of this one decide between slow and lost."""
 
 
 class FinalRounds:
@@ -62,30 +68,37 @@ class FinalRounds:
         return self._round(_Progress())
 
     def _round(self, progress: _Progress) -> Generator:
-        return phases(self._reads(), Deferred(lambda ctx: self._after_round(progress, ctx.time)))
+        """Returns one pass over the reads, and whatever must follow it."""
+        return Deferred(partial(self._pass, progress))
 
-    def _after_round(self, progress: _Progress, now_ns: int) -> Liftable:
+    def _pass(self, progress: _Progress, start: Context) -> Generator:
+        pass_began_ns = start.time
+        history, nodes = History(self._recorded.history()), self._experiment.system.serving
+        reads = only_unanswered(self._reads(), history, faults.phases(history)["final"].index, nodes)
+        return phases(reads, Deferred(lambda end: self._after_pass(progress, pass_began_ns, end.time)))
+
+    def _after_pass(self, progress: _Progress, pass_began_ns: int, now_ns: int) -> Liftable:
         history = History(self._recorded.history())
         marks = faults.phases(history)
-        began_ns = marks["final"].time
-        patience_ns = marks["settle"].time + round(patience_s(self._experiment) * 1e9)
+        began_ns, allowed_ns = marks["final"].time, round(patience_s(self._experiment) * 1e9)
+        patience_ns = marks["settle"].time + allowed_ns
         responses = awaited.responses(history, marks["final"].index)
         if responses != progress.responses:  # the same responses would get the same verdicts
             progress = replace(progress, responses=responses, violated=self._violated(history))
-        deadlines_ns = [_bound_ns(claim, history) or patience_ns for claim in progress.violated]
         if progress.violated:
-            progress = replace(progress, confirmations=_CONFIRMATIONS)
+            deadlines_ns = [_bound_ns(claim, history) or patience_ns for claim in progress.violated]
+            ahead_ns = [deadline_ns for deadline_ns in deadlines_ns if deadline_ns > began_ns]
+            doubting = replace(progress, confirmations=_CONFIRMATIONS, is_deciding=True)
+            return self._after_pause(doubting, min(ahead_ns) - now_ns, self._mark) if ahead_ns else None
         if awaited.has_failures(responses) and self._lacks_answers(history, began_ns):
-            deadlines_ns.append(patience_ns)
-        if not deadlines_ns:
-            return self._confirmation(progress, is_overdue=now_ns >= patience_ns)
-        ahead_ns = [deadline_ns for deadline_ns in deadlines_ns if deadline_ns > began_ns]
-        return self._repetition(progress, (min(ahead_ns) - now_ns) / 1e9) if ahead_ns else None
+            deadline_ns = began_ns + allowed_ns if progress.is_deciding else patience_ns
+            return self._after_pause(progress, deadline_ns - now_ns) if deadline_ns > pass_began_ns else None
+        return self._confirmation(progress, is_overdue=now_ns >= patience_ns)
 
-    def _repetition(self, progress: _Progress, left_s: float) -> Generator:
-        """Returns the next round. It begins after a pause, or at the next deadline if that comes first."""
+    def _after_pause(self, progress: _Progress, left_ns: int, *mark: Generator) -> Generator:
+        """Returns the next pass. It begins after a pause, or at the deadline if that comes first."""
         following = replace(progress, pause_s=min(_PAUSE_GROWTH * progress.pause_s, _PAUSE_S_MAX))
-        return phases(sleep(min(progress.pause_s, max(left_s, 0))), self._mark, self._round(following))
+        return phases(sleep(min(progress.pause_s, max(left_ns, 0) / 1e9)), *mark, self._round(following))
 
     def _confirmation(self, progress: _Progress, *, is_overdue: bool) -> Generator | None:
         """Returns the round that follows a right one, if any. At the plan's `recovery`, the probes are due instead."""
@@ -94,16 +107,20 @@ class FinalRounds:
         return phases(self._mark, self._round(replace(progress, confirmations=progress.confirmations - 1)))
 
     def _violated(self, history: History) -> Sequence[Claim]:
-        """Returns the claims that would fail if the latest round were the last."""
+        """Returns the claims that would fail, or lack a write, if the latest round were the last."""
         if not self._claims:
             return []
         verdicts = replace(self._experiment, claims=list(map(awaited.without_bound, self._claims))).judge(history)
-        return [claim for claim, judged in zip(self._claims, verdicts, strict=True) if judged.verdict is Verdict.FAIL]
+        return [
+            claim for claim, judged in zip(self._claims, verdicts, strict=True) if awaited.is_unsettled(claim, judged)
+        ]
 
     def _lacks_answers(self, history: History, since_ns: int) -> bool:
         if not self._claims:
             return awaited.is_silent(history, since_ns)
-        return awaited.lacks_answers(history, since_ns, needs_every_node=self._experiment.plan.recovery > 0)
+        compares_nodes = any(claim.expect.name == "converges" for claim in self._experiment.claims)
+        needs_every_node = compares_nodes or self._experiment.plan.recovery > 0
+        return awaited.lacks_answers(history, since_ns, needs_every_node=needs_every_node)
 
 
 def _bound_ns(claim: Claim, history: History) -> int | None:
