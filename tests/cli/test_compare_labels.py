@@ -165,6 +165,29 @@ def test_divergence_in_the_runs_of_the_plan_rules_out_ap(by_default: Callable[..
     assert (target["converged"], target["stance"]) == (False, "neither")
 
 
+class Island(Node):
+    """Serves transactions from its own data, and never talks to another node."""
+
+    async def start(self) -> None:
+        self.values: dict[Any, Any] = {}
+
+    async def on_read(self, _source: str, body: dict[str, Any]) -> dict[str, Any]:
+        return stores._apply(self.values, body)
+
+    on_txn = on_read
+
+
+def islands() -> Toy:
+    return Toy("islands", NodeService(f"{__name__}:Island", packages=()), (), ("append",))
+
+
+def test_transactions_whose_copies_differ_at_the_end_do_not_earn_ap(compare: Compare) -> None:
+    answer = compare([f"{__name__}:islands"], {"name": "append"}, "--no-extra-runs")
+    [target] = answer["targets"].values()
+    assert "final reads differed" in target["available"]["why"]
+    assert not any(choice["targets"] for choice in answer["advice"])
+
+
 def test_lost_orders_are_lost_writes(compare: Compare) -> None:
     found = compare(["multi-leader"], {"name": "shop", **FEWER_FINAL_READS["shop"]}, "--no-extra-runs")
     [target] = found["targets"].values()

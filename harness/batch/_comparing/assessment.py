@@ -17,6 +17,7 @@ from splitbrain.harness.judging._models.consistency_models import LADDER, Rung
 
 DIVERGED = "its copies did not agree again"
 _LOST = "acknowledged writes were lost"
+_MAY_HAVE_DIVERGED = "its nodes' final reads differed, so its copies may not agree again"
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,6 +84,8 @@ class Assessment:
             return Stance.OUTAGE
         if available.holds:
             return Stance.AP
+        if self._divergence:
+            return Stance.NEITHER
         if Status.UNTESTED in (consistent.status, available.status):
             return Stance.NOT_TESTED
         return Stance.CP if consistent.holds else Stance.NEITHER
@@ -167,7 +170,8 @@ class Assessment:
             return Finding(Status.REFUTED, _placed(run, finding.why))
         if why := self._divergence:
             return Finding(Status.REFUTED, f"it served both sides, but {why}" if finding.holds else why)
-        problem = next(self._problems(), "")
+        doubts = (_placed(run, _MAY_HAVE_DIVERGED) for run in self.runs.recorded if run.get("may_have_diverged"))
+        problem = next(self._problems(), "") or next(doubts, "")
         return Finding(Status.UNTESTED, problem) if problem else finding
 
 

@@ -186,7 +186,8 @@ def columns(outcome: Outcome) -> dict[str, Any]:
         "stale_reads": measure.stale_reads(),
         "unconfirmed_faults": conditions.unconfirmed(spans(outcome.history)),
         "served": requests.served(),
-        "converged": measure.converged(),
+        "converged": (converged := measure.converged()),
+        "may_have_diverged": converged is None and visibility.final_reads_differ(outcome.history),
         **bounds.fields(measure, outcome.history, is_outage=bool(outage)),
         "refusals": tradeoff.refusals(workload, outcome.history),
     }

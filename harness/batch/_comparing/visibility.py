@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterator
 from typing import Any
 
 from splitbrain.harness.batch._comparing.regions import ASKED_MIN, is_write
+from splitbrain.harness.contracts.faults import phases
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging._pass_rule.attempts import TXN, subject_of
@@ -32,6 +33,19 @@ def writes_became_visible(history: History) -> bool | None:
         for key in written:
             writes_since_read.update(seen for seen in {key, None} if seen in first_read)  # None reads all keys
     return False if unseen_writes >= ASKED_MIN else None
+
+
+def final_reads_differ(history: History) -> bool:
+    """Returns whether the last final reads of a key differ between nodes, also those in transactions."""
+    final = phases(history).get("final")
+    if final is None:
+        return False
+    values: defaultdict[str | None, dict[str | None, Any]] = defaultdict(dict)
+    for op in _served(history):
+        if op.index > final.index and op.f in ("read", TXN):
+            for key, value in _effects(op)[1].items():
+                values[key][op.node] = repr(value)
+    return any(len(set(by_node.values())) > 1 for by_node in values.values())
 
 
 def _served(history: History) -> Iterator[Operation]:
