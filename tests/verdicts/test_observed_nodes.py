@@ -100,3 +100,9 @@ def test_the_data_may_explain_most_refusals(tmp_path: Path, scarcity: str, seed:
 def test_a_role_may_explain_declined_transfers(tmp_path: Path, roles: str, script: list[Any]) -> None:
     [claim] = judged(tmp_path, "bank", {"roles": roles, "role_code": 22}, script=script, expect=SERVES_AGAIN)
     assert claim.verdict is Verdict.PASS, claim.why
+
+
+def test_a_node_that_nothing_can_be_read_from_is_named(tmp_path: Path) -> None:
+    fields = {"target": "raft", "nodes": 3, "concurrency": 2, "workload": "lock", "time": 1, "seed": 1}
+    outcome = attempt(resolve(Plan.build(fields)), RunFolder.create(tmp_path, "raft", 1))
+    assert "no request was sent to n3: raise `concurrency` to the number of nodes" in outcome.notes

@@ -39,12 +39,14 @@ from splitbrain.harness.contracts.observations import (
     PROBE_TIMEOUT_S,
     SDK,
     WORKS_AGAIN,
+    markers,
 )
 from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.contracts.units import format_duration
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._failures.start_errors import failed_starts
+from splitbrain.harness.judging._pass_rule import extra_reads
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running.execution._clients import guessed_client
 from splitbrain.harness.running.execution._probes import probes
@@ -71,6 +73,7 @@ def judge(experiment: Experiment, history: History, logs: Path) -> tuple[list[Cl
             replace(verdict, why=advice) if verdict.verdict is Verdict.INCONCLUSIVE else verdict for verdict in verdicts
         ]
     caveats = target.caveats(experiment.plan.node_names) if isinstance(target, HasCaveats) else []
+    caveats = [*caveats, *_unobserved_nodes(experiment, history)]
     if not experiment.plan.expect:
         return verdicts, caveats
     own = len(experiment.claims)
@@ -83,6 +86,14 @@ def judge(experiment: Experiment, history: History, logs: Path) -> tuple[list[Cl
         if one.verdict is Verdict.FAIL
     ]
     return [*verdicts[:own], *(one for one in verdicts[own:] if one.verdict is Verdict.ERROR)], notes + caveats
+
+
+def _unobserved_nodes(experiment: Experiment, history: History) -> list[str]:
+    """Names the nodes without a client, if the workload has no reads with which they could be compared instead."""
+    nodes = experiment.system.serving[experiment.plan.concurrency :]
+    if not (nodes and experiment.load.has_clients) or any(markers(history, extra_reads.MARKER)):
+        return []
+    return [f"no request was sent to {', '.join(nodes)}: raise `concurrency` to the number of nodes"]
 
 
 def crashed_nodes(verdicts: Sequence[ClaimVerdict]) -> set[str]:
