@@ -168,7 +168,9 @@ def each_node_cut(contender: Experiment, workload: PluginSpec, *, is_long: bool,
         pace = replace(pace, cut_s=pace.cut_s + evidence.FAILOVER_S_MAX)
     rate = _rate(contender, pace) * (_SET_RATE_SHARE if workload.name == "set" else 1)
     plan = _extra_plan(contender, workload, round(rate, 1))
-    return plan.model_copy(update=_cutting(contender, pace, _victims(contender, with_followers=with_followers)))
+    calm_s = pace.cut_s / 2 if is_long else 0  # at so low a rate, the pauses alone may lack some kind of request
+    victims = _victims(contender, with_followers=with_followers)
+    return plan.model_copy(update=_cutting(contender, pace, victims, after_s=calm_s))
 
 
 def brief_cuts(contender: Experiment) -> Plan | None:

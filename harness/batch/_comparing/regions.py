@@ -52,10 +52,11 @@ class Requests:
         return {"calm": self._served_when_calm(self._calm), "during_faults": self._counted(during_faults)}
 
     def never_served(self) -> list[str]:
-        """Returns the kinds of operation of which the load sent enough to judge, and had none served."""
+        """Returns the kinds of operation of which none was served, although enough were sent without a fault."""
         answers = self._answers
         counts = self._counted({row: bool(answers.served[row]) for row in answers.between(0, self._end_ns)})
-        return [f for f, of_f in counts["by_f"].items() if of_f["asked"] >= ASKED_MIN and not of_f["served"]]
+        calm = self._served_when_calm(self._calm)["by_f"]
+        return [f for f, of_f in calm.items() if of_f["asked"] >= ASKED_MIN and not counts["by_f"][f]["served"]]
 
     def by_region(self, layout: Layout) -> dict[str, dict[str, Any]]:
         """Returns the field `regions` of a target's figures."""

@@ -25,7 +25,7 @@ from splitbrain.harness.batch._comparing.pooling import pooled
 from splitbrain.harness.cli._comparing import answer, cap_table, csv_rows
 from splitbrain.harness.running._launch.run import Outcome
 from splitbrain.harness.running.planning._resolving.experiment import resolve
-from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.reports.compare import ComparisonRow, comparison, sentence
 from tests.histories import FAIL, Script
@@ -248,6 +248,13 @@ def test_a_target_is_the_fastest_only_by_a_clear_margin(took: float, is_tie: boo
     assert ("Without faults, a is the fastest: read 10.0 ms, write 10.0 ms." in costs) != is_tie
 
 
+def test_a_kind_of_request_that_was_sent_only_during_partitions_shows_no_outage() -> None:
+    script = partitions()
+    for at in range(2, 14):
+        script.op(at + 0.2, "n2", FAIL, f="cas", value=[at, -at])
+    assert measured(script)["outage"] == ""
+
+
 def test_writes_to_another_shard_are_no_failover() -> None:
     script = partitions()
     for at in range(2, 14):
@@ -259,6 +266,12 @@ def test_an_extra_run_waits_as_long_as_the_plan() -> None:
     users = plan(timeout=10)
     extra = plans.each_node_cut(resolve(users), users.workload, is_long=False)
     assert (extra.timeout, extra.script[0].lasts) == (10, 30)
+
+
+def test_long_cuts_begin_only_after_dozens_of_requests() -> None:
+    """A store may serve nothing during the cuts. If no read came before them, that would look like an outage."""
+    extra = plans.each_node_cut(resolve(plan()), PluginSpec(name="set"), is_long=True)
+    assert extra.script[0].at * extra.workload.options["rate"] > 50
 
 
 def test_an_invariant_that_survives_losses_needs_a_run_that_shows_them() -> None:
