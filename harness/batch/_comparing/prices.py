@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from itertools import filterfalse, islice
+from itertools import filterfalse
 from typing import Any
 
 from splitbrain.harness.batch._comparing import availability, cells
@@ -21,6 +21,9 @@ Targets = Mapping[str, Column]
 
 _BRIEF_DAMAGES = 3
 """As many kinds of damage as fit in about one line."""
+
+_STOPPED_SHARE = 0.25
+"""A side that serves less has stopped. A failover takes at most two thirds of one of the default cuts."""
 
 _NOISE = 1.1
 """The factor by which figures must differ beyond their ranges. A single run has no range, but varies about as much."""
@@ -75,11 +78,11 @@ def price(label: str, column: Column) -> str:
 
 
 def brief_price(label: str, column: Column) -> str:
-    """Says only what a target gave up, and what was not tested. It names one side that lacked service."""
+    """Says only what a target gave up, and what was not tested."""
     if column["models"] is None or column["outage"] or column["writes_became_visible"] is False:
         return f"{label} {behaviour(column)}."
     consistent, available = Finding.of(column, "consistent"), Finding.of(column, "available")
-    costs = list(islice(_unserved(column), 1)) if available.is_refuted else []
+    costs = _unserved(column) if available.is_refuted else []
     for how, harm in _damage(column):
         worst = list(filterfalse(is_staleness, harm)) or harm  # the delay says more than the number of stale reads
         costs.append(f"{listed(worst[:_BRIEF_DAMAGES], 'and')} {how}")
@@ -100,22 +103,26 @@ def _damage(column: Column) -> Iterator[tuple[str, list[str]]]:
             yield f"in an extra run of {part['workload']}" if is_extra(part) else part.get("conditions", ""), harm
 
 
-def _unserved(column: Column) -> Iterator[str]:
-    """Yields what each side lacked: an application's kinds of request, or else reads and writes."""
-    for side, place in availability.PLACES.items():
-        kinds = column["sides"][side]
-        if kinds and not any(counts["served"] for counts in kinds.values()):
-            yield f"no request is served {place}"
-            continue
-        lacking = {kind: counts for kind, counts in kinds.items() if counts["share"] < availability.AVAILABLE_MIN}
-        if nouns := column["nouns"]:
-            named: availability.Kinds = {nouns.get(kind, f"{kind} requests"): lacking[kind] for kind in lacking}
-        else:
-            groups = availability.reads_and_writes(kinds)
-            named = {name: groups[name] for name in availability.reads_and_writes(lacking)}
-        if named:
-            shares = [f"{cells.percent(1 - counts['share'])} of {name}" for name, counts in named.items()]
-            yield f"{listed(shares, 'and')} go unserved {place}"
+def _unserved(column: Column) -> list[str]:
+    """Says what each side lacked. Beside refusals while cut off, a brief failover of the majority is left out."""
+    cut_off = _unserved_on(column, "minority", availability.AVAILABLE_MIN)
+    majority = _unserved_on(column, "majority", _STOPPED_SHARE if cut_off else availability.AVAILABLE_MIN)
+    return list(filter(None, [cut_off, majority]))
+
+
+def _unserved_on(column: Column, side: str, share_min: float) -> str:
+    """Names an application's kinds of request, or else reads and writes."""
+    kinds, place = column["sides"][side], availability.PLACES[side]
+    if kinds and not any(counts["served"] for counts in kinds.values()):
+        return f"no request is served {place}"
+    lacking = {kind: counts for kind, counts in kinds.items() if counts["share"] < share_min}
+    if nouns := column["nouns"]:
+        named: availability.Kinds = {nouns.get(kind, f"{kind} requests"): lacking[kind] for kind in lacking}
+    else:
+        groups = availability.reads_and_writes(kinds)
+        named = {name: groups[name] for name in availability.reads_and_writes(lacking)}
+    shares = [f"{cells.percent(1 - counts['share'])} of {name}" for name, counts in named.items()]
+    return f"{listed(shares, 'and')} go unserved {place}" if shares else ""
 
 
 def ties(targets: Targets) -> Iterator[str]:
