@@ -104,6 +104,8 @@ class Live(Ticker):
         now_s, whole_s = self._now_ns / 1e9, self._plan.time + self._plan.settle
         faults = ", ".join(list(self._active_faults)) or "no active fault"
         done = f"{now_s:5.1f} of {whole_s:.0f} s{_left(elapsed_s, now_s / whole_s if whole_s else 1.0)}"
+        if now_s > whole_s + 1:  # the wait for a slow system has no known end
+            done = f"{now_s:5.1f} s"
         parts = [
             f"{tested(self._plan)}: {self._phase}",
             f"{self._startup_ns / 1e9:5.1f} s of virtual time" if self._startup_ns else done,
