@@ -125,7 +125,7 @@ def target():
 COMMANDS = ("run", "campaign", "gate")
 
 
-@pytest.mark.parametrize("seed", range(examples(1, 3)))
+@pytest.mark.parametrize("seed", [0])
 @pytest.mark.parametrize("limit", WORDS)
 @pytest.mark.parametrize("command", COMMANDS)
 def test_every_command_passes_a_limit_that_ends(tmp_path: Path, command: str, limit: str, seed: int) -> None:

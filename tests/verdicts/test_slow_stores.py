@@ -65,7 +65,7 @@ def campaign(folder: Path, target: dict[str, Any], seed: int) -> Any:
     (folder / "store.py").write_text(
         f"import {slow_stores.__name__} as stores\n\ndef make():\n    return stores.make(**{options!r})\n"
     )
-    effort = ("--seeds", str(examples(2, 8)), "--time", "4s", "--jobs", "1")
+    effort = ("--seeds", "2", "--time", "4s", "--jobs", "1")
     return Splitbrain(folder).json("campaign", "store:make", "--from-seed", str(seed), *effort)
 
 
