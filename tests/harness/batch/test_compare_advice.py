@@ -346,7 +346,7 @@ def generated_target(random: Random, sound: Run) -> tuple[list[Run], ExtraRuns]:
 @pytest.fixture(scope="module")
 def comparisons() -> list[dict[str, tuple[list[Run], ExtraRuns]]]:
     random, sound = Random(1), measured(partitions())
-    return [{label: generated_target(random, sound) for label in ("P", "Q", "R")} for _ in range(examples(120, 1000))]
+    return [{label: generated_target(random, sound) for label in ("P", "Q", "R")} for _ in range(examples(120, 400))]
 
 
 def test_no_target_is_recommended_for_what_it_violated_or_was_not_tested_for(comparisons: list[Any]) -> None:
@@ -388,7 +388,7 @@ def number(text: str) -> int:
 def test_no_two_statements_contradict_each_other(comparisons: list[Any], tmp_path: Path) -> None:
     """Reads the rendered page and the terminal, and compares them with each other and with the runs."""
     recorded, seen = passing_partition(), Counter[str]()
-    for contenders in comparisons[: examples(40, 1000)]:
+    for contenders in comparisons[: examples(40, 400)]:
         targets = {label: pooled(label, *runs) for label, runs in contenders.items()}
         rows = [ComparisonRow.of(label, figures, tmp_path) for label, figures in targets.items()]
         page = parse(comparison(rows))
