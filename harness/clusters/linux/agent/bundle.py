@@ -16,7 +16,7 @@ _OLD_NAMES = tuple(
 )
 OUTSIDE = ("__init__.py", "__init__.pyi", *_OLD_NAMES)
 _MODELS = ("cluster", "dependencies", "operation", "service", "system", "target", "versions")
-_BASICS = ("__init__", "_placement", "errors", "plugins", "renamed", "suggestions")
+_BASICS = ("__init__", "_placement", "_spelling", "errors", "plugins", "renamed", "suggestions")
 CONTRACTS = tuple(f"{name}.py" for name in (*_BASICS, *_MODELS))
 CLUSTERS = ("__init__.py", "damage.py")
 FILES = ("__init__.py", *(f"contracts/{one}" for one in CONTRACTS), *(f"clusters/{one}" for one in CLUSTERS))
