@@ -28,7 +28,7 @@ def step(action: Any, name: str) -> Any:
 
 def test_the_actions_scripts_take_their_inputs_from_the_environment_alone(action: Any) -> None:
     scripts = [step["run"] for step in action["runs"]["steps"] if "run" in step]
-    assert len(scripts) == 3
+    assert len(scripts) == 4
     assert not any("${{" in script for script in scripts)
     assert set(re.findall(r"inputs\.([\w-]+)", (ROOT / "action.yml").read_text())) == set(action["inputs"])
 

@@ -96,3 +96,14 @@ def test_nothing_names_a_public_address_of_the_project() -> None:
     files = [*ROOT.glob("*"), *(file for place in places for file in place.rglob("*"))]
     texts = (file for file in files if file.suffix in (".md", ".py", ".yml", ".yaml", ".toml", ".j2"))
     assert [file for file in texts if address.search(file.read_bytes().replace(b"name: install splitbrain", b""))] == []
+
+
+def test_the_job_keeps_the_gates_failures_even_if_it_fails(tmp_path: Path) -> None:
+    (tmp_path / ".git").mkdir()
+    (tmp_path / "kv").mkdir()
+    ci_job.write(tmp_path / "kv", [])
+    restore, gate, save, _upload = job_of(tmp_path / ".github/workflows/consistency.yml")["steps"][-4:]
+    assert gate["run"].startswith("splitbrain gate")
+    assert restore["with"]["path"] == save["with"]["path"] == "kv/runs/gates"
+    assert restore["with"]["key"].startswith(restore["with"]["restore-keys"])
+    assert save["if"].startswith("always()")

@@ -146,10 +146,10 @@ def test_the_opposite_passes_only_when_the_violation_was_found(expect: Any, expe
     assert one.expect == (expect if expect != {"not": {"not": "holds"}} else "holds")
 
 
-def test_the_opposite_needs_coverage_too_and_keeps_the_proof() -> None:
-    one = verdict({"not": "broken"}, UNTESTED)
-    assert one.verdict is Verdict.INCONCLUSIVE
-    assert list(one.anomalies) == [VIOLATION, VIOLATION]
+def test_a_known_limit_needs_only_its_violation_and_keeps_the_proof() -> None:
+    limit = verdict({"not": "broken"}, UNTESTED)
+    assert limit.verdict is Verdict.PASS
+    assert list(limit.anomalies) == [VIOLATION, VIOLATION]
 
 
 def test_a_checker_that_breaks_is_an_error_of_its_claim_alone() -> None:

@@ -143,10 +143,12 @@ def test_what_is_found_says_when_it_was_and_the_others_are_judged_on() -> None:
     )
 
 
-def test_what_a_limit_says_is_told_when_it_is_found_and_ends_nothing() -> None:
-    watch = Watch(recorder_of(2), {"not-sound": Watched(Counting(at=3), negated=True)})
+def test_a_known_limit_ends_the_load_only_if_it_leaves_nothing_to_watch() -> None:
+    assert Watch(recorder_of(2), {"not-sound": Watched(Counting(at=3), negated=True)}).look()
+    claims = {"not-sound": Watched(Counting(at=3), negated=True), "sound": Watched(Counting(at=99))}
+    watch = Watch(recorder_of(2), claims)
     assert watch.look() is None
-    [standing] = watch.standings
+    standing, _ = watch.standings
     assert not standing.broken
     assert standing.summary() == "violated as expected: late at 0.0 s"
 
