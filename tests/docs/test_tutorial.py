@@ -93,7 +93,8 @@ def test_the_page_about_plans_has_every_field_with_its_default() -> None:
     required = {name: {"target": "required", "seed": "drawn"}[name] for name in ("target", "seed")}
     assert sorted(told) == sorted(Plan.model_fields)
     assert {name: told[name] for name in required} == required
-    written = {name: yaml.safe_load(default) for name, default in told.items() if name not in required}
+    unset = {*required, *(name for name, default in told.items() if default == "none")}
+    written = {name: yaml.safe_load(default) for name, default in told.items() if name not in unset}
     plain = Plan.build({"target": "raft", "seed": 1})
     assert Plan.build({"target": "raft", "seed": 1, **written}) == plain
 
