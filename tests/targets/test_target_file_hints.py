@@ -60,6 +60,6 @@ def test_a_wrong_hint_is_explained(tmp_path: Path, fields: dict[str, Any], messa
 def test_replicas_are_compared_in_any_order(tmp_path: Path, replica: Any, verdict: str) -> None:
     target = {"command": [sys.executable, "-IS", str(SERVER), "{address}", "{port}"], "replica": replica}
     scripts = {"dump": f"[ $1 = 1 ] && printf 'a 1\\nb 2\\n' || echo '{json.dumps({'b': 2, 'a': 1})}'"}
-    plan = {"nodes": 2, "time": 0.2, "concurrency": 1, "workload": {"name": "read-write", "keys": 1}}
+    plan = {"nodes": 2, "time": 0.2, "concurrency": 2, "workload": {"name": "read-write", "keys": 1}}
     outcome = run(tmp_path, target, scripts, expect=["replicas-agree"], **plan)
     assert verdicts(outcome) == {"replicas-agree": verdict}
