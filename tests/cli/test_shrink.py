@@ -85,6 +85,7 @@ def test_on_a_real_cluster_it_says_how_often_the_smallest_plan_fails(splitbrain:
         "nemeses": [{"name": "partition", "targets": "all", "interval": 1}],
         "time": 3,
         "settle": 1,
+        "patience": 0,  # each run would wait in real time for the writes that it lost
         "seed": 7,
         "expect": [{"lost_writes": 0}],
     }

@@ -48,6 +48,7 @@ def run(nemesis: str, cluster: str, runs: Path) -> Outcome:
             expect=["no-crash"],
             time=1,
             settle=0.5,
+            patience=0,
             seed=1,
             runs=runs,
         )

@@ -51,6 +51,7 @@ def _commands_nobody(
             "nodes": 3,
             "time": 4,
             "settle": 0,
+            "patience": 0,
             "workload": {"name": "register", "keys": 2, "rate": 30},
             "nemeses": [{"name": "kill", "interval": "2s"}],
             "expect": ["linearizable", {"lost_writes": 0}],

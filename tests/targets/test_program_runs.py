@@ -186,7 +186,7 @@ def test_client_programs_on_processes_have_no_way_out_of_the_cluster(tmp_path: P
     client = {"command": [sys.executable, str(tmp_path / "routes.py")]}
     described = {"command": [sys.executable, str(SERVER), "{address}", "{port}"], "client": client}
     fields = {"target": {"name": "routes", "program": described}, "cluster": "process", "nodes": 1, "time": 1}
-    plan = Plan.build({**fields, "settle": 0, "seed": 1})
+    plan = Plan.build({**fields, "settle": 0, "patience": 0, "seed": 1})
     outcome = record_and_judge(resolve(plan), RunFolder.create(tmp_path, plan.target.name, plan.seed))
     assert outcome.history is not None
     [routes] = {json.dumps(op.error) for op in outcome.history if op.type is Type.FAIL}
