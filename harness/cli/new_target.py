@@ -118,14 +118,11 @@ def write(folder: Path, language: str, client: str, own: str | None, *, with_tes
     start = _from(folder, own) if own else f"{server.start} {{address}} {{port}} {{first}} {{data}}/log"
     test = fault_test.for_server(folder, language, start) if with_test else None
     claims = CLAIMS.format(name=folder.name)
-    job_steps = []
     if client in plugins.names(database.KIND):
         claims = COMPOSE_CLAIMS.format(name=folder.name) + database.claims(client, ["partition", "kill"])
     elif test and test.target:
         claims += "".join(f"  {line}\n" for line in _fault_test_claims(f"target: {test.target}, "))
-    elif test:  # a scenario, which no claim can name
-        job_steps = ["python -m pip install pytest", test.run]
-    return _write(folder, as_yaml(command=start) + described, claims, sources, builds, test=test, job_steps=job_steps)
+    return _write(folder, as_yaml(command=start) + described, claims, sources, builds, test=test)
 
 
 def write_for_compose(
@@ -172,7 +169,8 @@ def write_for_compose(
     hints = "" if client or "client" in kept else database.hints(starter)
     if test and not has_other_load:  # a scenario, which needs the settings but not a run of them
         contents = {f"{folder.name}.yaml": settings, "claims.yaml": claims, **test.files}
-        return hints + _instructions(folder, _create(folder, contents, [], compose), [test.run])
+        written = _create(folder, contents, _job_steps(test, claims), compose)
+        return hints + _instructions(folder, written, [test.run])
     return guessed + hints + _write(folder, settings, claims, sources, builds, compose, faults=faults, test=test)
 
 
@@ -264,7 +262,6 @@ def _write(
     faults: Sequence[str] = ("partition", "kill"),
     test: FaultTest | None = None,
     last: Sequence[str] = (),
-    job_steps: Sequence[str] = (),
 ) -> str:
     run = f"splitbrain run {folder.name}.yaml --nemesis {','.join(faults)} --interval 2s --time 20s"
     contents = {
@@ -273,13 +270,22 @@ def _write(
     }
     contents |= {name: template(source) for name, source in sources.items()}
     contents |= test.files if test else {}
-    in_gate = test.builds if test and test.target and f"target: {test.target}," in claims else []
+    test_steps = _job_steps(test, claims) if test else []
     outputs = [*filter(None, map(_built_from, sources)), *(test.outputs if test else ())]
-    written = _create(folder, contents, [*builds, *in_gate, *job_steps], compose, outputs)
+    written = _create(folder, contents, [*builds, *test_steps], compose, outputs)
     if test:
         written.append("`tests` has a first fault test; after the next steps, run it with:")
         written += [f"    {step}" for step in [*test.builds, test.run]]
     return _instructions(folder, written, [*builds, run, *last])
+
+
+def _job_steps(test: FaultTest, claims: str) -> list[str]:
+    """Returns the CI job's commands for a fault test. The gate runs the test only if a claim names it."""
+    if not test.target:
+        return ["python -m pip install pytest", test.run]
+    if f"target: {test.target}," in claims:
+        return list(test.builds)
+    return [*test.builds, test.run]
 
 
 def _create(

@@ -99,3 +99,21 @@ def test_a_compose_project_gets_a_test_service_and_a_gate_for_it(tmp_path: Path,
     assert (run, gate) == ("splitbrain run tests.yaml", "splitbrain gate claims.yaml")
     job = yaml.safe_load((tmp_path / ".github/workflows/consistency.yml").read_text())["jobs"]["gate"]
     assert set(builds) <= {step.get("run") for step in job["steps"]}
+
+
+@pytest.mark.parametrize(
+    ("language", "client", "command"),
+    [
+        ("python", None, "pytest tests"),
+        ("python", "http", "pytest tests"),
+        ("go", "redis", "splitbrain run tests.yaml"),
+    ],
+)
+def test_the_job_runs_a_fault_test_that_no_claim_names(
+    tmp_path: Path, language: str, client: str | None, command: str
+) -> None:
+    image = images.oci_archive(tmp_path / "image.tar", images.layer([images.entry("a")]), Cmd=["/a"])
+    (tmp_path / "compose.yaml").write_text(yaml.safe_dump({"services": {"web": {"image": image, "ports": ["6379"]}}}))
+    write_for_compose(tmp_path / "new", tmp_path / "compose.yaml", language, client, with_test=True)
+    job = yaml.safe_load((tmp_path / ".github/workflows/consistency.yml").read_text())["jobs"]["gate"]
+    assert command in {step.get("run") for step in job["steps"]}
