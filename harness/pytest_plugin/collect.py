@@ -1,3 +1,4 @@
+# mypy: disallow-any-explicit
 """Collection of claims files: each file is a pytest collector, and each case is a test item."""
 
 from __future__ import annotations
@@ -7,7 +8,7 @@ import time
 from collections.abc import Iterator, Sequence
 from datetime import date
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, TypedDict, Unpack
 
 import pytest
 
@@ -22,6 +23,14 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.pytest_plugin.failure_text import proof
 from splitbrain.harness.running.execution._starting.admission import admit
 from splitbrain.harness.running.planning._resolving.experiment import resolve
+
+if TYPE_CHECKING:
+    from _pytest._code.code import TerminalRepr, TracebackStyle
+
+
+class _NodeArguments(TypedDict):
+    name: str
+    parent: pytest.Collector
 
 
 class ClaimsFile(pytest.File):
@@ -43,7 +52,7 @@ class ClaimFailed(Exception):
 class ClaimItem(pytest.Item):
     """A pytest item that executes all runs of one test case from a claims file."""
 
-    def __init__(self, *, case: Case, cases_of_file: Sequence[Case] = (), **more: Any) -> None:
+    def __init__(self, *, case: Case, cases_of_file: Sequence[Case] = (), **more: Unpack[_NodeArguments]) -> None:
         super().__init__(**more)
         self.case = case
         self._cases_of_file = cases_of_file or [case]
@@ -82,7 +91,9 @@ class ClaimItem(pytest.Item):
             today=date.today(),
         )
 
-    def repr_failure(self, excinfo: pytest.ExceptionInfo[BaseException], *more: Any, **still: Any) -> Any:
+    def repr_failure(
+        self, excinfo: pytest.ExceptionInfo[BaseException], *more: TracebackStyle | None, **still: TracebackStyle | None
+    ) -> str | TerminalRepr:
         """Returns the failure message of the test case, without a traceback of the harness's own code."""
         if isinstance(excinfo.value, ClaimFailed):
             return str(excinfo.value)

@@ -1,3 +1,4 @@
+# mypy: disallow-any-explicit
 """Describes a plugin, using the plugin's signature, docstrings and attributes.
 
 Plugins are not trusted. A plugin may lack newer attributes, and may raise any exception when it is imported or created.
@@ -9,7 +10,7 @@ from __future__ import annotations
 import inspect
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import cast
 
 from splitbrain.harness.contracts import option_signatures, plugins
 from splitbrain.harness.contracts._documents.fields import Json
@@ -18,6 +19,7 @@ from splitbrain.harness.contracts.cluster import HasKinds
 from splitbrain.harness.contracts.errors import HarnessError, SplitbrainError
 from splitbrain.harness.contracts.option_signatures import REQUIRED
 from splitbrain.harness.contracts.optional_attributes import OfTarget
+from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.judging._models import models
 from splitbrain.harness.reference import docstrings
 from splitbrain.harness.running.planning._nemeses.nemesis_packages import ALL, PACKAGES
@@ -25,6 +27,9 @@ from splitbrain.harness.running.planning._resolving.clusters import clusters_of
 
 KINDS = tuple(kind for kind in plugins.KINDS if kind not in ("reports", "outputs"))
 """The kinds of plugin that can be selected in a plan."""
+
+_Factory = Callable[[], object]
+"""The class or function that creates a plugin. This module never passes options to it."""
 
 _GIVEN = {"clusters": ("nodes", "streams", "run_id"), "workloads": ("concurrency",), "protocols": ("accepted",)}
 """For each kind of plugin, the arguments that the harness takes from the plan."""
@@ -119,7 +124,7 @@ def describe(kind: str, name: str) -> Entry:
     text = docstrings.of(factory)
     found = models.options_of(name) if kind == "checkers" else option_signatures.options_of(factory)
     options = {option.name: _setting(kind, option, text) for option in found if option.name not in _GIVEN.get(kind, ())}
-    plugin: Any = factory
+    plugin: object = factory
     if isinstance(plugin, HasKinds):
         for what, each in plugin.kinds().items():
             options |= {name: only for name, only in _only_for(what, kind, each).items() if name not in options}
@@ -130,7 +135,7 @@ def describe(kind: str, name: str) -> Entry:
     return Entry(kind, name, text.summary, text.body, tuple(options.values()), _FACTS[kind](factory))
 
 
-def _only_for(what: str, kind: str, factory: Callable[..., Any]) -> dict[str, Setting]:
+def _only_for(what: str, kind: str, factory: _Factory) -> dict[str, Setting]:
     """Returns the options of one variant of a plugin, with a note such as "Real programs only" on each option."""
     text = docstrings.of(factory)
     settings = [_setting(kind, option, text) for option in option_signatures.options_of(factory)]
@@ -141,10 +146,10 @@ def _only_for(what: str, kind: str, factory: Callable[..., Any]) -> dict[str, Se
     }
 
 
-def _loaded(kind: str, name: str) -> Callable[..., Any]:
+def _loaded(kind: str, name: str) -> _Factory:
     """Loads a plugin, converting any exception from its import to `HarnessError`."""
     try:
-        factory: Callable[..., Any] = plugins.load(kind, name)
+        factory: _Factory = plugins.load(kind, name)
     except SplitbrainError:
         raise
     except (Exception, SystemExit) as problem:
@@ -159,7 +164,7 @@ def _setting(kind: str, option: option_signatures.Option, text: docstrings.Text)
     return Setting(option.name, None if required else option.default, required, takes, meaning)
 
 
-def _takes_any(factory: Callable[..., Any]) -> bool:
+def _takes_any(factory: _Factory) -> bool:
     """Returns whether a plugin accepts `**kwargs`. The options of such a plugin are listed only in its docstring."""
     return any(each.kind is each.VAR_KEYWORD for each in inspect.signature(factory).parameters.values())
 
@@ -175,8 +180,8 @@ def _package(name: str) -> Entry:
     )
 
 
-def _of_target(factory: Callable[..., Any]) -> PluginFacts:
-    target = _made(factory)
+def _of_target(factory: _Factory) -> PluginFacts:
+    target = cast("Target | None", _made(factory))
     if target is None:
         return {}
     claims: list[DeclaredClaim] = [
@@ -198,23 +203,23 @@ def _of_target(factory: Callable[..., Any]) -> PluginFacts:
     }
 
 
-def _of_workload(factory: Callable[..., Any]) -> PluginFacts:
+def _of_workload(factory: _Factory) -> PluginFacts:
     return {
         "model": getattr(factory, "model", None),
         "expectations": list(getattr(factory, "expectations", ())),
     }
 
 
-def _of_protocol(factory: Callable[..., Any]) -> PluginFacts:
+def _of_protocol(factory: _Factory) -> PluginFacts:
     return {"workloads": list(getattr(_made(factory), "workloads", ()))}
 
 
-def _of_nemesis(factory: Callable[..., Any]) -> PluginFacts:
+def _of_nemesis(factory: _Factory) -> PluginFacts:
     return {"needs": sorted(getattr(_made(factory), "needs", ()))}
 
 
-def _of_checker(factory: Callable[..., Any]) -> PluginFacts:
-    types: Mapping[str, Callable[..., Any]] = getattr(factory, "data_types", {})
+def _of_checker(factory: _Factory) -> PluginFacts:
+    types: Mapping[str, _Factory] = getattr(factory, "data_types", {})
     if not types:
         return {}
     nothing = docstrings.Text()
@@ -228,7 +233,7 @@ def _of_checker(factory: Callable[..., Any]) -> PluginFacts:
     }
 
 
-_FACTS: Mapping[str, Callable[[Callable[..., Any]], PluginFacts]] = {
+_FACTS: Mapping[str, Callable[[_Factory], PluginFacts]] = {
     "targets": _of_target,
     "workloads": _of_workload,
     "nemeses": _of_nemesis,
@@ -238,7 +243,7 @@ _FACTS: Mapping[str, Callable[[Callable[..., Any]], PluginFacts]] = {
 }
 
 
-def _made(factory: Callable[..., Any]) -> Any:
+def _made(factory: _Factory) -> object:
     """Creates a plugin with default options. Returns None if the factory raises an exception."""
     try:
         return factory()

@@ -16,7 +16,8 @@ from splitbrain.harness.contracts._documents import reading
 from splitbrain.harness.contracts._documents.fields import JsonObject
 from splitbrain.harness.contracts._documents.run import FORMAT as FORMAT
 from splitbrain.harness.contracts._documents.run import FaultDocument, RunDocument, SimulationSummary
-from splitbrain.harness.contracts._documents.run_files import EpochDocument, SimulationReport
+from splitbrain.harness.contracts._documents.run_files import EpochDocument
+from splitbrain.harness.contracts._documents.simulation import SimulationReport
 from splitbrain.harness.contracts.errors import RecordingError, UsageError
 
 _CLOCK_FLAWS = "clock-flaws.json"

@@ -15,6 +15,8 @@ import pytest
 from cli.conftest import Splitbrain
 
 from splitbrain.harness.contracts._documents.run_commands import SnapshotDocument, TraceDocument
+from splitbrain.harness.contracts._documents.run_files import CoreLine
+from splitbrain.harness.contracts._documents.simulation import SimulationDocument
 from splitbrain.harness.running._launch.run import execute
 from splitbrain.harness.running._replay import differences, importing
 from splitbrain.harness.running.planning import plan_file
@@ -72,6 +74,10 @@ def recorded(original: Recorded) -> Recorded:
     shutil.rmtree(original.home, ignore_errors=True)
     shutil.copytree(original.home.with_name("pristine"), original.home)
     return original
+
+
+def test_the_report_of_the_simulator_has_only_declared_fields(recorded: Recorded) -> None:
+    assert_declared(SimulationDocument, json.loads((recorded.run / "simulation.json").read_bytes()))
 
 
 @needs_namespaces
@@ -156,6 +162,7 @@ def test_gdb_shows_the_stacks_of_all_threads(recorded: Recorded, splitbrain: Spl
     moment = splitbrain.json("replay", run, "--until", "200ms", "--core", "n1")
     assert_declared(SnapshotDocument, moment)
     [core] = moment["cores"]
+    assert_declared(CoreLine, json.loads((splitbrain.folder / moment["folder"] / "cores/cores.jsonl").read_bytes()))
     commands = ["-batch", "-nx", "-ex", "thread apply all backtrace", "-ex", "print generated", "-ex", "info shared"]
     done = subprocess.run(
         [*shlex.split(core["command"]), *commands], capture_output=True, text=True, check=True, cwd=splitbrain.folder

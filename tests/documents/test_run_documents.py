@@ -13,7 +13,7 @@ from cli.conftest import ROOT, Splitbrain
 from typing_extensions import is_typeddict
 
 from splitbrain.checkers.protocol import Protocol
-from splitbrain.harness.contracts._documents import reading, run, run_commands, run_files
+from splitbrain.harness.contracts._documents import reading, run, run_commands, run_files, simulation
 from splitbrain.harness.contracts._documents.run import FaultDocument, RunDocument
 from splitbrain.harness.contracts.checker import Budget
 from splitbrain.harness.contracts.errors import UsageError
@@ -40,6 +40,7 @@ def test_every_stored_run_is_valid(sample: Path, tmp_path: Path) -> None:
     assert list(reading.read_lines(FaultDocument, folder.faults)) == verdict["faults"]
     assert folder.epoch()
     if simulated := folder.simulated():
+        assert_declared(simulation.SimulationDocument, reading.read(simulation.SimulationDocument, folder.simulation))
         assert verdict["stats"]["simulation"].items() <= simulated.to_json().items()
     if folder.messages.exists():
         with folder.messages.open(encoding="utf-8") as lines:
@@ -134,7 +135,8 @@ def test_an_early_network_summary_is_judged_and_a_damaged_one_is_not(tmp_path: P
 
 def test_optional_keys_are_spelled_as_declared() -> None:
     """mypy accepts any key in `get`."""
-    kinds = [kind for module in (run, run_commands, run_files) for kind in vars(module).values() if is_typeddict(kind)]
+    modules = run, run_commands, run_files, simulation
+    kinds = [kind for module in modules for kind in vars(module).values() if is_typeddict(kind)]
     declared = {key for kind in kinds for key in kind.__annotations__}
     open_keys = {"bug", "nemeses", "share", "stable_latency_ms", "tests", "time_s"}  # of plans and checkers
     readers = (

@@ -29,6 +29,7 @@ SCHEMA_OF_FILE = {
     "gates/failures/*.json": "gate-failure",
     "inputs.json": "inputs",
     "messages.jsonl": "messages-line",
+    "simulation.json": "simulation",
     "verdict.json": "run",
 }
 

@@ -17,6 +17,7 @@ from splitbrain.harness.contracts._documents import (
     run_commands,
     run_files,
     self_checks,
+    simulation,
 )
 from splitbrain.harness.running.planning.inputs import Inputs
 from tools.schemas.translation import Schema, Translator
@@ -52,6 +53,7 @@ PRINTED: Mapping[str, Any] = {
 
 STORED: Mapping[str, Any] = {
     "campaign-line": campaign_record.RecordLine,
+    "cores-line": run_files.CoreLine,
     "epoch": run_files.EpochDocument,
     "exchanges-line": run_files.ExchangesHeader | run_files.ExchangeLine,
     "explanation": failures.ExplanationDocument,
@@ -63,6 +65,7 @@ STORED: Mapping[str, Any] = {
     "maelstrom-messages": run_files.NetworkSummary,
     "messages-line": run_files.MessagesHeader | run_files.SceneLine | run_files.MessageLine,
     "scenario": run_files.ScenarioResult,
+    "simulation": simulation.SimulationDocument,
 }
 """The stored documents that no command prints. docs/json.md names their files."""
 

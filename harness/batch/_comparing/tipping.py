@@ -29,7 +29,7 @@ def subject_of(plan: Plan) -> Subject | None:
 def search(plan: Plan, tell: Callable[[tuple[str, float]], None]) -> TippingPoint:
     """Executes the search for a plan that has a subject. Its runs are not saved."""
 
-    def execute(step: Step) -> Reading:  # type: ignore[explicit-any]  # a trigger has a fault's options
+    def execute(step: Step) -> Reading:
         tell((f"{step.plan.workload.options['rate']:g} requests a second", 0.0))
         with launch(resolve(step.plan)) as run:
             return Gauge(run.experiment).seen(record_and_judge(run.experiment, run.folder))

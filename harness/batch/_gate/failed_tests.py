@@ -1,3 +1,4 @@
+# mypy: disallow-any-explicit
 """What a gate does with failed test commands: which baseline entries name them, and what a run shows without them."""
 
 from __future__ import annotations
@@ -6,9 +7,10 @@ import re
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from splitbrain.harness._core import Recorder
+from splitbrain.harness.contracts._documents.fields import Json, JsonObject
 from splitbrain.harness.contracts._documents.gate import ReportedTest, TestResult
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.observations import COMMAND
@@ -43,16 +45,16 @@ class Identification:
     package: str = ""
 
     @classmethod
-    def of(cls, details: Mapping[str, Any], causes: tuple[str, ...]) -> Identification | None:
+    def of(cls, details: JsonObject, causes: tuple[str, ...]) -> Identification | None:
         """Returns None for an anomaly that is not about a test command. A scenario is identified by its subject."""
         if "command" not in details:
             return None
         if doubt := details.get("doubt"):
             remedy = "" if details.get("has_report") else "; set `report` on the test command"
             return cls(doubt=f"{doubt}{remedy}", guessed=causes)
-        names = causes if "test" in details else tuple(details.get("checks", ()))
-        guessed = tuple(details.get("guessed", causes))
-        return cls(names, guessed=guessed, package=details.get("package", "")) if names else None
+        names = causes if "test" in details else _texts(details.get("checks"))
+        guessed = _texts(details.get("guessed", causes))
+        return cls(names, guessed=guessed, package=str(details.get("package", ""))) if names else None
 
     def is_named_by(self, cause: str, name: str) -> bool:
         """Returns whether the `cause` of a baseline entry is exactly one of the `names`."""
@@ -63,6 +65,10 @@ class Identification:
     def is_guessed_by(self, cause: str) -> bool:
         """Returns whether an entry seems to be meant for this failure."""
         return not cause or cause in self.guessed
+
+
+def _texts(detail: Json) -> tuple[str, ...]:
+    return tuple(map(str, detail)) if isinstance(detail, list | tuple) else ()
 
 
 @dataclass(slots=True)

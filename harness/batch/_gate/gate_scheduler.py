@@ -1,3 +1,4 @@
+# mypy: disallow-any-explicit
 """The scheduler that orders the runs of a gate and executes them in parallel.
 
 Cases with the same plan share their runs, because checking one more claim is much cheaper than executing another run.

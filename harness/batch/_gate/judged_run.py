@@ -11,6 +11,8 @@ from itertools import compress
 from pathlib import Path
 from typing import Any, Protocol
 
+from typing_extensions import TypeVar
+
 from splitbrain.harness.batch._gate import severity, unclaimed
 from splitbrain.harness.batch._gate.failed_tests import Identification, Tests, without_failures
 from splitbrain.harness.batch._known_failures import objections
@@ -181,7 +183,10 @@ class JudgedRun:
         return result_of([claim.result for claim in self.judged], self.problem, [claim.result for claim in claims])
 
 
-class Observer(Protocol):
+_Seen_co = TypeVar("_Seen_co", covariant=True, default=object)
+
+
+class Observer(Protocol[_Seen_co]):
     """An object that collects data from one run. Its constructor receives the run's `Experiment`.
 
     The attribute `experiment` is the experiment to execute. The observer may set this attribute to an instrumented copy
@@ -190,12 +195,12 @@ class Observer(Protocol):
 
     experiment: Experiment
 
-    def seen(self, outcome: Outcome) -> Any:
+    def seen(self, outcome: Outcome) -> _Seen_co:
         """Returns the observations. Called before the run directory is removed."""
         ...
 
 
-Observe = Callable[[Experiment], Observer]
+Observe = Callable[[Experiment], Observer[_Seen_co]]
 
 
 Study = Callable[[Outcome], Mapping[str, str]]

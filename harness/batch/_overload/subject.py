@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from splitbrain.harness.batch._comparing.conditions import NO_CLAIM, for_measuring
+from splitbrain.harness.contracts._documents.fields import JsonObject
 from splitbrain.harness.contracts._load.traits import traits_of
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.faults.description import covers
@@ -50,7 +51,7 @@ class Trigger(NamedTuple):
 
     words: str
     family: str
-    options: dict[str, Any]
+    options: JsonObject
     role: str | None = None
     lasts_s: float = _SHORT_S
 

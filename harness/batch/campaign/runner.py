@@ -1,3 +1,4 @@
+# mypy: disallow-any-explicit
 """Executes the plans of a campaign in parallel, and records the result of each run as soon as the run ends."""
 
 from __future__ import annotations
@@ -10,7 +11,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
-from typing import Any, Protocol
+from typing import Protocol, TypeVar, cast
 
 from splitbrain.harness.batch._gate import judged_run
 from splitbrain.harness.batch._gate.judged_run import Keep, Observe
@@ -34,6 +35,7 @@ from splitbrain.harness.batch.campaign._search.experiments import USUAL_LOAD
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.batch.campaign._search.stored import Attempt
 from splitbrain.harness.batch.campaign.replays import replay_smallest
+from splitbrain.harness.contracts._documents.fields import Json
 from splitbrain.harness.contracts.errors import HarnessError
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning.plan import Plan
@@ -44,6 +46,8 @@ ERRORS_MAX = 5
 _MEASURING = "measuring"
 """What the record calls the schedule of a measuring run, and the variant of its faults."""
 
+_Seen = TypeVar("_Seen")
+
 Watch = Callable[[Sequence[Run], Sequence[Plan]], object]
 """A callback that reports a campaign's progress. It receives the runs finished so far and the plans now running."""
 
@@ -52,7 +56,7 @@ class Choice(Protocol):
     """A strategy for choosing the plans of a campaign."""
 
     @property
-    def observe(self) -> Observe | None:
+    def observe(self) -> Observe[Observations | None] | None:
         """A function that creates an observer for each run. None if the strategy needs no observations."""
         ...
 
@@ -117,7 +121,7 @@ class StartedRun:
     skipped: tuple[int, ...] = ()
     place: int = 0
     cpu_limit_s: float = math.inf
-    expects: Sequence[Any] = ()
+    expects: Sequence[Json] = ()
     """The expectations to check in place of the target's claims."""
     level: Level | None = None
     """The isolation level whose survey the run belongs to."""
@@ -195,28 +199,30 @@ class Runner:
         is_spent = self._has_abandoned or self.cpu.left_s <= 0
         return self._is_stopped or is_spent or time.monotonic() >= self._deadline
 
-    def measure(self, plans: Sequence[Plan], observe: Observe | None) -> list[Any]:
+    def measure(self, plans: Sequence[Plan], observe: Observe[_Seen] | None) -> list[_Seen | None]:
         """Executes plans that use up no seed. Returns what `observe` saw of each, or None if the run did not end."""
-        seen: list[Any] = [None] * len(plans)
+        seen: list[_Seen | None] = [None] * len(plans)
         for done in self._each(plans, observe, self._settings):
             run = replace(self._summary(done), seed=done.tag.plan.seed, is_measuring=True, schedule=_MEASURING)
             if run.failures:
                 aims = Aims(() if run.nemeses else (USUAL_LOAD,), default=_MEASURING)
                 run = replace(run, attempt=Attempt.of(0, (), aims.counted(_effects(done))))
             self._record(run, done)
-            seen[done.tag.seed] = _effects(done).seen
+            seen[done.tag.seed] = _seen_by(observe, done)
         self.unfinished += seen.count(None) if observe else 0
         return seen
 
-    def try_out(self, plans: Sequence[Plan], observe: Observe) -> list[Any]:
+    def try_out(self, plans: Sequence[Plan], observe: Observe[_Seen]) -> list[_Seen | None]:
         """Like `measure`, but the runs are neither recorded nor saved, and do not wait for a recovery."""
-        seen: list[Any] = [None] * len(plans)
+        seen: list[_Seen | None] = [None] * len(plans)
         for done in self._each(plans, observe, replace(self._settings, keeping=Keep.NONE, recovery_s=0)):
             self.unrecorded += 1
-            seen[done.tag.seed] = _effects(done).seen
+            seen[done.tag.seed] = _seen_by(observe, done)
         return seen
 
-    def execute(self, plan: Plan, observe: Observe, accounted: Callable[[Run], Run] | None = None) -> Any:
+    def execute(
+        self, plan: Plan, observe: Observe[_Seen], accounted: Callable[[Run], Run] | None = None
+    ) -> _Seen | None:
         """Executes one plan as it is. Returns what `observe` saw, or None if the run did not end.
 
         With `accounted`, which adds its experiments, the run counts like one of `search`. Otherwise, only an error is
@@ -226,7 +232,7 @@ class Runner:
         waiting = [StartedRun(plan.seed, plan, None, cpu_limit_s=self.cpu.left_s, expects=plan.expect)]
         seen = None
         for done in self._results(lambda: bool(waiting) and self._begin(waiting.pop(), observe, settings)):
-            run, seen = self._summary(done), _effects(done).seen
+            run, seen = self._summary(done), _seen_by(observe, done)
             if accounted:
                 self.runs_left -= 1
                 self._record(accounted(run), done)
@@ -303,7 +309,8 @@ class Runner:
             run, effects = self._summary(done), _effects(done)
             if started.is_searched and isinstance(choice, Chooser):
                 run = choice.accounted(run, effects)
-            seen = effects.seen.of(started.varied) if started.is_searched and effects.seen else None
+            observed = _seen_by(choice.observe, done)
+            seen = observed.of(started.varied) if started.is_searched and observed else None
             self._record(run, done, seen)
             choice.learn(started.seed, seen)
 
@@ -314,7 +321,7 @@ class Runner:
         if self._is_over or time.monotonic() + takes_s >= self._deadline:
             return False
         recovery_s = self._recovery_s(plan) if settings.recovery_s is None else _after_quiet(plan, settings.recovery_s)
-        fields: dict[str, Any] = {"value_size": settings.value_size or plan.value_size, "recovery": recovery_s}
+        fields: dict[str, float | None] = {"value_size": settings.value_size or plan.value_size, "recovery": recovery_s}
         fields["patience"] = None if recovery_s else 0.0
         plan = plan.with_quotas(settings.quotas).model_copy(update=fields)
         observer = partial(EffectsObserver, observe)
@@ -374,3 +381,8 @@ def _effects(done: Done) -> Effects:
     """Returns what a run showed. Nothing is known of one that raised an exception."""
     seen = done.result.seen if done.result else None
     return seen if isinstance(seen, Effects) else Effects(seen=seen)
+
+
+def _seen_by(_observe: Observe[_Seen] | None, done: Done) -> _Seen | None:
+    """Returns the result of a run's observer, whose type was lost on the way from the worker."""
+    return cast("_Seen | None", _effects(done).seen)

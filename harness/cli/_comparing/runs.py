@@ -1,12 +1,13 @@
+# mypy: disallow-any-explicit
 """Executes the runs of a comparison within its budgets, and shows their progress."""
 
 from __future__ import annotations
 
-from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import TypeVar
 
 from splitbrain.harness.batch._comparing import comparison, extra_runs, tipping
 from splitbrain.harness.batch._comparing.all_runs import ExtraRuns
@@ -21,6 +22,10 @@ from splitbrain.harness.running.planning.plan import Plan
 
 Run = tuple[str, Plan]
 """A contender's label, and its plan with one seed."""
+
+_Result = TypeVar("_Result")
+_Tell = Callable[[tuple[str, float]], None]
+"""Reports the progress of a task."""
 
 
 class Runner:
@@ -66,13 +71,11 @@ class Runner:
         return self._execute_extra_runs(runs)
 
     def _execute_extra_runs(self, runs: Mapping[str, Sequence[RunFigures]]) -> dict[str, ExtraRuns]:
-        tasks = {
-            label: parallel.Task(
-                f"{label}, extra runs", extra_runs.execute, (self._plans[label], planned, self._runs_root)
-            )
+        work = {
+            label: partial(extra_runs.execute, self._plans[label], planned, self._runs_root)
             for label, planned in runs.items()
         }
-        return self._perform(tasks)
+        return self._perform("extra runs", work)
 
     def tipping_points(self, plans: Mapping[str, Plan], *, is_wanted: bool) -> dict[str, TippingPoint]:
         """Returns the highest loads of each target with a capacity. A budget omits them for all targets or for none."""
@@ -81,17 +84,17 @@ class Runner:
             return dict.fromkeys(limited, TippingPoint(gap="--no-extra-runs omitted the search"))
         if not (limited and self._spending.within()):
             return dict.fromkeys(limited, TippingPoint(gap="the budget ended before the search"))
-        tasks = {label: parallel.Task(f"{label}, loads", tipping.search, (plan,)) for label, plan in limited.items()}
-        return self._perform(tasks)
+        return self._perform("loads", {label: partial(tipping.search, plan) for label, plan in limited.items()})
 
-    def _perform(self, tasks: Mapping[str, parallel.Task]) -> dict[str, Any]:
+    def _perform(self, purpose: str, work: Mapping[str, Callable[[_Tell], _Result]]) -> dict[str, _Result]:
+        tasks = {label: parallel.Task(f"{label}, {purpose}", function) for label, function in work.items()}
         with Overview([task.name for task in tasks.values()]) as overview:
             if self._is_simulated and self._jobs > 1 and len(tasks) > 1:
                 by_name = parallel.spread(tasks.values(), self._jobs, overview.hear, overview.done)
                 return {label: by_name[task.name] for label, task in tasks.items()}
             found = {}
             for label, task in tasks.items():
-                found[label] = task.function(*task.args, partial(overview.hear, task.name))
+                found[label] = work[label](partial(overview.hear, task.name))
                 overview.done(task.name)
             return found
 

@@ -6,17 +6,6 @@ from typing import Literal
 
 from typing_extensions import TypedDict
 
-from splitbrain.harness.contracts._documents.fields import JsonObject
-
-
-class MeasuringReport(TypedDict, total=False):
-    """The fields of simulation.json from which a campaign measures a target."""
-
-    dependencies: list[JsonObject]
-    disks: dict[str, dict[str, int]]
-    activity: list[int]
-    traffic: JsonObject
-
 
 class DependencyDocument(TypedDict):
     """The calls from one role to another."""

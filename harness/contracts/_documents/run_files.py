@@ -95,66 +95,6 @@ class ExchangeLine(_EntryFields):
     time_ns: int
 
 
-class SimulatedProgram(TypedDict):
-    name: str
-    cpu_s: NotRequired[float | None]
-    refused: NotRequired[list[str]]
-
-
-class DeathDocument(TypedDict):
-    node: str
-    command: str
-    feature: str
-    refused_ns: int
-    is_fatal: bool
-
-
-class SimulationReport(TypedDict):
-    """The fields of simulation.json that judging needs. `core/supervisor/src/lib.rs` describes the whole file."""
-
-    hash: str
-    virtual_ns: int
-    calls: int
-    unsupported: dict[str, int]
-    chance: dict[str, int]
-    programs: list[SimulatedProgram]
-    deaths: Annotated[list[DeathDocument], default([])]
-    machine: Annotated[list[str], default([])]
-    request_kinds: Annotated[list[JsonObject], default([])]
-    crash_points: Annotated[list[JsonObject], default([])]
-    foreign_changes: Annotated[dict[str, list[list[str]]], default({})]
-    cpu_s: NotRequired[dict[str, float]]
-    early_certificates: NotRequired[dict[str, int]]
-
-
-class WaitDocument(TypedDict):
-    node: str
-    pid: int
-    command: str
-    peer: str
-    port: int
-    is_caller: bool
-    awaited: str
-    since_ns: int
-    until_ns: int
-    limit: str
-    timeout_ns: int | None
-    keepalive_s: int | None
-    peer_states: list[list[int | str]]
-    """Pairs of a time and a state."""
-
-
-class RecordedWaits(TypedDict):
-    found: list[WaitDocument]
-    omitted: int
-
-
-class WaitsReport(TypedDict):
-    """The field of simulation.json that the diagnosis needs. Damage to it does not keep a run from being judged."""
-
-    waits: RecordedWaits
-
-
 class CoreLine(TypedDict):
     """A line of a snapshot's cores.jsonl. `paths` are the files that the process has mapped."""
 

@@ -1,3 +1,4 @@
+# mypy: disallow-any-explicit
 """The isolation that one run has shown: the models that it refutes, its anomalies, and its lost writes."""
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ _Name = Annotated[str, AfterValidator(lambda text: text.encode(errors="replace")
 _Count = Annotated[int, Field(ge=0, lt=1 << 63)]
 
 
-class Reading(BaseModel):
+class Reading(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's base class
     """The field `isolation` of a run's verdict, and of its line in a campaign's record.
 
     Attributes:

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from splitbrain.harness.contracts._documents import reading
-from splitbrain.harness.contracts._documents.run_files import SimulationReport
+from splitbrain.harness.contracts._documents.simulation import SimulationReport
 from splitbrain.harness.contracts.foreign_text import printable
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict

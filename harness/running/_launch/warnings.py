@@ -19,7 +19,7 @@ from splitbrain.harness.clusters.linux.logs import tail
 from splitbrain.harness.clusters.process._foreign_files import FILE as CHANGES_ON_PROCESS
 from splitbrain.harness.clusters.supervised.configuration import EPOCH_S
 from splitbrain.harness.contracts._documents import reading
-from splitbrain.harness.contracts._documents.run_files import SimulationReport
+from splitbrain.harness.contracts._documents.simulation import SimulationReport
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.foreign_text import printable
 from splitbrain.harness.contracts.optional_attributes import OfTarget

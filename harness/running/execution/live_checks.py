@@ -1,3 +1,4 @@
+# mypy: disallow-any-explicit
 """Checks claims during a run, to display their status and to end the load at the first violation.
 
 The caller decides when to check; a simulated run checks at fixed virtual times. The same seed therefore stops at the
@@ -10,7 +11,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Protocol
 
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.generators import Generator
@@ -114,7 +115,7 @@ class Watch:
         for claim, each in watched.items():
             if (stream := each.stream(self._so_far)) is not None:
                 self._streams[claim] = each.flow, stream
-                self._note(claim, later=False)
+                self._standings[claim] = replace(self._standings[claim], later=False)
         self.stop: Stop | None = None
 
     @property
@@ -131,11 +132,11 @@ class Watch:
         for claim, (flow, stream) in list(self._streams.items()):
             try:
                 anomaly = stream.feed(flows.select(batch, flow))
-                self._note(claim, ops=stream.ops)
+                self._standings[claim] = replace(self._standings[claim], ops=stream.ops)
             except Exception as problem:
                 # A live check must not fail the run. The final check reaches the same event and reports the error.
                 _log.warning("%s cannot be checked during the run: %s", claim, problem)
-                self._note(claim, later=True)
+                self._standings[claim] = replace(self._standings[claim], later=True)
                 del self._streams[claim]
                 continue
             if anomaly is not None:
@@ -150,13 +151,10 @@ class Watch:
         del self._streams[claim]
         history = self._so_far()
         last = max((row for row in anomaly.ops if row < len(history)), default=len(history) - 1)
-        self._note(claim, found=anomaly, at_ns=history[last].time)
+        self._standings[claim] = replace(self._standings[claim], found=anomaly, at_ns=history[last].time)
         is_last_known_limit = all(standing.found or standing.later for standing in self._standings.values())
         if self.stop is None and not self._over and (self._standings[claim].broken or is_last_known_limit):
             self.stop = Stop(claim, anomaly, self._fed)
-
-    def _note(self, claim: str, **changes: Any) -> None:
-        self._standings[claim] = replace(self._standings[claim], **changes)
 
     def _so_far(self) -> History:
         return History(self._recorded.history())

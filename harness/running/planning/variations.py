@@ -1,3 +1,4 @@
+# mypy: disallow-any-explicit
 """Variations of a failing plan: the same faults, with another load and slightly different times.
 
 A change to the system under test changes every later event of a run, so one seed says nothing about a fix. The share
@@ -7,7 +8,6 @@ of the variations that fail does.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
 
 from splitbrain.harness.contracts._documents.run import FaultDocument
 from splitbrain.harness.contracts._draws.parameters import COMMAND, ELECTION, ROTATION
@@ -63,7 +63,7 @@ def timed(plan: Plan, spans: Sequence[FaultDocument]) -> Plan:
     }
     families = reacting.intersection(span["family"] for span in injected)
     nemeses = [_within_roles(part, injected, system) for part in plan.nemeses if part.name in families]
-    fields: dict[str, Any] = {
+    fields: dict[str, object] = {
         "nemeses": nemeses,
         "script": entries.with_ids(script),
         "faults": list(times) if nemeses else [],

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Generator, Sequence
 from dataclasses import replace
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from splitbrain.harness.batch._gate.judged_run import Observe
 from splitbrain.harness.batch.campaign._costs.sizing import MEASURING_MAX, cost_s
@@ -16,12 +16,13 @@ from splitbrain.harness.batch.campaign._search.drafting import Draft, drafts
 from splitbrain.harness.batch.campaign._search.plans import plan_of
 from splitbrain.harness.batch.campaign._search.schedule import RATES, Conditions, Load, RandomSchedule
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
+from splitbrain.harness.contracts._documents.fields import JsonObject
 from splitbrain.harness.contracts._load.traits import traits_of
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.workload import LOST_WRITES
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
-Execute = Callable[[Sequence[Plan], Observe], Sequence[Any]]
+Execute = Callable[[Sequence[Plan], Observe[Readings | None]], Sequence[Readings | None]]
 """A function that runs plans with an observer. It returns what the observer saw, or None for a run that did not end."""
 
 _LOAD_S, _COMMANDS_S = 2.0, 5.0
@@ -124,9 +125,14 @@ def _with_large_values(plan: Plan) -> Plan:
     return plan.model_copy(update={"value_size": size, "time": 1.0, "extend": 2.0})
 
 
+def _key_count(options: JsonObject) -> float:
+    keys = options.get("keys")
+    return keys if isinstance(keys, int) else float("inf")
+
+
 def _without_faults(space: SearchSpace, workload: str, seed: int) -> Plan:
     time_s = min(_LOAD_S if traits_of(workload).has_clients else _COMMANDS_S, space.bounds.time_s or _COMMANDS_S)
-    fewest = min(space.loads[workload], key=lambda options: options.get("keys", float("inf")))  # few final reads
+    fewest = min(space.loads[workload], key=_key_count)  # few final reads
     plain = replace(space, bounds=replace(space.bounds, time_s=time_s), revealing={}, loads={workload: [fewest]})
     claims = [claim for claim in space.claims if claim.workload == workload]
     plan = plan_of(plain, Profile(), Draft(_QUIET, workload, space.bounds.nodes or 3, checked=claims), seed, 0)

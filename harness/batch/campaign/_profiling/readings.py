@@ -1,3 +1,4 @@
+# mypy: disallow-any-explicit
 """The raw readings of a measuring run, and the profile that follows from the readings of several runs."""
 
 from __future__ import annotations
@@ -6,14 +7,14 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import compress
-from typing import Any
+from typing import Literal
 
 from splitbrain.harness.batch.campaign._costs import counting
 from splitbrain.harness.batch.campaign._profiling.profile import Profile, RoleDependency
 from splitbrain.harness.batch.campaign._profiling.services import services_of
 from splitbrain.harness.clusters.sim.cluster import SimCluster
 from splitbrain.harness.contracts._documents import reading
-from splitbrain.harness.contracts._documents.experiments import MeasuringReport
+from splitbrain.harness.contracts._documents.simulation import LinkDocument, MeasuringReport
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.dependencies import DisruptsDependencies
 from splitbrain.harness.contracts.faults import Effect, FaultSpan, phases, spans
@@ -57,7 +58,7 @@ class Readings:
     system: System
     is_flawless: bool
     wall_s: float
-    links: Sequence[Mapping[str, Any]] | None = None
+    links: Sequence[LinkDocument] | None = None
     disks: Mapping[str, Mapping[str, int]] | None = None
     timers_s: Mapping[float, int] = field(default_factory=dict)
     durations_s: Mapping[str, float] = field(default_factory=dict)
@@ -74,7 +75,7 @@ class Instruments:
         self.experiment = replace(experiment, inspect=self._inspect, cluster=self._counted_cluster)
         self._make_cluster = experiment.cluster
         self._events: Sequence[int] = ()
-        self._links: list[dict[str, Any]] | None = None
+        self._links: list[LinkDocument] | None = None
         self._timers_s: Mapping[float, int] = {}
 
     def _counted_cluster(self, run_id: str) -> Cluster:
@@ -190,7 +191,7 @@ def profile_of(readings: Sequence[Readings], first_seed: int) -> Profile:
         return Profile(first_seed=first_seed)
     system = readings[0].system
     role = {node.name: node.role for node in system.nodes if not node.one_shot}
-    links: dict[tuple[str, str], list[Mapping[str, Any]]] = defaultdict(list)
+    links: dict[tuple[str, str], list[LinkDocument]] = defaultdict(list)
     for link in (link for one in readings for link in one.links or ()):
         if link["caller"] in role and link["callee"] in role:
             links[role[link["caller"]], role[link["callee"]]].append(link)
@@ -257,14 +258,14 @@ def _groups(system: System, links: Collection[tuple[str, str]]) -> list[tuple[st
     return sorted(tuple(sorted(group)) for group in groups.values())
 
 
-def _dependency(caller: str, callee: str, links: Sequence[Mapping[str, Any]]) -> RoleDependency:
+def _dependency(caller: str, callee: str, links: Sequence[LinkDocument]) -> RoleDependency:
     """Estimates a timeout from the best evidence: when callers gave up, how long they meant to wait, or their loops.
 
     An event loop waits only for its nearest timer, so its longest wait is only a guess: the timer may concern
     anything else.
     """
 
-    def counted(name: str) -> Counter[float]:
+    def counted(name: Literal["timeouts_ms", "loop_timeouts_ms", "gave_up_ms"]) -> Counter[float]:
         counts: Counter[float] = Counter()
         for ms, count in (pair for link in links for pair in link.get(name, ())):
             counts[ms / 1000] += count

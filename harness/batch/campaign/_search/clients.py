@@ -54,7 +54,7 @@ def plan_fields(
 
 def _without_reads(space: SearchSpace, workload: str) -> dict[str, Any]:
     """Returns the options of a load that only writes. There are none unless the final reads show every lost write."""
-    mixes = [options["mix"] for options in space.loads[workload] if "mix" in options]
+    mixes = [shares for options in space.loads[workload] if isinstance(shares := options.get("mix"), Mapping)]
     if not mixes or LOST_WRITES not in space.detects.get(workload, ()):
         return {}
     mix = {operation: int(operation not in _READING) for operation in mixes[0]}

@@ -1,3 +1,4 @@
+# mypy: disallow-any-explicit
 """Reads from a finished run where its faults took effect. This happens in the worker, before the run is removed."""
 
 from __future__ import annotations
@@ -5,15 +6,17 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from itertools import islice
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from splitbrain.harness.batch._gate.judged_run import Observe
 from splitbrain.harness.batch.campaign._recording.record import ITEMS_MAX
 from splitbrain.harness.batch.campaign._search import sweeping
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Place, PlaceKind
 from splitbrain.harness.contracts import faults
-from splitbrain.harness.contracts._documents.experiments import MeasuringReport
+from splitbrain.harness.contracts._documents.fields import JsonObject
 from splitbrain.harness.contracts._documents.reading import read
+from splitbrain.harness.contracts._documents.run import FaultDocument
+from splitbrain.harness.contracts._documents.simulation import MeasuringReport
 from splitbrain.harness.contracts._load import own_faults
 from splitbrain.harness.contracts.faults import Evidence, FaultDescription, Status
 from splitbrain.harness.contracts.faults.effect_check import why_no_effect
@@ -55,7 +58,7 @@ class Effects:
     applied: tuple[AppliedFault, ...] = ()
     sweep_hits: Mapping[Disturbance, int] = field(default_factory=dict)
     calls: int = 0
-    seen: Any = None
+    seen: object = None
     ratios: tuple[Ratio, ...] = ()
     rare: tuple[Place, ...] = ()
     programs_cpu_s: float = 0.0
@@ -104,17 +107,17 @@ def _ratios(outcome: Outcome, system: System) -> tuple[Ratio, ...]:
     return tuple(islice(ratios(traffic, faults.spans(history), load), ITEMS_MAX))
 
 
-def _was_cut_short(span: Mapping[str, Any], time: FaultTime | None) -> bool:
+def _was_cut_short(span: FaultDocument, time: FaultTime | None) -> bool:
     """Returns whether a long fault had less than half of its time. Test commands may end the load early."""
     return time is not None and time.lasts > _LONG_S and (span["end_ns"] - span["start_ns"]) / 1e9 < time.lasts / 2
 
 
-def places_of(span: Mapping[str, Any], system: System) -> tuple[Place, ...]:
+def places_of(span: FaultDocument, system: System) -> tuple[Place, ...]:
     """Returns the narrowest places that the record of a fault (`FaultSpan.to_json`) has evidence for."""
     return tuple(dict.fromkeys(_places(span, {node.name: node.role for node in system.nodes}))) or (Place(),)
 
 
-def _places(span: Mapping[str, Any], roles: Mapping[str, str]) -> Iterator[Place]:
+def _places(span: FaultDocument, roles: Mapping[str, str]) -> Iterator[Place]:
     resolved, unaffected = span["resolved"], _unaffected(span)
     if command := resolved.get("command"):
         yield Place(PlaceKind.COMMAND, name=str(command))
@@ -129,7 +132,7 @@ def _places(span: Mapping[str, Any], roles: Mapping[str, str]) -> Iterator[Place
                 yield Place(kind, roles[node], name=str(event or ""))
 
 
-def _unaffected(span: Mapping[str, Any]) -> set[str]:
+def _unaffected(span: FaultDocument) -> set[str]:
     """Returns the nodes at which a fault was not applied, or at which its counters stayed at 0.
 
     A partition counts packets where they were to arrive, but it also affects their senders.
@@ -141,17 +144,18 @@ def _unaffected(span: Mapping[str, Any]) -> set[str]:
         is_applied = evidence["status"] == Status.APPLIED.value
         if not is_applied or why_no_effect(description, span["resolved"], {node: Evidence(Status.APPLIED, measured)}):
             unaffected.add(node)
-        by_source = measured.get("dropped_by_source") or measured.get("rejected_by_source") or {}
-        senders |= {sender for sender, packets in by_source.items() if packets}
+        by_source = measured.get("dropped_by_source") or measured.get("rejected_by_source")
+        if isinstance(by_source, Mapping):
+            senders |= {sender for sender, packets in by_source.items() if packets}
     return unaffected - senders
 
 
-def _at_the_heal(measured: Mapping[str, Any]) -> dict[str, Any]:
+def _at_the_heal(measured: JsonObject) -> JsonObject:
     """Returns the last value of each measurement. It has a prefix if it differs from the first."""
     return {name: measured.get(f"healed_{name}", value) for name, value in measured.items()}
 
 
-def _links(span: Mapping[str, Any]) -> list[tuple[str, str]]:
+def _links(span: FaultDocument) -> list[tuple[str, str]]:
     """Returns the callers and callees that a fault names: one pair for a message, or several for a dependency."""
     resolved = span["resolved"]
     callers, callees = (resolved.get(end) or resolved.get(f"{end}s") for end in ("caller", "callee"))

@@ -1,3 +1,4 @@
+# mypy: disallow-any-explicit
 """Runs the search for a tipping point (`harness.batch._overload`) as the first part of a campaign."""
 
 from __future__ import annotations
@@ -95,8 +96,7 @@ class Overloading:
         if step.claimed:
             plan = plan.model_copy(update={"seed": next(self._seeds)})
             accounted = partial(_accounted, subject.claim_id, step.claimed)
-        reading: Reading | None = self._runner.execute(plan, Gauge, accounted)
-        return reading
+        return self._runner.execute(plan, Gauge, accounted)
 
 
 def _accounted(claim: str, trigger: Trigger, run: Run) -> Run:

@@ -1,3 +1,4 @@
+# mypy: disallow-any-explicit
 """The search space of a campaign: the combinations of workload and faults that a target's claims cover.
 
 A campaign combines only faults that a claim covers and the cluster supports, so every run has a claim to check. If the
@@ -9,11 +10,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any
 
 from splitbrain.harness.batch._overload.subject import share_claims
 from splitbrain.harness.batch.campaign._search.given_schedules import UsualSchedules
 from splitbrain.harness.batch.campaign._search.loads import detected, loads, revealing
+from splitbrain.harness.contracts._documents.fields import Json, JsonObject
 from splitbrain.harness.contracts.claims import TIMED as TIMED
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.cluster import SupervisedCluster
@@ -58,9 +59,9 @@ class Bounds:
     regions: _regions.Regions = field(default_factory=dict, hash=False)
     paced: tuple[str, ...] = ()
 
-    def to_json(self) -> dict[str, Any]:
+    def to_json(self) -> dict[str, Json]:
         """Returns the bounds as JSON for the campaign record. Omits settings that the campaign chooses at random."""
-        fields: dict[str, Any] = {"cluster": self.cluster, "nodes": self.nodes, "time_s": self.time_s}
+        fields: dict[str, Json] = {"cluster": self.cluster, "nodes": self.nodes, "time_s": self.time_s}
         fields |= {"interval_s": self.interval_s}
         fields |= {"workloads": list(self.workloads) or None}
         fields |= {"nemeses": None if self.families is None else list(self.families)}
@@ -91,13 +92,13 @@ class SearchSpace:
     promised: Mapping[str, Sequence[frozenset[str]]]
     trials: Sequence[Trial]
     missing: Mapping[str, str]
-    loads: Mapping[str, Sequence[Mapping[str, Any]]] = field(default_factory=dict)
+    loads: Mapping[str, Sequence[JsonObject]] = field(default_factory=dict)
     recovery_s: float | None = None
-    revealing: Mapping[str, Sequence[Mapping[str, Any]]] = field(default_factory=dict)
+    revealing: Mapping[str, Sequence[JsonObject]] = field(default_factory=dict)
     timed: Mapping[str, Sequence[frozenset[str]]] = field(default_factory=dict)
-    variants: Sequence[Mapping[str, Any]] = ()
+    variants: Sequence[JsonObject] = ()
     cluster: type | None = None
-    schedules: Sequence[Any] = field(default_factory=UsualSchedules)
+    schedules: Sequence[object] = field(default_factory=UsualSchedules)
     system: System | None = None
     detects: Mapping[str, Collection[str]] = field(default_factory=dict)
     claims: Sequence[Claim] = ()
@@ -271,7 +272,7 @@ def is_timed(claim: Claim) -> bool:
     return measures_time(claim) or claim.nemeses.isdisjoint(("pause", "packet"))
 
 
-def _keeps_claims(offer: Offer, asked: PluginSpec, variant: Mapping[str, Any]) -> bool:
+def _keeps_claims(offer: Offer, asked: PluginSpec, variant: JsonObject) -> bool:
     """Returns whether the options in `variant` can be added to the user's options without weakening the claims.
 
     A variant may promise more, unless that depends on timing: a plan's conditions follow from the usual claims.

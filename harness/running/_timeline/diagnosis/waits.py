@@ -12,7 +12,7 @@ from pathlib import PurePosixPath
 
 from splitbrain.harness.clusters.supervised.nodes import HARNESS
 from splitbrain.harness.contracts._documents import reading
-from splitbrain.harness.contracts._documents.run_files import WaitDocument, WaitsReport
+from splitbrain.harness.contracts._documents.simulation import WaitDocument, WaitsReport
 from splitbrain.harness.contracts.units import format_duration
 from splitbrain.harness.running._timeline.entries import Entry, seconds
 from splitbrain.harness.running.run_directory import RunFolder

@@ -73,7 +73,7 @@ class Choice(Protocol):
     """A strategy for choosing the plans of a campaign."""
 
     @property
-    def observe(self) -> Observe | None:
+    def observe(self) -> Observe[Observations | None] | None:
         """A function that creates an observer for each run. None if the strategy needs no observations."""
         ...
 
@@ -96,7 +96,7 @@ class Choice(Protocol):
 class Blind:
     """A strategy that generates every plan at random, using only the plan's seed."""
 
-    observe: Observe | None = None
+    observe: Observe[Observations | None] | None = None
 
     def __init__(self, menus: Sequence[SearchSpace]) -> None:
         self._menus = menus
@@ -125,7 +125,7 @@ class Guided:
     runs.
     """
 
-    observe: Observe | None = Features
+    observe: Observe[Observations | None] | None = Features
 
     def __init__(
         self, menus: Sequence[SearchSpace], first: int, done: Container[int], seen: Mapping[int, Observations]
