@@ -19,13 +19,14 @@ def cache() -> Path:
 def write(path: Path, text: str) -> Path:
     """Writes a text file atomically. Raises `RecordingError` on failure.
 
-    A path that is not a regular file, such as /dev/stdout, a pipe or a symbolic link, is written in place.
+    A path that is not a regular file, such as /dev/stdout, a pipe or a symbolic link, is written in place. A lone
+    surrogate, which UTF-8 cannot encode, is written as an escape sequence. JSON reads that as the same character.
     """
     try:
         if _replaceable(path):
             _replace(path, text)
         else:
-            path.write_text(text, encoding="utf-8", newline="\n")
+            path.write_text(text, encoding="utf-8", errors="backslashreplace", newline="\n")
     except OSError as problem:
         raise RecordingError(f"cannot write {path}: {problem.strerror}") from problem
     return path
@@ -41,7 +42,7 @@ def _replaceable(path: Path) -> bool:
 def _replace(path: Path, text: str) -> None:
     draft = path.with_name(path.name + ".part")
     try:
-        draft.write_text(text, encoding="utf-8", newline="\n")
+        draft.write_text(text, encoding="utf-8", errors="backslashreplace", newline="\n")
         draft.replace(path)
     except OSError:
         with suppress(OSError):

@@ -48,7 +48,7 @@ class Store:
                 for events in outcome.history.text("edn") if outcome.history else ():
                     edn.write(events)
                     table.writelines(_rows(events, with_keys=self.name == "lin-kv"))
-            (folder / "results.edn").write_text(results_edn(self.name, outcome), encoding="utf-8")
+            (folder / "results.edn").write_text(results_edn(self.name, outcome), "utf-8", "backslashreplace")
         except OSError as problem:
             raise RecordingError(f"cannot write the results to {self.root}: {problem.strerror}") from problem
         return folder
