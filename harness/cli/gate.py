@@ -12,7 +12,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final, TypedDict, Unpack
 
-from splitbrain.harness.batch._gate import answer, baseline, claims_file, conclusion, gate_scheduler
+from splitbrain.harness.batch._gate import answer, baseline, claims_file, conclusion, gate_scheduler, wording
 from splitbrain.harness.batch._gate.baseline import Accepted
 from splitbrain.harness.batch._gate.case_status import CaseStatus
 from splitbrain.harness.batch._gate.claims_file import Case
@@ -108,7 +108,7 @@ def run_gate(path: Path, budget: str | None, jobs: int | None, as_json: bool, **
     elif updated:
         with saving():
             update_note = _update(updated, result, accepted, standings)
-    _report_problems(memory)
+    _report_problems(memory, result)
     written = _write(result, {"json": record} | {name: file for name in _OUTPUTS if (file := given[name])})
     if settled(result["exit_code"]) != result["exit_code"]:
         conclusion.note_lost_output(result)
@@ -146,8 +146,11 @@ def _without_runs(memory: Memory, not_run: set[str]) -> list[EarlierFailure]:
     return listed
 
 
-def _report_problems(memory: Memory) -> None:
-    for message in memory.unreadable:
+def _report_problems(memory: Memory, result: GateDocument) -> None:
+    for why in map(wording.damaged_failure, memory.damaged.values()):
+        conclusion.note_damaged_failure(result, why)
+        echo(f"splitbrain: {why}", err=True)
+    for message in memory.unadopted:
         echo(f"splitbrain: an earlier failure was not tried: {message}", err=True)
     if memory.problem:
         with saving():

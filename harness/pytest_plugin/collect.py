@@ -77,6 +77,8 @@ class ClaimItem(pytest.Item):
                 self.warn(pytest.PytestWarning(wording.earlier_failure(failure)))
         if case["verdict"] != Verdict.PASS.value:
             raise ClaimFailed(proof(case))
+        if settings.memory and settings.memory.damaged:
+            raise ClaimFailed("\n".join(map(wording.damaged_failure, settings.memory.damaged.values())))
 
     def _settings(self) -> gate_scheduler.Settings:
         option = self.config.getoption

@@ -81,9 +81,8 @@ def test_a_damaged_gate_has_one_message_and_is_not_adopted(claims, tmp_path, doc
         ({"needed": 0}, "needed is 0; expected"),
         ({"violation_s": float("inf")}, "violation_s is Infinity; expected"),
         ({"choice": {"claim": ""}}, "choice lacks the field plan"),
-        ({"subject": "\ud800"}, "a string is not valid Unicode"),
     ],
-    ids=["format", "date", "range", "infinite", "nested", "surrogate"],
+    ids=["format", "date", "range", "infinite", "nested"],
 )
 def test_a_damaged_failure_has_one_message(claims, tmp_path, damage, message):
     record = tmp_path / "earlier.json"
@@ -93,6 +92,13 @@ def test_a_damaged_failure_has_one_message(claims, tmp_path, damage, message):
     [file] = tmp_path.glob("gates/failures/*.json")
     file.write_text(json.dumps(failure | damage))
     memory = memory_of(claims)
-    [problem] = memory.unreadable
+    [problem] = memory.damaged.values()
     assert problem.startswith(f"{file}: {message}")
     assert memory.failures == []
+
+
+def test_a_failure_with_a_lone_surrogate_is_remembered(claims, tmp_path):
+    record = tmp_path / "earlier.json"
+    record.write_text(json.dumps(answer(case("fail", name="lww", shown=shown(subject="caf\udce9")))))
+    memory_of(claims).adopt(record)
+    assert [failure["subject"] for failure in memory_of(claims).failures] == ["caf\udce9"]

@@ -67,6 +67,16 @@ def test_one_claim_can_be_chosen_and_a_mistake_is_an_error_of_the_collection(
     assert "bad.claims.yaml:2: a: no target is called 'rafft': did you mean raft?" in done.stdout
 
 
+def test_a_claim_does_not_pass_beside_a_damaged_failure(tmp_path: Path, run_pytest: Pytest) -> None:
+    (tmp_path / "store.claims.yaml").write_text("claims: [{target: raft, time: 1s, seeds: 1, expect: linearizable}]")
+    failures = tmp_path / "runs/gates/failures"
+    failures.mkdir(parents=True)
+    (failures / "cut.json").write_text("{")
+    done = run_pytest()
+    assert done.returncode == 1
+    assert "an earlier failure was not tried: runs/gates/failures/cut.json:1: invalid JSON" in done.stdout
+
+
 def test_a_claim_without_an_answer_is_no_success(tmp_path: Path, run_pytest: Pytest) -> None:
     (tmp_path / "store.claims.yaml").write_text(CLAIMS)
     done = run_pytest("store.claims.yaml::holds", "--splitbrain-budget", "0s")

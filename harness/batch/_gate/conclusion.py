@@ -38,6 +38,12 @@ def note_interruption(answer: GateDocument) -> None:
     _decide(answer)
 
 
+def note_damaged_failure(answer: GateDocument, why: str) -> None:
+    """Records that an earlier failure could not be read. It may still be there, so the gate does not pass."""
+    answer["objections"].append(_objection("unreadable earlier failure", Verdict.INCONCLUSIVE, why, answer["file"], 1))
+    _decide(answer)
+
+
 def note_lost_output(answer: GateDocument) -> None:
     """Records that a result could not be written, which is an error unless the gate failed."""
     why = "a result could not be written; see the standard error of the gate"

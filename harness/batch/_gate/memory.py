@@ -8,6 +8,7 @@ directory with another gate.
 
 from __future__ import annotations
 
+import json
 import os
 from collections.abc import Sequence
 from datetime import date
@@ -28,12 +29,14 @@ class Memory:
     """The remembered failures of one claims file. `cases` are all cases of the file, also those that will not run.
 
     Attributes:
-        unreadable: The message about each damaged file.
+        damaged: The defect of each file that cannot be read. It may hold a failure of any claims file.
+        unadopted: The defect of each case that `adopt` could not read.
         problem: The error, if a failure could not be stored or removed. It does not stop the gate.
     """
 
     def __init__(self, runs_root: Path, claims_file: Path, cases: Sequence[Case]) -> None:
-        self.unreadable: list[str] = []
+        self.damaged: dict[Path, str] = {}
+        self.unadopted: list[str] = []
         self.problem: RecordingError | None = None
         self._folder = runs_root / "gates" / "failures"
         self._file = os.path.relpath(claims_file.resolve(), self._folder.resolve())
@@ -68,7 +71,7 @@ class Memory:
                 if violation := answer.violation_to_replay(case):
                     self._add(remembered.recorded_failure(case, violation, written))
             except ValueError as problem:
-                self.unreadable.append(str(problem))
+                self.unadopted.append(str(problem))
 
     def update(self, standing: CaseStatus) -> None:
         """Stores what the runs of a case have shown so far."""
@@ -98,11 +101,11 @@ class Memory:
         try:
             failure = reading.read(RememberedFailure, path)
             self._stored_text[path] = _text(failure)
-        except pydantic_core.PydanticSerializationError:
-            self.unreadable.append(f"{path}: a string is not valid Unicode, or the nesting is too deep")
+        except RecursionError:
+            self.damaged[path] = f"{path}: the nesting is too deep"
         except UsageError as problem:
             if not isinstance(problem.__cause__, FileNotFoundError):  # another gate may have just forgotten it
-                self.unreadable.append(str(problem))
+                self.damaged[path] = str(problem)
         else:
             if self._takes_over(failure):
                 self._failures[path] = failure
@@ -143,6 +146,7 @@ class Memory:
             self.problem = problem
         else:
             self._stored_text[path] = text
+            self.damaged.pop(path, None)
 
 
 def _is_about(failure: RememberedFailure, case: Case) -> bool:
@@ -151,4 +155,4 @@ def _is_about(failure: RememberedFailure, case: Case) -> bool:
 
 def _text(failure: RememberedFailure) -> str:
     """Formats a failure. An expectation may hold values of YAML, such as dates, which `json` would refuse."""
-    return pydantic_core.to_json(failure, indent=1).decode() + "\n"
+    return json.dumps(failure, indent=1, ensure_ascii=False, default=pydantic_core.to_jsonable_python) + "\n"

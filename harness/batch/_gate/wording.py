@@ -18,6 +18,10 @@ def earlier_failure(failure: EarlierFailure) -> str:
     return f"{failure['case']}: the failure of {failure['found']} ({run}) {state}: {failure['why']}"
 
 
+def damaged_failure(defect: str) -> str:
+    return f"an earlier failure was not tried: {defect}; restore the file, or delete it to forget the failure"
+
+
 def follow_up(case: CaseDocument) -> list[str]:
     """Returns the lines that say what to do about a failed case."""
     if not (commands := case.get("follow_up")):

@@ -21,7 +21,7 @@ from splitbrain.harness.batch._workers.spending import process_cpu_s
 from splitbrain.harness.batch.campaign import runner
 from splitbrain.harness.batch.campaign._isolation.survey import Survey
 from splitbrain.harness.batch.campaign._profiling import stored_profiles
-from splitbrain.harness.batch.campaign._recording.record import Record, Recorder
+from splitbrain.harness.batch.campaign._recording.record import Record, Recorder, Run
 from splitbrain.harness.batch.campaign._results import findings
 from splitbrain.harness.batch.campaign._search import overloading
 from splitbrain.harness.batch.campaign._search.candidates import any_plan
@@ -40,7 +40,7 @@ from splitbrain.harness.cli.output import echo, saving
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts._documents.campaign import CampaignDocument
 from splitbrain.harness.contracts._documents.campaign_record import CallEntry
-from splitbrain.harness.contracts.errors import HarnessError, UsageError
+from splitbrain.harness.contracts.errors import HarnessError, RecordingError, UsageError
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.execution._starting.admission import admit
@@ -163,6 +163,10 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         except (KeyboardInterrupt, HarnessError) as stop:
             ending = stop
         record = recorder.read()
+    if running and not ending and _has_lost_runs(record, before, running.ended):
+        ending = RecordingError(
+            f"{recorder.path}: the line of a run that did not pass is damaged; run the campaign again to repeat it"
+        )
     missing = {menu.target.name: menu.missing for menu in menus}
     found = findings.document(name, record, len(record.calls) - 1, time.monotonic() - began, missing)
     if running:  # the record lacks some runs, the replays, the start of the workers, and this process
@@ -190,6 +194,14 @@ def _measuring_runs(menus: Sequence[SearchSpace], subjects: Sequence[Subject], r
     """Estimates the runs that will measure: one for each workload and a probe, and two for each system to overload."""
     known = stored_profiles.stored(menus, record)
     return sum(len(menu.regimes) + 1 for menu in menus if menu.target.name not in known) + 2 * len(subjects)
+
+
+def _has_lost_runs(record: Record, before: Record, ended: Sequence[Run]) -> bool:
+    """Returns whether the record, which decides the verdict, lacks a run of this invocation that did not pass."""
+    recorded = {(run.seed, run.verdict) for run in record.runs if run.call == len(before.calls)}
+    return any(
+        (run.seed, run.verdict) not in recorded for run in ended if run.is_evidence and run.verdict is not Verdict.PASS
+    )
 
 
 def _stopped_early(document: CampaignDocument, ending: BaseException) -> CampaignDocument:

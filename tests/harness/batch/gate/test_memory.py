@@ -279,12 +279,28 @@ def test_a_failure_on_another_cluster_waits_for_that_cluster(gate, build):
     assert remembered() == [file]
 
 
-def test_a_damaged_failure_is_kept_and_stops_nothing(gate, build):
+def test_a_damaged_failure_prevents_a_pass_until_it_is_deleted(gate, build):
     fail_once(gate, build)
     [file] = remembered()
     file.write_text("{")
-    assert file.name in gate()["stderr"]
+    answer = gate("--inconclusive", "warn")
+    assert (answer["verdict"], answer["exit_code"]) == ("inconclusive", 3)
+    [objection] = answer["objections"]
+    assert file.name in objection["why"]
+    assert "restore the file, or delete it" in answer["stderr"]
     assert remembered() == [file]
+    file.unlink()
+    assert gate()["exit_code"] == 0
+
+
+def test_a_damaged_failure_that_recurs_is_stored_again(gate, build):
+    fail_once(gate, build)
+    [file] = remembered()
+    file.write_text("{")
+    build.bugs["crashes"] = 1
+    answer = gate()
+    assert (answer["exit_code"], answer["objections"]) == (1, [])
+    assert json.loads(file.read_text())["case"] == "crashes"
 
 
 def test_claims_that_share_their_runs_count_each_once(gate, build):
