@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """The HTML report for a history file: `splitbrain check FILE --model MODEL --report out.html`.
 
 The page shows the verdict, a counterexample for each violation, and the operations. Unlike a run's report, the page

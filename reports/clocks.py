@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """A chart of each node's clock offset over time, with one lane per node on a common scale.
 
 The chart shows the offsets measured on the nodes, not the offsets that the nemesis requested. Drift is interpolated

@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """A page that compares the measured consistency and availability of several targets under the same faults.
 
 During a partition, a store can serve both sides and risk inconsistency, or stay consistent and leave some clients

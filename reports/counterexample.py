@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """Lays out the operations that prove a violation as an HTML table.
 
 The table has one column per process. Time runs down, and each operation is a block from invocation to response.

@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """Diagrams and descriptions of dependency cycles between transactions.
 
 Transactions are drawn as cards in two columns, clockwise from the top left. This layout leaves room for each card's

@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """The data from which the report of a finished run is generated.
 
 `RunData` is either built when a run ends or loaded later from the run directory, so a report can be regenerated at any

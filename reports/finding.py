@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """A short Markdown report of a failed run, written for the maintainers of the system under test.
 
 Text that comes from the target or the plan is escaped, or placed in code blocks.

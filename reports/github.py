@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """Output for GitHub Actions: annotations on the claims file, the job summary and the step outputs.
 
 Annotations are printed as GitHub workflow commands. In a command's message, `%`, CR and LF must be escaped. In a

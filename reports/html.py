@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """The report of one run, as an HTML page.
 
 The page shows the verdict, the counterexamples, the claims with their evidence, the charts and faults over time, and

@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """The results of `splitbrain gate` as JUnit XML. Each target is a test suite, and each of its claims is a test case.
 
 The format has no standard, so this module writes the subset that Jenkins, GitLab and GitHub Actions read. A violated

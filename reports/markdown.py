@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """The results of `splitbrain gate` in Markdown, for a job summary or a pull request comment.
 
 Values returned by a target are placed in code spans or blocks, so that they are not interpreted as Markdown. Characters

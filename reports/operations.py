@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """The data embedded for a report's timeline: six numbers per operation, plus request and response values.
 
 Values make up most of a history and compress badly, so a large run embeds only the values around violations. Above

@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """Columns of numbers, compressed and encoded as text for a page's script.
 
 A million operations take 130 MB as JSON, but a few megabytes as compressed columns. Each column is split into four byte

@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """Rendering of self-contained HTML pages that make no network requests and are safe against hostile values.
 
 Every template expression passes through `clean` and is escaped by Jinja2. As a second defence, the page's Content

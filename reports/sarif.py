@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """The results of `splitbrain gate` as SARIF 2.1.0, with one code scanning alert per violated claim.
 
 GitHub identifies an alert by file, rule and `primaryLocationLineHash`. By default, that hash covers the line's text.

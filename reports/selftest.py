@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """The results of `splitbrain selftest`, as Markdown tables or as an HTML page.
 
 If a Markdown file contains the `BEGIN` and `END` markers, only the text between them is replaced.

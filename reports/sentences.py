@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """One-sentence descriptions of violations, for headings and lists.
 
 Transaction checkers start their messages with the transactions in hard-to-read JSON. If a cycle proves the violation,

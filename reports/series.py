@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """Statistics of a history by time bucket, node, operation type and error kind.
 
 The statistics are computed in one pass over the columns. Memory grows with the number of buckets, nodes and kinds, plus

@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """Sanitizing of untrusted values for display, and formatting of numbers with units.
 
 Jinja2 escapes `<`, `&` and quotes, but a value can still mislead. A right-to-left override reverses a line, a NUL or

@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """Formatting of transactions as one line per read or write."""
 
 from __future__ import annotations

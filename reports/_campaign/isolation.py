@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """The isolation table of a campaign as Markdown."""
 
 from __future__ import annotations

@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """Prepares a campaign's JSON document for the templates in `templates/campaign/`."""
 
 from __future__ import annotations

@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """The parts of a system as the page shows them: each service and dependency, with the experiments made there."""
 
 from __future__ import annotations

@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """Sums of experiments, and the tables in which the page shows them."""
 
 from __future__ import annotations

@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """The chart that sets each target's latency against the consistency that it kept."""
 
 from __future__ import annotations

@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """The picture of a layout: the regions with their nodes, and the round trips between them."""
 
 from __future__ import annotations

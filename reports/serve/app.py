@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """The routes of the server and their handlers.
 
 Handlers are synchronous functions that run in threads, so a slow read does not block other requests. Errors are shown

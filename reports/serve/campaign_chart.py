@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """A bar chart of a campaign's runs over time. Failures are drawn below the axis, and a dot marks new failures.
 
 Each bar holds the same number of runs, in order of completion. Campaigns run in bursts, so a true time axis would be

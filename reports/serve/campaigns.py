@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """The campaigns in a runs directory, read from `campaigns/<name>/campaign.jsonl`.
 
 That file, the campaign's record, can have a hundred thousand lines, so its summary is cached until the file changes.

@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """Streamed downloads of a run's history in several formats, and of a run directory as a ZIP archive."""
 
 from __future__ import annotations

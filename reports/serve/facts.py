@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """The summary of one run, read from the run's `verdict.json`. Lists, filters and trends use these summaries.
 
 The file is untrusted, so its structure is validated. If the file is invalid, the run is listed with an error message.

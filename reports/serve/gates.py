@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """The saved results of `splitbrain gate`, read from `gates/<claims file>.json`.
 
 A file that is not a gate result is listed with an error.

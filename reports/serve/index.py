@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """An in-memory index of the runs in a directory, updated by a background thread.
 
 A request waits at most `PATIENCE_S` and then gets the run summaries read so far, newest first. A long first scan

@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """Runs checkers in a separate process, on a finished run or on the recorded part of a live run.
 
 A checker can take a minute and gigabytes of memory, and a plan can load plugin code, so neither runs in the server

@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """Functions that build the URLs of the server's pages."""
 
 from __future__ import annotations

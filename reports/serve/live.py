@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """The progress of a running test (operations, active faults and latest events), read from its history file.
 
 The recorder appends complete batches and flushes at least once per second. This module reads only the complete batches

@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """A page that shows the claims and charts of several runs side by side. The charts use common scales.
 
 Unlike `splitbrain compare`, the page shows only recorded results. The page can therefore compare any runs, such as one

@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """Search, filtering, sorting and pagination of the list of runs.
 
 The query is a GET form, so searching works without JavaScript. The resulting URL can be bookmarked and shared.

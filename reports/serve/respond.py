@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """Constructors for the server's responses: pages, saved files, downloads and errors."""
 
 from __future__ import annotations

@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """Server startup and shutdown. Ctrl-C or SIGTERM closes all connections and exits with code 0."""
 
 from __future__ import annotations

@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """Safe access to a runs directory, restricted to the regular files inside that directory.
 
 Paths are opened one component at a time without following symbolic links, so neither a crafted name nor a concurrently

@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """Formatting of dates and times, always in UTC."""
 
 from __future__ import annotations

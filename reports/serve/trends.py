@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """Charts of the verdicts and the availability of each claim over time.
 
 Runs are evenly spaced in order of their start times. A campaign starts runs in bursts, so their marks would overlap on

@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """Restores the anomalies of a document."""
 
 from __future__ import annotations

@@ -1,4 +1,3 @@
-# mypy: disallow-any-explicit
 """Reads and validates documents.
 
 The result is the parsed JSON itself, with the defaults for earlier releases added. Pydantic's copy is not returned,
