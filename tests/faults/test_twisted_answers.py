@@ -68,7 +68,9 @@ def test_an_answer_that_says_nothing_leaves_open_what_happened(way: str, tmp_pat
 )
 def test_so_it_does_on_real_nodes_and_of_a_long_log_the_end_is_fetched(cluster: str, tmp_path: Path) -> None:
     load = {"name": "register", "keys": 1, "rate": 8}
-    outcome = run(tmp_path, *ANSWERS, cluster=cluster, noise=FILE_BYTES_MAX // MB + 8, time=10, workload=load)
+    noise = FILE_BYTES_MAX // MB + 8
+    # Each request logs a megabyte, so repeating the final reads would exceed the quota of logs.
+    outcome = run(tmp_path, *ANSWERS, cluster=cluster, noise=noise, time=10, patience=0, workload=load)
     says_nothing(outcome)
     log = outcome.folder.logs / "n1" / "node.log"
     assert log.stat().st_size == FILE_BYTES_MAX
