@@ -91,8 +91,8 @@ class Case:
     is_sampled: bool = False
     has_default_effort: bool = False
     written_target: Any = None
-    test: str = ""
     """The target as the claims file has it, without the contents of a target file."""
+    test: str = ""
 
     def plan_of(self, seed: int) -> Plan:
         """Returns the plan of one run. The seed of a regression test selects a variation, and keeps the faults."""
