@@ -222,13 +222,12 @@ class DockerCluster(AgentCluster):
         """
         with self._working:
             client = self._open.enter_context(engine.connected())
+            # The reaper starts before the record is written, so that a kill in between leaves nothing.
+            self._record = ledger.amend(self._record, agent=str(self._reaper.start(self._record)))
             if isinstance(self._faults, RootFaults):
                 self._record = ledger.amend(self._record, tables=((self._table.family, self._table.name),))
                 if with_volumes:
                     self._faults.give_volumes(self._record.scratch)
-            else:
-                ledger.write(self._record)
-            self._record = ledger.amend(self._record, agent=str(self._reaper.start(self._record)))
             scratch = ledger.make_scratch(self._record)
             self._check_not_stopped()
             image = self._image(client, service)

@@ -41,8 +41,7 @@ class Warden:
         self._process: subprocess.Popen[bytes] | None = None
 
     def start(self, record: ledger.Record) -> Identity:
-        """Starts the reaper and returns the reaper's identity. The run's record must already be in the ledger. Raises
-        `ClusterError`."""
+        """Starts the reaper and returns the reaper's identity. Raises `ClusterError`."""
         paths = [*(os.path.abspath(entry) for entry in sys.path), str(Path(splitbrain.__file__).parent.parent)]  # noqa: PTH100
         try:
             self._process = subprocess.Popen(
@@ -81,6 +80,7 @@ def watch(run: str, lease_s: float) -> None:
         time.sleep(POLL_S)
     for _ in range(ATTEMPTS):
         if (record := _record(run)) is None:
+            ledger.drop_unused()  # the controller may have died while it wrote its first record
             return
         with suppress(ClusterError):
             remove.dead_run(record)

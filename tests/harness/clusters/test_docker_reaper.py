@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import random
 import signal
+import subprocess
+import sys
 import time
+from pathlib import Path
 
 import pytest
 from docker_support import Controller, mounts, mounts_of, nothing, traces
@@ -64,6 +67,24 @@ def test_without_its_warden_the_run_waits_for_the_next_start() -> None:
         assert traces(run)["containers"]
         DockerCluster.sweep()
         assert nothing(traces(run))
+
+
+KILLED_AT_FIRST_RECORD = """
+import os, signal
+from docker_support import Target, cluster
+
+docker = cluster()
+print(docker.run_name, flush=True)
+os.fsync = lambda _: os.kill(os.getpid(), signal.SIGKILL)
+docker.run(lambda: docker.create(Target()))
+"""
+
+
+def test_a_kill_while_the_first_record_is_written_leaves_nothing() -> None:
+    command = [sys.executable, "-c", KILLED_AT_FIRST_RECORD]
+    done = subprocess.run(command, cwd=Path(__file__).parent, capture_output=True, text=True, timeout=120)
+    assert done.returncode == -signal.SIGKILL, done.stderr
+    heals(done.stdout.strip())
 
 
 @pytest.mark.parametrize("seed", range(4))
