@@ -68,8 +68,9 @@ class SetFull(CollectionChecker):
         result = super().check(history.select(range(bisect_left(history.column("time"), first_ns))), budget=budget)
         if result.verdict not in (Verdict.PASS, Verdict.INCONCLUSIVE):
             return replace(result, why=f"before the first fault: {result.why}")
-        found = result.why if result.verdict is Verdict.PASS else "too little was read to show a loss"
-        why = f"before the first fault, {found}; the writes that faults lose are not judged"
+        # The prefix has no final reads, so it need not cover every set.
+        evidence = self.passed(result.stats) if result.stats.get("stable") else "too little was read to show a loss"
+        why = f"before the first fault, {evidence}; the writes that faults lose are not judged"
         return Result(Verdict.PASS, self.name, (), {}, why)  # the counts would be mistaken for those of the whole run
 
     def report(self, history: History) -> _core.CollectionReport:

@@ -26,3 +26,11 @@ def test_a_loss_counts_only_if_it_was_seen_before_the_first_fault(fault_s, verdi
     result = SetFull(linearizable=True, before_faults=True).check(script.history(), budget=Budget())
     assert result.verdict is verdict
     assert why in result.why
+
+
+def test_a_pass_counts_its_evidence_although_a_set_was_not_yet_read() -> None:
+    script = Script().op(1, f="add", key=0, value=1).op(2, key=0, value=[1]).op(3, f="add", key=1, value=2)
+    script.fault("kill-1", 4, 5, ["n1"])
+    result = SetFull(before_faults=True).check(script.history(), budget=Budget())
+    assert result.verdict is Verdict.PASS
+    assert "1 of 2 elements are stable" in result.why
