@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 
 from splitbrain.harness.batch._gate import wording
@@ -28,7 +29,7 @@ def tell(answer: GateDocument, environment: Mapping[str, str]) -> None:
 
     Annotations go to standard error, so that they do not mix with the output of `--json`.
     """
-    for line in commands(answer):
+    for line in commands(answer, environment.get("GITHUB_WORKSPACE")):
         sys.stderr.write(line + "\n")
     if summary := environment.get("GITHUB_STEP_SUMMARY"):
         _summarise(Path(summary), markdown(answer) + "\n")
@@ -36,15 +37,18 @@ def tell(answer: GateDocument, environment: Mapping[str, str]) -> None:
         _append(Path(outputs), f"verdict={answer['verdict']}\nexit-code={answer['exit_code']}\n")
 
 
-def commands(answer: GateDocument) -> list[str]:
-    """Returns the workflow commands that annotate the results of `splitbrain gate`, most severe first."""
+def commands(answer: GateDocument, workspace: str | None = None) -> list[str]:
+    """Returns the workflow commands that annotate the results of `splitbrain gate`, most severe first.
+
+    `workspace` is the root of the repository.
+    """
     broken = [worded(case) for case in answer["cases"] if case["verdict"] in _KINDS]
     broken.sort(key=lambda case: list(_KINDS).index(case["verdict"]))
-    lines = [_annotation(case) for case in broken[:ANNOTATIONS_MAX]]
+    lines = [_annotation(case, workspace) for case in broken[:ANNOTATIONS_MAX]]
     if len(broken) > ANNOTATIONS_MAX:
         lines.append(f"::warning title=splitbrain::{len(broken) - ANNOTATIONS_MAX} more claims did not pass")
     for objection in answer.get("objections", ())[:ANNOTATIONS_MAX]:
-        place = f"file={_property(objection['file'])},line={objection['line']}"
+        place = f"file={_file(objection['file'], workspace)},line={objection['line']}"
         lines.append(f"::error {place},title={_property(objection['name'])}::{_data(objection['why'])}")
     unseen = [failure for failure in answer.get("earlier_failures", ()) if failure["state"] == "unseen"]
     lines += [
@@ -53,19 +57,27 @@ def commands(answer: GateDocument) -> list[str]:
     ]
     stale = [entry for entry in answer["baseline"] if entry["state"] not in ("shown", "untried")]
     lines += [
-        f"::notice file={_property(entry['file'])},line={entry['line']},title=baseline::"
+        f"::notice file={_file(entry['file'], workspace)},line={entry['line']},title=baseline::"
         + _data(f"{entry['claim']}, {entry['anomaly']}: {entry['why']}")
         for entry in stale[:ANNOTATIONS_MAX]
     ]
     return lines
 
 
-def _annotation(case: CaseDocument) -> str:
+def _annotation(case: CaseDocument, workspace: str | None) -> str:
     shown = case["shown"]
     title = f"{case['name']}: {shown['anomaly'] if shown else case['verdict']}"
-    place = f"file={_property(case['file'])},line={case['line']},endLine={case['line']}"
+    place = f"file={_file(case['file'], workspace)},line={case['line']},endLine={case['line']}"
     text = case["why"] + (f"\n\nReplay with: {shown['command']}" if shown and case["verdict"] == "fail" else "")
     return f"::{_KINDS[case['verdict']]} {place},title={_property(title)}::{_data(text)}"
+
+
+def _file(name: str, workspace: str | None) -> str:
+    """GitHub looks for a file from the root of the repository, whatever the step's working directory is."""
+    if workspace:
+        with suppress(ValueError):  # the file is outside the repository
+            name = Path(name).resolve().relative_to(Path(workspace).resolve()).as_posix()
+    return _property(name)
 
 
 def _data(text: str) -> str:

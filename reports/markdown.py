@@ -56,7 +56,7 @@ def markdown(answer: GateDocument) -> str:
     stale = [entry for entry in answer["baseline"] if entry["state"] != "shown"]
     lines += ["### Baseline", "", *map(_entry, stale), ""] if stale else []
     if missed := [str(Property(one["kind"], one["message"], one["location"])) for one in answer.get("never_hit", ())]:
-        lines += ["### Never hit", "", *fenced(missed), ""]
+        lines += ["### Never hit, or never succeeded", "", *fenced(missed), ""]
     return bounded(printable("\n".join(lines), keep="\n\t"), SUMMARY_BYTES_MAX)
 
 
@@ -77,7 +77,7 @@ def _row(case: CaseDocument) -> str:
     cells = [
         f"{_code(case['name'])}",
         _code(case["target"]),
-        ", ".join(case["nemeses"]) or "no faults",
+        wording.faults(case),
         f"{_MARKS[case['verdict']]} {case['verdict']}{known}",
         _cell(case["why"]),
     ]

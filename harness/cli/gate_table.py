@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from splitbrain.harness.batch._gate.wording import earlier_failure, follow_up, runs
+from splitbrain.harness.batch._gate.wording import earlier_failure, faults, follow_up, runs
 from splitbrain.harness.cli import show
 from splitbrain.harness.contracts._documents.gate import CaseDocument, GateDocument, ViolationDocument
 from splitbrain.harness.contracts.verdict import Verdict
@@ -24,7 +24,7 @@ def show_answer(found: GateDocument) -> None:
     place = max(len(_where(case)) for case in found["cases"])
     for case in found["cases"]:
         mark = show.verdict(case["verdict"]) + " " * (len(Verdict.INCONCLUSIVE) - len(case["verdict"]))
-        name, under = f"{show.plain(case['name']):{width}}", _faults(case)
+        name, under = f"{show.plain(case['name']):{width}}", faults(case)
         where = f"{show.plain(_where(case)):{place}}"
         out.print(f"{mark}  {where}  {name}  ({show.plain(under)})  {show.plain(case['why'], has_lines=True)}")
     for case in found["cases"]:
@@ -46,11 +46,6 @@ def show_answer(found: GateDocument) -> None:
     for objection in found.get("objections", ()):
         verdicts += f"; {objection['verdict']}: {show.plain(objection['name'])}"
     out.print(f"{show.verdict(found['verdict'])}  {verdicts}; {runs(found)} in {found['seconds']:.1f} s")
-
-
-def _faults(case: CaseDocument) -> str:
-    own = f"by the tests: {', '.join(case['test_faults'])}" if "test_faults" in case else ""
-    return "; ".join(filter(None, [", ".join(case["nemeses"]), own])) or "no faults"
 
 
 def _counterexample(out: Console, case: CaseDocument, shown: ViolationDocument) -> None:

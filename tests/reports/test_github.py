@@ -22,6 +22,18 @@ def test_an_annotation_stands_at_the_claims_line_and_says_how_to_repeat_it() -> 
     assert line.endswith("%0A%0AReplay with: splitbrain run raft --seed 7 --expect linearizable")
 
 
+@pytest.mark.parametrize(("root", "file"), [(".", "kv/claims.yaml"), ("elsewhere", "claims.yaml")])
+def test_an_annotation_names_its_file_from_the_root_of_the_repository(tmp_path, monkeypatch, capsys, root, file):
+    (tmp_path / "kv").mkdir()
+    monkeypatch.chdir(tmp_path / "kv")
+    tell(answer(case("fail")), {"GITHUB_WORKSPACE": str(tmp_path / root)})
+    assert capsys.readouterr().err.startswith(f"::error file={file},line=12,")
+
+
+def test_the_summary_names_the_faults_of_the_tests() -> None:
+    assert "| by the tests: kill |" in markdown(answer(case(nemeses=[], test_faults=["kill"])))
+
+
 def test_the_worst_come_first_and_one_line_counts_the_rest() -> None:
     lines = commands(answer(*[case("inconclusive")] * 20, case("fail")))
     assert len(lines) == ANNOTATIONS_MAX + 1

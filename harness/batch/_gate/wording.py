@@ -12,6 +12,11 @@ def runs(answer: GateDocument) -> str:
     return "1 run" if answer["runs"] == 1 else f"{answer['runs']} runs"
 
 
+def faults(case: CaseDocument) -> str:
+    own = f"by the tests: {', '.join(case['test_faults'])}" if "test_faults" in case else ""
+    return "; ".join(filter(None, [", ".join(case["nemeses"]), own])) or "no faults"
+
+
 def earlier_failure(failure: EarlierFailure) -> str:
     run = ", ".join(filter(None, [failure["anomaly"], f"seed {failure['seed']}"]))
     state = _STATES.get(failure["state"], "is unseen")
