@@ -60,7 +60,7 @@ class Access:
             return Type.INFO, {"type": "broken", "text": str(self.problem)}
         if len(failed_tests) > self.caller.refusals:
             names = listed(failed_tests[:_NAMES_MAX])
-            text = f"{self.problem}; more tests failed than that explains, such as {names}"
+            text = f"{self.problem}; more tests failed than that explains, such as {names}: run them separately"
             return Type.INFO, {"type": BAD_REPORT, "text": text}
         return Type.INFO, {"type": "undecided", "text": str(self.problem)}
 
