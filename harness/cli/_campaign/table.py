@@ -121,7 +121,7 @@ def _symptom(symptom: Symptom, runs_root: Path) -> str:
 
 def _claims(out: Console, found: CampaignDocument) -> None:
     table = show.table(
-        "verdict", "target", "claim", "tried", "runs", "clean", "violated", "inconclusive", "errors", "confidence"
+        "verdict", "target", "claim", "tried", "runs", "passed", "violated", "inconclusive", "errors", "confidence"
     )
     total: Counter[tuple[str, str]] = Counter()
     tried: Counter[tuple[str, str]] = Counter()
