@@ -109,7 +109,8 @@ HEAD = (
 
 def line_of(row: Row, ours: Answer, theirs: Answer | None) -> str:
     mine = (
-        f"{row.name:<50} {ours['operations']:>10,} {ours['read_seconds']:>5.2f} s {time_of(ours):>15} {cpu_of(ours):>9}"
+        f"{row.name:<50} {ours['operations']:>10,} {ours['read_cpu_seconds']:>5.2f} s"
+        f" {time_of(ours):>15} {cpu_of(ours):>9}"
         f" {ours['added_bytes'] / 1e6:>4.0f} MB {ours['peak_bytes'] / 1e6:>4.0f} MB"
     )
     if theirs is None:

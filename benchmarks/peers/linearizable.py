@@ -45,9 +45,9 @@ def best(check: Callable[[], T]) -> tuple[T, float, float]:
 
 def check_file(path: str, checker: Linearizable, budget: Budget, *, verdict_alone: bool) -> dict[str, Any]:
     """Checks one history file, and returns the verdict with the time and memory used."""
-    began = time.perf_counter()
+    began = time.process_time()
     history = History.read(path)
-    read_seconds = time.perf_counter() - began
+    read_cpu_seconds = time.process_time() - began
     peak = resident_bytes(peak=True)
     before = reset_peak()
     details: dict[str, Any] = {}
@@ -62,7 +62,7 @@ def check_file(path: str, checker: Linearizable, budget: Budget, *, verdict_alon
         "verdict": VERDICTS[verdict],
         "seconds": seconds,
         "cpu_seconds": cpu_seconds,
-        "read_seconds": read_seconds,
+        "read_cpu_seconds": read_cpu_seconds,
         "added_bytes": checked - before,
         "peak_bytes": max(peak, checked),
         **details,

@@ -25,7 +25,7 @@ READING_S = 300.0
 Answer = dict[str, Any]
 """A checker's result for one file.
 
-The fields are `file`, `verdict` (ok, illegal, unknown or out of memory), `seconds`, `cpu_seconds`, `read_seconds`,
+The fields are `file`, `verdict` (ok, illegal, unknown or out of memory), `seconds`, `cpu_seconds`, `read_cpu_seconds`,
 `operations`, `added_bytes` and `peak_bytes`.
 """
 

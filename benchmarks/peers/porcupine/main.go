@@ -27,15 +27,15 @@ const (
 // answer is one line of output. Seconds covers only the call of the checker, and is the fastest of several for short
 // checks. PeakBytes is the peak resident memory of the process, and AddedBytes is the increase during the check.
 type answer struct {
-	File        string            `json:"file"`
-	Verdict     string            `json:"verdict"`
-	Seconds     float64           `json:"seconds"`
-	CPUSeconds  float64           `json:"cpu_seconds"`
-	ReadSeconds float64           `json:"read_seconds"`
-	Operations  int               `json:"operations"`
-	AddedBytes  int64             `json:"added_bytes"`
-	PeakBytes   int64             `json:"peak_bytes"`
-	Keys        map[string]string `json:"keys,omitempty"`
+	File           string            `json:"file"`
+	Verdict        string            `json:"verdict"`
+	Seconds        float64           `json:"seconds"`
+	CPUSeconds     float64           `json:"cpu_seconds"`
+	ReadCPUSeconds float64           `json:"read_cpu_seconds"`
+	Operations     int               `json:"operations"`
+	AddedBytes     int64             `json:"added_bytes"`
+	PeakBytes      int64             `json:"peak_bytes"`
+	Keys           map[string]string `json:"keys,omitempty"`
 }
 
 func main() {
@@ -59,12 +59,12 @@ func main() {
 }
 
 func check(path string, model *dataType, limit time.Duration, memoryBytes int64, eachKey bool) error {
-	began := time.Now()
+	began := cpuTime()
 	history, err := readHistory(path, model)
 	if err != nil {
 		return err
 	}
-	result := answer{File: path, Operations: len(history.operations), ReadSeconds: time.Since(began).Seconds()}
+	result := answer{File: path, Operations: len(history.operations), ReadCPUSeconds: (cpuTime() - began).Seconds()}
 	debug.FreeOSMemory()
 	result.PeakBytes = status("VmHWM:")
 	if err := os.WriteFile("/proc/self/clear_refs", []byte("5"), 0); err != nil {
