@@ -18,6 +18,7 @@ from splitbrain.harness.contracts.generators.context import NEVER, Context
 from splitbrain.harness.contracts.generators.protocol import Answer, Generator, Pending, node
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.randomness import Streams
+from splitbrain.harness.running.execution._probes.resuming import Remembering
 
 _PAUSES_MAX = 8
 """The number of consecutive pauses of a workload that are skipped for one request. A rate limit makes only one."""
@@ -118,6 +119,8 @@ class _Arrivals(Generator):
             request = request._replace(process=ctx.process(thread), time=self.due_ns)
             if free is None:
                 request = request._replace(type=Type.FAIL, error=UNSERVED)
+                if isinstance(workload, Remembering):
+                    workload.remember()
         if workload is None:
             return request, None
         number = self.number + 1

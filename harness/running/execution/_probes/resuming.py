@@ -45,6 +45,10 @@ class Remembering(Generator):
         self.load.generator = child = self.child.update(ctx, event)
         return self if child is self.child else Remembering(self.load, child)
 
+    def remember(self) -> None:
+        """Stores the state after an operation that causes no update, so that its unique values are not used again."""
+        self.load.generator = self.child
+
 
 @node
 class UntilServed(Generator):
