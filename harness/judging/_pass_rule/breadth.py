@@ -246,5 +246,5 @@ class Breadth:
 
     def _width(self, scope: Scope) -> int:
         """Returns the number of nodes that must serve a scope."""
-        side_by_side = self.trials[scope].width if scope in self.trials else 0
+        side_by_side = self.trials[scope].width(self._before.shards) if scope in self.trials else 0
         return max(max(self._before.of(scope), side_by_side) - len(self._removed), 1)

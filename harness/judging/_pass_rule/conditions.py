@@ -33,10 +33,13 @@ class Trials:
     lost: Counter[str] = field(default_factory=Counter)
     pending: set[str] = field(default_factory=set)
     turns: Counter[str] = field(default_factory=Counter)
+    failed_before_faults: set[str] = field(default_factory=set)
 
     def add(self, attempt: Attempt, *, is_before_faults: bool) -> None:
         node = attempt.node
         if attempt.reply not in (Reply.SERVED, Reply.DECLINED):
+            if is_before_faults:
+                self.failed_before_faults.add(node)
             return
         if node == self.last_server:
             self.lost.update(self.pending if attempt.is_ok else ())
@@ -58,10 +61,13 @@ class Trials:
         """The node that last served the kind, unless the data has stopped that node too."""
         return {self.last_server} if self.last_server and self.declines[self.last_server] < TRIED else set()
 
-    @property
-    def width(self) -> int:
-        """The number of nodes that served side by side before the faults."""
-        return sum(turns >= _TURNS_MIN for turns in self.turns.values())
+    def width(self, shards: set[str]) -> int:
+        """Returns the number of nodes that served side by side before the faults.
+
+        `shards` served only some keys, which may all move away. One that merely declined the other keys still counts.
+        """
+        side_by_side = {node for node, turns in self.turns.items() if turns >= _TURNS_MIN}
+        return len(side_by_side - (shards & self.failed_before_faults))
 
     def is_refuted(self, node: str) -> bool:
         return self.lost[node] >= _TRIALS

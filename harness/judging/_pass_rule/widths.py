@@ -65,7 +65,7 @@ class Widths:
         successes = self._until_refused[scope.kind]
         if successes.total() >= _ALIKE_AFTER:
             return len(successes)
-        if scope.kind not in self._refused and not self._shards:
+        if scope.kind not in self._refused and not self.shards:
             return len(successes)
         return self._most_at_once(scope)
 
@@ -75,14 +75,14 @@ class Widths:
 
     def _most_at_once(self, scope: Scope) -> int:
         """Returns the largest number of nodes that served at the same time. A leader and its successor count as one."""
-        left_out = self._shards if scope.key is None else ()
+        left_out = self.shards if scope.key is None else ()
         stretches = self._stretches[scope].items()
         steady = [stretch for node, stretch in stretches if stretch.is_steady and node not in left_out]
         starts_ns = [stretch.start_ns for stretch in steady]
         return max((sum(other.start_ns <= at_ns <= other.end_ns for other in steady) for at_ns in starts_ns), default=0)
 
     @cached_property
-    def _shards(self) -> set[str]:
+    def shards(self) -> set[str]:
         """The nodes that went on serving some keys after refusing another for good. All their keys may move away."""
         return {
             node
