@@ -107,7 +107,8 @@ class WorksAgain:
         if settle is None or not any(markers(history, PROBE)):
             return Result(Verdict.INCONCLUSIVE, WORKS_AGAIN, why="no operation was tried again after the faults")
         faults = [fault for fault in spans(history) if fault.status is not Status.SKIPPED]
-        healed_ns = max((fault.healed_at_ns or settle.time for fault in faults), default=settle.time)
+        load_end = phases(history).get("heal", settle)
+        healed_ns = max((fault.healed_at_ns or settle.time for fault in faults), default=load_end.time)
         since_heal = sorted(_attempts(history, answers, min(healed_ns, settle.time)))
         removed = removed_nodes(history)
         at_the_end = sorted(one for one in _attempts(history, answers, settle.time) if one.node not in removed)

@@ -191,6 +191,7 @@ WITH_ROLES = [
     for roles, faults, workload in product(ROLES, ("partition", "none"), WORKLOADS)
     if roles not in ("moved-shards", "sold-out") or applies("key", workload)
     if (roles, workload) != ("sold-out", "queue")  # a queue that cannot be drained may have lost anything
+    if (roles, workload) != ("sold-out", "lock")  # the state never justifies refusing the holder's release
 ]
 
 
@@ -224,6 +225,25 @@ def test_a_node_without_a_client_must_converge(tmp_path: Path, effect: str, last
     store = {"effect": effect, "extent": "node", "beginning": "always", "lasts_s": lasts_s}
     [claim] = judged(tmp_path, "read-write", store, concurrency=2, recovery=20, expect=["converges"])
     assert claim.verdict is verdict, claim.why
+
+
+@pytest.mark.parametrize(
+    ("workload", "store", "fields"),
+    [
+        pytest.param("orders", {"roles": "moved-shards"}, {"script": []}, id="a shard that moves away"),
+        pytest.param("queue", {"roles": "moved-leader"}, {"script": []}, id="slow final reads without a fault"),
+        pytest.param("log", {"effect": "refuses", "beginning": "cut-off"}, {}, id="no new client after the heal"),
+        pytest.param(
+            "checkout",
+            {"effect": "refuses", "extent": "key", "beginning": "last-fault", "lasts_s": 4},
+            {"arrivals": "fixed"},
+            id="an unserved last request",
+        ),
+    ],
+)
+def test_a_correct_store_works_again_despite(tmp_path: Path, workload: str, store: dict, fields: dict) -> None:
+    for claim in judged(tmp_path, workload, store, expect=expectations(workload, True), **fields):
+        assert claim.verdict is Verdict.PASS, claim.why
 
 
 def test_a_current_value_does_not_excuse_a_refusal_without_a_condition(tmp_path: Path) -> None:

@@ -56,6 +56,9 @@ _SUSPECTS_MAX = 3
 _OVERDUE_S = 1.0
 """The time for which the load goes on after a bound, so that an operation is seen to fail after it."""
 
+_ONCE_PER_CLIENT = ("assign",)
+"""The kinds of operation for which more load would wait in vain. The final reads repeat them."""
+
 _SECOND_CHANCE_S = 10.0
 """The longest time for which the load goes on for a rare kind of operation that has not succeeded yet."""
 
@@ -144,7 +147,8 @@ class Probes:
     def _not_served_since_heal(self, history: History) -> list[str]:
         healed_ns = max((fault.healed_at_ns or 0 for fault in spans(history)), default=self._journal.now())
         latest = outcomes.of_operations(history, client_answers(history))
-        return [f for f, last in latest.items() if 0 <= last.served_ns < healed_ns]
+        left_out = _ONCE_PER_CLIENT if self._is_patient else ()
+        return [f for f, last in latest.items() if 0 <= last.served_ns < healed_ns and f not in left_out]
 
     def final(self, thread: str) -> list[Generator]:
         """Returns the phases that run the probes. `thread` is the harness's thread."""
