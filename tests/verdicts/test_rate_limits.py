@@ -41,6 +41,8 @@ def sample(size: int) -> list[tuple[str, str, int]]:
 def test_a_limit_that_ends_passes(tmp_path: Path, limit: str, workload: str, seed: int, has_fault: bool) -> None:
     is_served_meanwhile = workload not in WITHOUT_READS  # or else nothing would be tested with the fault
     fields: dict[str, Any] = {} if has_fault and is_served_meanwhile else {"script": []}
+    if limit == "read-only" and not is_served_meanwhile:  # it may refuse everything after a tenth of the load
+        fields["served_min"] = 0.05
     store = limited(limit, seed, LOAD_S, requests=130)
     [claim] = judged(tmp_path, workload, store, options={"rate": 100}, seed=seed, **fields)
     assert claim.verdict is Verdict.PASS, claim.why
