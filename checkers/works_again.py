@@ -114,7 +114,9 @@ class WorksAgain:
         at_the_end = sorted(one for one in _attempts(history, answers, settle.time) if one.node not in removed)
         works_after_s = _first_successes_s(since_heal)
         stats = {"works_after_s": works_after_s}
-        anomalies = list(self._anomalies(at_the_end, worked)) or list(self._outages(since_heal, kinds))
+        anomalies = list(self._anomalies(at_the_end, worked))
+        if faults and not anomalies:  # without a fault, late service may be a rate limit, and is only a doubt
+            anomalies = list(self._outages(since_heal, kinds))
         losses = breadth.losses(history)
         anomalies = anomalies or list(self._narrowings(losses, settle.time))
         doubts = [

@@ -246,6 +246,20 @@ def test_a_correct_store_works_again_despite(tmp_path: Path, workload: str, stor
         assert claim.verdict is Verdict.PASS, claim.why
 
 
+def test_early_errors_do_not_make_a_node_a_shard(tmp_path: Path) -> None:
+    defect = {"effect": "refuses", "extent": "node-cas", "beginning": "fault"}
+    store = defect | {"terse": ["n1", "n2", "n3"], "read_only_s": [3, 4]}
+    script = [{"at": 15, "lasts": 1, "partition": {"targets": ["n1"]}}]
+    [claim] = judged(tmp_path, "register", store, script=script, time=18, options={"keys": 8})
+    assert claim.is_outage, claim.why
+
+
+def test_a_quota_that_outlasts_the_bound_is_no_violation_without_a_fault(tmp_path: Path) -> None:
+    expect = [{"works-again": {"within": 10}}]
+    [claim] = judged(tmp_path, "read-write", {"quota": 40, "window_s": 17}, script=[], expect=expect)
+    assert claim.verdict is Verdict.INCONCLUSIVE, claim.why
+
+
 def test_a_current_value_does_not_excuse_a_refusal_without_a_condition(tmp_path: Path) -> None:
     store = {"effect": "declines-with-value", "extent": "writes", "beginning": "fault"}
     _, claim = judged(tmp_path, "set", store, expect=expectations("set", True))

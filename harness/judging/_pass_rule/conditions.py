@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 
 from splitbrain.harness.judging._pass_rule.attempts import Attempt, Reply
 from splitbrain.harness.judging._pass_rule.rule import TRIED
+from splitbrain.harness.judging._pass_rule.widths import STEADY_SHARE
 
 COMPARED = ("transfer", "order", "cas")
 """The functions whose chance is the same for every client. That of a lock depends on what the client holds."""
@@ -33,14 +34,19 @@ class Trials:
     lost: Counter[str] = field(default_factory=Counter)
     pending: set[str] = field(default_factory=set)
     turns: Counter[str] = field(default_factory=Counter)
-    failed_before_faults: set[str] = field(default_factory=set)
+    asked: Counter[str] = field(default_factory=Counter)
+    answered: Counter[str] = field(default_factory=Counter)
+    is_steady: dict[str, bool] = field(default_factory=dict)
+    """Whether a node had answered most requests by its last success before the faults."""
 
     def add(self, attempt: Attempt, *, is_before_faults: bool) -> None:
         node = attempt.node
+        self.asked[node] += 1
         if attempt.reply not in (Reply.SERVED, Reply.DECLINED):
-            if is_before_faults:
-                self.failed_before_faults.add(node)
             return
+        self.answered[node] += 1
+        if attempt.is_ok and is_before_faults:
+            self.is_steady[node] = self.answered[node] >= STEADY_SHARE * self.asked[node]
         if node == self.last_server:
             self.lost.update(self.pending if attempt.is_ok else ())
             self.pending.clear()
@@ -67,7 +73,7 @@ class Trials:
         `shards` served only some keys, which may all move away. One that merely declined the other keys still counts.
         """
         side_by_side = {node for node, turns in self.turns.items() if turns >= _TURNS_MIN}
-        return len(side_by_side - (shards & self.failed_before_faults))
+        return sum(self.is_steady[node] or node not in shards for node in side_by_side)
 
     def is_refuted(self, node: str) -> bool:
         return self.lost[node] >= _TRIALS

@@ -11,7 +11,7 @@ from functools import cached_property
 
 from splitbrain.harness.judging._pass_rule.attempts import Attempt, Reply, Scope
 
-_STEADY_SHARE = 0.8
+STEADY_SHARE = 0.8
 """A node that serves a smaller share of its requests may take turns with other nodes."""
 
 _ALIKE_AFTER = 20
@@ -36,7 +36,7 @@ class _Stretch:
             self.end_ns = attempt.invoked_ns
             self.served += 1
             self.tried += 1
-            self.is_steady = self.served >= _STEADY_SHARE * self.tried
+            self.is_steady = self.served >= STEADY_SHARE * self.tried
         elif self.served:
             self.tried += 1
 
