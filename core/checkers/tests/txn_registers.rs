@@ -62,7 +62,7 @@ fn assumptions_that_hold_find_nothing() {
 /// Every order of transactions, by the axioms of the level.
 fn holds(txns: &[Txn], level: Weak, demand: Demand, is_lists: bool) -> bool {
     let nodes: Vec<&Txn> = txns.iter().filter(|txn| matters(txns, txn)).collect();
-    let reads: Vec<Vec<(usize, Option<usize>)>> = nodes.iter().map(|txn| read_from(&nodes, txn)).collect();
+    let reads: Vec<Vec<(usize, Option<usize>)>> = nodes.iter().map(|txn| read_from(&nodes, txn, is_lists)).collect();
     let count = nodes.len();
     let mut direct = vec![vec![false; count]; count];
     for (b, reads) in reads.iter().enumerate() {
@@ -127,14 +127,16 @@ fn matters(txns: &[Txn], txn: &Txn) -> bool {
 }
 
 /// What a transaction read from others: key and writer, `None` for the initial state.
-fn read_from(nodes: &[&Txn], txn: &Txn) -> Vec<(usize, Option<usize>)> {
+fn read_from(nodes: &[&Txn], txn: &Txn, is_lists: bool) -> Vec<(usize, Option<usize>)> {
     let mut reads = Vec::new();
     for (at, mop) in txn.mops.iter().enumerate().filter(|_| txn.kind == Kind::Ok) {
         let Mop::Read(key, seen) = mop else { continue };
-        if txn.mops[..at].iter().any(|mop| matches!(mop, Mop::Write(of, _) if of == key)) {
+        let own_writes = txn.mops[..at].iter().filter(|mop| matches!(mop, Mop::Write(of, _) if of == key)).count();
+        if own_writes > 0 && !is_lists {
             continue;
         }
-        match seen.last() {
+        // Unlike a register, a list still shows the version below the transaction's own elements.
+        match seen.iter().nth_back(own_writes) {
             None => reads.push((*key, None)),
             Some(&value) => {
                 let from = nodes.iter().position(|other| wrote(other, *key, value));
