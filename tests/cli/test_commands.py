@@ -11,11 +11,11 @@ from pathlib import Path
 
 import pytest
 from cli.conftest import Splitbrain
+from pydantic import TypeAdapter
 
 from splitbrain.harness.cli.main import cli
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts._documents.listings import DoctorDocument
-from tests.documents.declared import assert_declared
 
 BRIEF_PARTITIONS = ("--nemesis", "partition", "--interval", "1s", "--time", "3s", "--nodes", "3", "--jobs", "1")
 
@@ -91,7 +91,7 @@ def test_everything_bundled_is_listed(splitbrain: Splitbrain) -> None:
 def test_doctor_gives_a_reason_for_every_no(splitbrain: Splitbrain, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("DOCKER_HOST", f"unix://{splitbrain.folder}/none.sock")
     findings = splitbrain.json("doctor")
-    assert_declared(DoctorDocument, findings)
+    assert TypeAdapter(DoctorDocument).validate_python(findings, strict=True) == findings
     assert findings["sim"]["available"] is None
     assert findings["sim"]["partition"] is None
     assert findings["sim"]["reject"], "messages have no connections that could be reset"
