@@ -45,7 +45,7 @@ def unchecked_keys(source):
 @pytest.mark.parametrize(
     ("types", "patterns", "other_words"),
     [
-        (gate, OF_GATES, "GITHUB_OUTPUT GITHUB_STEP_SUMMARY"),
+        (gate, OF_GATES, "GITHUB_OUTPUT GITHUB_STEP_SUMMARY GITHUB_WORKSPACE"),
         (comparison, OF_COMPARISONS, NOT_FIELDS),
     ],
     ids=["gate", "comparison"],
