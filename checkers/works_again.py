@@ -195,7 +195,7 @@ class WorksAgain:
         for loss in losses:
             first, last = loss.probes[0], loss.probes[-1]
             after_s = (last.value["at_ns"] - healed_ns) / 1e9
-            if loss.has_worked and after_s >= self._within_s:
+            if loss.has_worked and not loss.is_relapse and after_s >= self._within_s:
                 message = f"{after_s:.0f} s after the load, {loss}; required: within {self._within_s:g} s"
                 details = {"nodes": list(loss.nodes), "operation": function_of(loss.scope.kind)}
                 yield Anomaly("reduced-service", message, (first.index, last.index), None, details)

@@ -33,8 +33,8 @@ _BUSY_S = 0.9
 class Store(Node):
     """The first node has the data, and the others forward requests to it.
 
-    A defect has its `effect` on the requests within its `extent`, from its `beginning`, for `lasts_s`. Apart from that,
-    nodes refuse the requests that their `roles` leave to others, with the error `role_code`.
+    A defect has its `effect` on the requests within its `extent`, from its `beginning` or the age `began_s`, for
+    `lasts_s`. Apart from that, nodes refuse the requests that their `roles` leave to others, with `role_code`.
 
     Each node admits `quota` requests in each `window_s`. It refuses updates between the two ages of `read_only_s`,
     and answers no client between those of `stalled_s`. The `terse` nodes omit the current value if they refuse an
@@ -47,6 +47,7 @@ class Store(Node):
         effect: str = "",
         extent: str = "everything",
         beginning: str = "never",
+        began_s: float | None = None,
         lasts_s: float = 1e6,
         roles: str = "equal",
         role_code: int = 11,
@@ -68,7 +69,7 @@ class Store(Node):
         self._own_values: dict[Any, Any] = {}
         self._requests = 0
         self._started_ns = self.clock.monotonic()
-        self._began_s = 0.0 if beginning == "always" else None
+        self._began_s = 0.0 if beginning == "always" else began_s
         self._written_s = -_BUSY_S
 
     async def start(self) -> None:
@@ -131,7 +132,7 @@ class Store(Node):
             self._written_s = self._age_s()
 
     def _is_defective(self) -> bool:
-        return self._began_s is not None and self._age_s() < self._began_s + self._lasts_s
+        return self._began_s is not None and self._began_s <= self._age_s() < self._began_s + self._lasts_s
 
     def _is_within(self, steps: list[Step]) -> bool:
         conditions = {

@@ -270,3 +270,14 @@ def test_a_key_that_fails_only_in_probes_of_its_kind_is_probed_too(tmp_path: Pat
     store = {"effect": "refuses", "extent": "node-key", "beginning": "last-fault"}
     [claim] = judged(tmp_path, "lock", store, arrivals="fixed", options={"rate": 100})
     assert claim.is_outage, claim.why
+
+
+@pytest.mark.parametrize(("lasts_s", "verdict"), [(1000, Verdict.INCONCLUSIVE), (5, Verdict.PASS)])
+@pytest.mark.parametrize("faults", [{}, {"script": []}], ids=["partition", "none"])
+@pytest.mark.parametrize("workload", ["read-write", "append", "log"])
+def test_a_node_that_first_refuses_a_probe_must_serve_again(
+    tmp_path: Path, workload: str, faults: dict, lasts_s: int, verdict: Verdict
+) -> None:
+    store = {"effect": "refuses", "extent": "node-writes", "began_s": LOAD_S + 0.5, "lasts_s": lasts_s}
+    for claim in judged(tmp_path, workload, store, expect=expectations(workload, True, 30), **faults):
+        assert claim.verdict is verdict, claim.why

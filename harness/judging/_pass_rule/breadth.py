@@ -75,6 +75,8 @@ class Loss(NamedTuple):
     probes: Sequence[Operation]
     has_worked: bool
     has_ended: bool = False
+    is_relapse: bool = False
+    """The nodes had recovered, and served the kind until the probes began. Those may have used up a quota."""
 
     def __str__(self) -> str:
         verb = "no longer served" if self.has_worked else "never served"
@@ -93,6 +95,13 @@ def losses(history: History) -> list[Loss]:
         return []
     breadth = Breadth(history, compares_conditions=any(probe.value.get(TRIAL) for probe in aimed))
     return [*(loss for scope in breadth.places if (loss := breadth.loss(scope))), *breadth.ended_losses.values()]
+
+
+def failed_last_probes(history: History) -> set[tuple[str, str]]:
+    """Returns the pairs of a node and a function whose latest probe ended with an error."""
+    probes = map(attempts.of_probe, markers(history, PROBE))
+    replies = {(probe.node, function_of(probe.kind)): probe.reply for probe in probes}
+    return {pair for pair, reply in replies.items() if reply is Reply.FAILED}
 
 
 class Breadth:
@@ -153,6 +162,12 @@ class Breadth:
                 place.add(reply, attempt.invoked_ns)
             elif reply is Reply.FAILED and key is not None:
                 place.failures += 1  # which raises a doubt about the key, but proves nothing
+
+    def doubt(self, node: str, f: str) -> None:
+        """Demands new evidence that a node serves a function. The doubt itself proves nothing."""
+        for scope in self.places:
+            if scope.key is None and function_of(scope.kind) == f and self.serves(scope, node):
+                self.places[scope][node].failures += 1
 
     def _count_declines(self, attempt: Attempt) -> None:
         if trials := self.trials.get(Scope(attempt.kind)):
@@ -235,7 +250,14 @@ class Breadth:
             return None
         former = [node for node in failed if self._has_worked(scope, node)]
         probes = [probe for node in former or failed for probe in self.place(scope, node).failed_probes]
-        return Loss(scope, former or failed, sorted(probes, key=lambda probe: probe.time), has_worked=bool(former))
+        probes.sort(key=lambda probe: probe.time)
+        is_relapse = scope.key is None and all(self._has_relapsed(scope, node) for node in former or failed)
+        return Loss(scope, former or failed, probes, has_worked=bool(former), is_relapse=is_relapse)
+
+    def _has_relapsed(self, scope: Scope, node: str) -> bool:
+        place = self.place(scope, node)
+        has_failed_only_probes = place.reply is Reply.FAILED and place.failures == len(place.failed_probes)
+        return has_failed_only_probes and place.answered_ns >= self._healed_ns
 
     def _has_worked(self, scope: Scope, node: str) -> bool:
         """A node that declines a whole kind is proved wrong on one key, which it may never have been asked before."""

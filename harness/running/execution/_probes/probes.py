@@ -28,7 +28,7 @@ from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.optional_attributes import OfTarget, OfWorkload
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.judging._pass_rule import collapses, extra_reads, outcomes
-from splitbrain.harness.judging._pass_rule.breadth import Breadth
+from splitbrain.harness.judging._pass_rule.breadth import Breadth, failed_last_probes
 from splitbrain.harness.judging._pass_rule.coverage import coverage
 from splitbrain.harness.judging.answers import Answers, client_answers
 from splitbrain.harness.judging.flows import HasFlows
@@ -210,7 +210,10 @@ class Probes:
         A plan without any time to settle is meant to end with its load. Only repeated failures prolong it.
         """
         history = self._history()
-        if not self._experiment.load.has_clients or not _may_have_narrowed(history):
+        failing = failed_last_probes(history) if self._is_patient else set()
+        if not self._experiment.load.has_clients or _may_stop_for_good(history):
+            return None
+        if _was_uneventful(history) and not failing:
             return None
         if _has_stopped(history) and not isinstance(self._experiment.workload, HasFlows):  # another flow might pass
             return None
@@ -219,6 +222,8 @@ class Probes:
             return None
         deadline_ns = phases(history)["settle"].time + round(_time_to_serve_s(self._experiment) * 1e9)
         breadth = Breadth(history, compares_conditions=self._is_patient)
+        for node, f in failing:
+            breadth.doubt(node, f)
         blocking = OfWorkload(self._experiment.workload).blocking
         doubts = Doubts(breadth, blocking, self._journal, deadline_ns, self._refusal_ns)
         return partial(self._probe, doubts) if doubts.nodes() else None
@@ -249,12 +254,12 @@ class Probes:
         self._last_process = max(tally.processes)
 
 
-def _may_have_narrowed(history: History) -> bool:
-    """Returns false if nothing has happened to the system, or if it may stop for good."""
-    faults = spans(history)
-    if not faults and all(client_answers(history).served):
-        return False
-    return not any(fault.has(Effect.DAMAGES) and fault.status is not Status.SKIPPED for fault in faults)
+def _was_uneventful(history: History) -> bool:
+    return not spans(history) and all(client_answers(history).served)
+
+
+def _may_stop_for_good(history: History) -> bool:
+    return any(fault.has(Effect.DAMAGES) and fault.status is not Status.SKIPPED for fault in spans(history))
 
 
 def _has_stopped(history: History) -> bool:
