@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import re
 from collections.abc import Callable
 from pathlib import Path
 from random import Random
@@ -113,6 +114,14 @@ def test_a_comparison_can_be_without_faults(by_default: Callable[..., str]) -> N
     assert (target["stance"], target["faults"], target["extra_runs"]) == ("not tested", [], [])
     assert set(target["conditions"].values()) == {"without faults"}
     assert not any(choice["targets"] for choice in found["advice"])
+
+
+def test_single_nodes_get_advice_for_the_faults_that_they_met(by_default: Callable[..., str]) -> None:
+    words = ("--nodes", "1", "--workload", "set", "--nemesis", "power", "--interval", "2s", "--time", "6s")
+    printed = by_default("raft", "multi-leader:bug=acknowledges-unsynced,label=lossy", "--rate", "60", *words)
+    assert "Choose raft. lossy violated it." in printed
+    assert "raft: it stayed linearizable under power faults." in printed
+    assert re.search(r"lossy: .*\d+ acknowledged writes? lost.* under power faults", printed)
 
 
 @pytest.mark.parametrize("seed", range(examples(1, 10)))

@@ -3,7 +3,9 @@
 
 from __future__ import annotations
 
-from splitbrain.harness.batch._comparing import prices
+from collections.abc import Mapping
+
+from splitbrain.harness.batch._comparing import cells, preference, prices
 from splitbrain.harness.batch._comparing.finding import Finding, Stance, Status
 from splitbrain.harness.batch._comparing.rules import APPLICATION, GUARANTEES, name_of
 from splitbrain.harness.batch._comparing.wording import listed
@@ -14,13 +16,13 @@ def advise(targets: Targets) -> list[Advice]:
     """Returns the advice. The results of earlier releases have no findings, and get none."""
     if not targets or not all("stance" in column for column in targets.values()):
         return []
-    choices = []
-    for need in dict.fromkeys(_need(column["rule"]) for column in targets.values()):
-        judged = {label: column for label, column in targets.items() if _need(column["rule"]) == need}
-        choices.append(_choice(need, "consistent", judged))
-    choices.append(_choice("If clients must be served while they are cut off", "available", targets))
-    recommended = {label for choice in choices for label in choice["targets"]}
-    others = [label for label in targets if label not in recommended]
+    choices = _for_other_faults(targets)
+    scope = "under partitions" if choices else ""
+    needs = {label: _need(column["rule"], scope) for label, column in targets.items()}
+    choices += [_for_partitions(need, "consistent", judged) for need, judged in _by_need(needs, targets).items()]
+    choices.append(_for_partitions("If clients must be served while they are cut off", "available", targets))
+    priced = {label for choice in choices for label in choice["priced"]}
+    others = [label for label in targets if label not in priced]
     undecided = [label for label in others if targets[label]["stance"] == Stance.NOT_TESTED.value]
     rejected = [label for label in others if label not in undecided]
     for heading, labels in (("Not recommended", rejected), ("Undecided", undecided)):
@@ -31,26 +33,68 @@ def advise(targets: Targets) -> list[Advice]:
     return choices
 
 
-def _need(rule: RuleDocument) -> str:
+def _need(rule: RuleDocument, faults: str) -> str:
     """Names a guarantee for what it is. Only a strict model is consistency in the sense of CAP."""
+    scope = f" {faults}" if faults else ""
     if not rule["is_invariant"]:
-        return f"If the data must stay consistent ({rule['words']}: {GUARANTEES[rule['words']]})"
+        return f"If the data must stay consistent{scope} ({rule['words']}: {GUARANTEES[rule['words']]})"
     if name_of(rule) == APPLICATION:
-        return f"If the application's invariant must hold ({rule['words']})"
-    return f"If this guarantee is enough ({rule['words']})"
+        return f"If the application's invariant must hold{scope} ({rule['words']})"
+    return f"If this guarantee is enough{scope} ({rule['words']})"
 
 
-def _choice(need: str, requires: FindingName, targets: Targets) -> Advice:
-    findings = {label: Finding.of(column[requires]) for label, column in targets.items()}
-    suitable = {label: targets[label] for label, finding in findings.items() if finding.holds}
-    untested = [label for label, finding in findings.items() if finding.status is Status.UNTESTED]
-    answer = f"Choose {listed(list(suitable), 'or')}." if suitable else "No target can be recommended."
+def _by_need(needs: Mapping[str, str], targets: Targets) -> dict[str, Targets]:
+    return {need: {label: targets[label] for label in needs if needs[label] == need} for need in needs.values()}
+
+
+def _for_other_faults(targets: Targets) -> list[Advice]:
+    """Returns the advice for the faults of targets that met no partition. It includes all that met the same faults."""
+    faults = {label: cells.planned_faults(column) for label, column in targets.items()}
+    others = {faults[label] for label, column in targets.items() if cells.has_only_other_faults(column)}
+    needs = {label: _need(targets[label]["rule"], faults[label]) for label in targets if faults[label] in others}
+    return [_for_plan(need, judged) for need, judged in _by_need(needs, targets).items()]
+
+
+def _for_plan(need: str, targets: Targets) -> Advice:
+    suitable = _with_status(Status.TESTED, "consistent_in_plan", targets)
+    violating = _with_status(Status.REFUTED, "consistent_in_plan", targets)
+    remarks = [f"{listed(list(violating), 'and')} violated it."] if violating else []
+    return _choice(need, "consistent_in_plan", targets, preferred=list(suitable), remarks=remarks, priced=list(targets))
+
+
+def _for_partitions(need: str, requires: FindingName, targets: Targets) -> Advice:
+    suitable = _with_status(Status.TESTED, requires, targets)
+    outranked = preference.outranked(suitable)
+    remarks = []
     both = [label for label, column in suitable.items() if prices.meets_both_needs(column)]
     if both and requires == "consistent":
-        answer += f" {listed(both, 'and')} also served both sides."
-    if untested:
-        answer += f" Not tested: {listed(untested, 'and')}."
-    costs = [prices.price(label, column) for label, column in suitable.items()]
+        remarks.append(f"{listed(both, 'and')} also served both sides.")
+    if outranked:
+        shares = [cells.beside(label, service.text) for label, service in outranked.items()]
+        remarks.append(f"Also suitable, but served less on the majority side: {listed(shares, 'and')}.")
+    preferred = [label for label in suitable if label not in outranked]
+    return _choice(need, requires, targets, preferred=preferred, remarks=remarks, priced=list(suitable))
+
+
+def _choice(
+    need: str, requires: FindingName, targets: Targets, *, preferred: list[str], remarks: list[str], priced: list[str]
+) -> Advice:
+    suitable = _with_status(Status.TESTED, requires, targets)
+    sentences = [f"Choose {listed(preferred, 'or')}." if preferred else "No target can be recommended.", *remarks]
+    if untested := _with_status(Status.UNTESTED, requires, targets):
+        sentences.append(f"Not tested: {listed(list(untested), 'and')}.")
+    costs = [prices.price(label, targets[label]) for label in priced]
     costs += [*prices.ties(suitable), *prices.latencies(suitable)]
-    labels = list(suitable)
-    return Advice(need=need, requires=requires, targets=labels, answer=answer, costs=costs, priced=labels)
+    return Advice(
+        need=need,
+        requires=requires,
+        targets=list(suitable),
+        preferred=preferred,
+        answer=" ".join(sentences),
+        costs=costs,
+        priced=priced,
+    )
+
+
+def _with_status(status: Status, finding: FindingName, targets: Targets) -> Targets:
+    return {label: column for label, column in targets.items() if Finding.of(column[finding]).status is status}

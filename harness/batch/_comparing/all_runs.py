@@ -9,7 +9,7 @@ from typing import Literal
 
 from splitbrain.harness.batch._comparing import availability
 from splitbrain.harness.batch._comparing.figure import at
-from splitbrain.harness.batch._comparing.wording import listed
+from splitbrain.harness.batch._comparing.wording import under
 from splitbrain.harness.contracts._documents.comparison import RunFigures
 
 
@@ -93,9 +93,8 @@ def for_worst_case(runs: Sequence[RunFigures], field: Literal["convergence_s", "
 
 def conditions(runs: Sequence[RunFigures]) -> str:
     """Says under which faults the runs were made, as in `under kill faults and partitions`."""
-    faults = sorted({family for run in runs for family in run["faults"]}, key=lambda name: (name == "partition", name))
-    named = ["partitions" if family == "partition" else f"{family} faults" for family in faults]
-    parts = [f"under {listed(named, 'and')}"] if named else []
+    faults = {family for run in runs for family in run["faults"]}
+    parts = [under(faults)] if faults else []
     calm = [run for run in runs if not run["faults"]]
     if calm:
         parts.append("without confirmed faults" if any(run["unconfirmed_faults"] for run in calm) else "without faults")

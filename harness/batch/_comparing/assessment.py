@@ -7,9 +7,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from splitbrain.harness.batch._comparing import availability
-from splitbrain.harness.batch._comparing.all_runs import AllRuns, conditions, is_extra, is_quick
+from splitbrain.harness.batch._comparing.all_runs import AllRuns, ExtraRuns, conditions, is_extra, is_quick
 from splitbrain.harness.batch._comparing.figure import Certainty, Figure
 from splitbrain.harness.batch._comparing.finding import Finding, Stance, Status
+from splitbrain.harness.batch._comparing.regions import ASKED_MIN, is_write
 from splitbrain.harness.batch._comparing.rules import NEEDING_AGREEMENT, STRICT_MODELS
 from splitbrain.harness.batch._comparing.visibility import NEVER_VISIBLE
 from splitbrain.harness.contracts._documents.comparison import RunFigures, TargetFigures
@@ -36,9 +37,11 @@ class Assessment:
             available = Finding(
                 Status.UNTESTED, "both sides were served without a violation, so no client may have been cut off"
             )
+        planned = AllRuns(self.runs.planned, ExtraRuns(omitted="they have other faults"))
         return {
             "stance": self._stance(consistent, available).value,
             "consistent": consistent.to_json(),
+            "consistent_in_plan": _PlanAssessment(self.figures, planned)._consistent().to_json(),
             "available": available.to_json(),
             "model_results": {rung.name: self._model(rung).to_json() for rung in LADDER},
             "outage": self._outage,
@@ -176,6 +179,24 @@ class Assessment:
         doubts = (_placed(run, _MAY_HAVE_DIVERGED) for run in self.runs.recorded if run.get("may_have_diverged"))
         problem = next(self._problems(), "") or next(doubts, "")
         return Finding(Status.UNTESTED, problem) if problem else finding
+
+
+class _PlanAssessment(Assessment):
+    """Confirms a guarantee only for the faults that the plan applied, and so needs no partition."""
+
+    def _gaps(self) -> Iterator[str]:
+        with_faults = [run for run in self.runs.recorded if run["faults"]]
+        if not with_faults:
+            yield "no fault was confirmed"
+        if sum(map(_served_writes, with_faults)) < ASKED_MIN:
+            yield "too few writes were served"
+        if self.figures["rule"]["hides_losses"]:
+            yield "the invariant survives a lost write, so compare with --workload set"
+
+
+def _served_writes(run: RunFigures) -> int:
+    periods = run["served"].values()
+    return sum(counts["served"] for period in periods for f, counts in period["by_f"].items() if is_write(f))
 
 
 def _models(run: RunFigures) -> dict[str, VerdictName]:

@@ -48,11 +48,16 @@ def total(of_runs: Sequence[Mapping[str, Kinds]]) -> dict[str, dict[str, Share]]
 
 def reads_and_writes(kinds: Kinds) -> Kinds:
     """Reduces the kinds of one side to `reads` and `writes`."""
+    return {name: added(list(group.values())) for name, group in grouped(kinds).items()}
+
+
+def grouped(kinds: Kinds) -> dict[str, Kinds]:
+    """Divides the kinds of one side into `reads` and `writes`."""
     groups = {
-        "reads": [counts for kind, counts in kinds.items() if not is_write(kind)],
-        "writes": [counts for kind, counts in kinds.items() if is_write(kind)],
+        "reads": {kind: counts for kind, counts in kinds.items() if not is_write(kind)},
+        "writes": {kind: counts for kind, counts in kinds.items() if is_write(kind)},
     }
-    return {name: added(group) for name, group in groups.items() if group}
+    return {name: group for name, group in groups.items() if group}
 
 
 def added(parts: Sequence[Share]) -> Share:

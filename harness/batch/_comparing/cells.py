@@ -13,6 +13,7 @@ from splitbrain.harness.batch._comparing.regions import ASKED_MIN, operation_ord
 from splitbrain.harness.batch._comparing.rules import STRICT_MODELS, name_of
 from splitbrain.harness.batch._comparing.wording import digits as digits
 from splitbrain.harness.batch._comparing.wording import duration as duration
+from splitbrain.harness.batch._comparing.wording import under
 from splitbrain.harness.contracts._documents.comparison import ExtraRun, Harm, Served, Share, TargetFigures, Targets
 
 NOT_MEASURED = "not measured"
@@ -20,6 +21,26 @@ DASH = "\N{EN DASH}"
 
 DIFFERENCE_MIN = 0.1
 """Shares of different operations are shown separately if they differ by this much."""
+
+_FIELD_WORDS = {
+    **dict.fromkeys(("availability", "asked", "availability_by_f", "sides"), "service on each side"),
+    **dict.fromkeys(("latency_ms", "latency_ms_by_f"), "latency"),
+    "availability.majority": "service on the majority side",
+    "availability.minority": "service while cut off",
+    "latency_ms.calm": "latency without faults",
+    "latency_ms.faults": "latency during faults",
+    "recovery_s": "time to recover",
+    "convergence_s": "time to converge",
+    "staleness_ms": "stalest read",
+    "stale_reads": "stale reads",
+    "lost_writes": "lost writes",
+    "strongest_model": "strongest model",
+    "refusals": "refused requests",
+    "served": "served requests",
+    "figures": "other damage",
+    "regions": "figures by region",
+}
+"""What the notes call the JSON fields. A workload's own counts are already named in words."""
 
 
 def spread(figures: TargetFigures, path: Sequence[str], text: Callable[[float], str]) -> str:
@@ -102,8 +123,24 @@ def model_doubt(figures: TargetFigures) -> str:
     return (finding and finding["why"]) or figures.get("undecided") or ""
 
 
+def planned_faults(figures: TargetFigures) -> str:
+    """Names the confirmed faults for which `consistent_in_plan` speaks. Earlier releases lack that finding."""
+    if "consistent_in_plan" not in figures:
+        return ""
+    families = {family for run in figures["runs"] for family in run["faults"]}
+    return under(families) if families else ""
+
+
+def has_only_other_faults(figures: TargetFigures) -> bool:
+    """Returns whether a target was judged under faults, of which none was a partition."""
+    return bool(planned_faults(figures)) and not figures["is_partitioned"]
+
+
 def consistency(figures: TargetFigures) -> str:
-    return f"{name_of(figures['rule'])}: {Finding.of(figures['consistent']).word}"
+    name = name_of(figures["rule"])
+    if has_only_other_faults(figures) and Finding.of(figures["consistent_in_plan"]).holds:
+        return f"{name}: held {planned_faults(figures)}"
+    return f"{name}: {Finding.of(figures['consistent']).word}"
 
 
 def kept(figures: TargetFigures) -> str:
@@ -146,15 +183,23 @@ def _extra_result(run: ExtraRun) -> str:
     return "; ".join(facts)
 
 
-def reasons(targets: Targets, field: Literal["conditions", "unmeasured", "lower_bounds"]) -> list[tuple[str, str, str]]:
+def _in_words(field: str) -> str:
+    return _FIELD_WORDS.get(field, field.removeprefix("figures."))
+
+
+def reasons(
+    targets: Targets,
+    field: Literal["conditions", "unmeasured", "lower_bounds"],
+    named: Callable[[str], str] = _in_words,
+) -> list[tuple[str, str, str]]:
     """Groups the entries of `conditions`, `unmeasured` or `lower_bounds` by reason, as (figures, targets, reason)."""
     grouped: dict[tuple[str, str], list[str]] = {}
     for label, figures in targets.items():
         by_reason: dict[str, list[str]] = {}
         for name, why in figures.get(field, {}).items():
-            by_reason.setdefault(why, []).append(name)
+            by_reason.setdefault(why, []).append(named(name))
         for why, names in by_reason.items():
-            grouped.setdefault((", ".join(names), why), []).append(label)
+            grouped.setdefault((", ".join(dict.fromkeys(names)), why), []).append(label)
     return [(names, ", ".join(labels), why) for (names, why), labels in grouped.items()]
 
 

@@ -10,6 +10,9 @@ from enum import StrEnum
 from splitbrain.harness.contracts._documents.comparison import Harm, SeedFigures, TargetFigures
 from splitbrain.harness.contracts._documents.fields import Json, JsonObject
 
+NOISE = 1.1
+"""The factor by which figures must differ beyond their ranges. A single run has no range, but varies about as much."""
+
 
 class Certainty(StrEnum):
     MEASURED = "measured"

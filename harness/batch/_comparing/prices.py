@@ -9,7 +9,7 @@ from itertools import filterfalse
 
 from splitbrain.harness.batch._comparing import availability, cells
 from splitbrain.harness.batch._comparing.assessment import DIVERGED
-from splitbrain.harness.batch._comparing.figure import at, extremes_at
+from splitbrain.harness.batch._comparing.figure import NOISE, Figure, at, extremes_at
 from splitbrain.harness.batch._comparing.finding import Finding, Status
 from splitbrain.harness.batch._comparing.rules import APPLICATION, name_of
 from splitbrain.harness.batch._comparing.visibility import NEVER_VISIBLE
@@ -22,9 +22,6 @@ _BRIEF_DAMAGES = 3
 
 _STOPPED_SHARE = 0.25
 """A side that serves less has stopped. A failover takes at most two thirds of one of the default cuts."""
-
-_NOISE = 1.1
-"""The factor by which figures must differ beyond their ranges. A single run has no range, but varies about as much."""
 
 
 def meets_both_needs(column: TargetFigures) -> bool:
@@ -41,12 +38,24 @@ def behaviour(column: TargetFigures) -> str:
         return f"{violation}had an outage: {column['outage']}"
     if column.get("writes_became_visible") is False:
         return f"stored nothing: {NEVER_VISIBLE}"
+    if cells.has_only_other_faults(column):
+        obstacle = consistent.why if Finding.of(column["consistent_in_plan"]).holds else ""
+        return cells.beside(f"{_under_other_faults(column)}; it was not tested under partitions", obstacle)
     service = {
         Status.TESTED: "it served every kind of request on both sides",
         Status.REFUTED: available.why,
         Status.UNTESTED: f"its availability was not tested ({available.why})",
     }
     return f"{_consistency(column, consistent)}; {service[available.status]}"
+
+
+def _under_other_faults(column: TargetFigures) -> str:
+    finding = Finding.of(column["consistent_in_plan"])
+    if not finding.holds:
+        return _consistency(column, finding)
+    lost = Figure.of(column, "lost_writes")
+    caveat = f"but {lost.why}" if lost.value == 0 and lost.why else ""
+    return cells.beside(f"{_consistency(column, finding)} {cells.planned_faults(column)}", caveat)
 
 
 def _consistency(column: TargetFigures, consistent: Finding) -> str:
@@ -87,7 +96,10 @@ def brief_price(label: str, column: TargetFigures) -> str:
         costs.append(f"{listed(worst[:_BRIEF_DAMAGES], 'and')} {how}")
     if column["converged"] is False:
         costs.append(DIVERGED)
-    if consistent.status is Status.UNTESTED or (consistent.is_refuted and not any(_damage(column))):
+    if cells.has_only_other_faults(column):
+        if not (consistent.is_refuted and costs):
+            costs.append(f"it {_under_other_faults(column)}")
+    elif consistent.status is Status.UNTESTED or (consistent.is_refuted and not any(_damage(column))):
         costs.append(f"it {_consistency(column, consistent)}")
     elif available.status is Status.UNTESTED:
         costs.append(f"its availability was not tested ({available.why})")
@@ -182,4 +194,4 @@ def _is_lower(one: TargetFigures, other: TargetFigures, paths: Sequence[Sequence
     """Returns whether a sum of figures is clearly lower in every run of one target than in any run of the other."""
     highest = sum(max(extremes_at(one, *path) or [math.inf]) for path in paths)
     lowest = sum(min(extremes_at(other, *path) or [0]) for path in paths)
-    return highest * _NOISE < lowest
+    return highest * NOISE < lowest

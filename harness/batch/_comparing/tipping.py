@@ -46,6 +46,10 @@ def table(targets: Targets) -> list[list[str]]:
         if FIELD in figures:
             found = TippingPoint.model_validate(figures[FIELD])
             tipped = f"{found.trigger} at {found.tipped:g}/s" if found.tipped else ""
-            remark = "; ".join(filter(None, (tipped, found.gap))) or "no trigger"
+            remark = "; ".join(filter(None, (tipped, found.gap))) or "none seen"
             rows.append([label, found.served_text, found.recovered_text, remark])
-    return [["target", "highest load served", "highest load recovered from", "tipped by"], *rows] if rows else []
+    return (
+        [["target", "highest load served", "highest load recovered from", "lasting overload after"], *rows]
+        if rows
+        else []
+    )

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Set
 
 from splitbrain.harness.batch._comparing.figure import Certainty, Figure
 from splitbrain.harness.contracts._documents.comparison import Harm
@@ -51,6 +52,13 @@ def counted(words: str, figure: Figure) -> str:
     For the number 1, the label's plural noun becomes singular.
     """
     return f"{figure.text()} {words if figure.value != 1 else _FIRST_PLURAL.sub('', words, count=1)}"
+
+
+def under(families: Set[str]) -> str:
+    """Names families of faults, as in `under kill faults and partitions`."""
+    ordered = sorted(families, key=lambda name: (name == "partition", name))
+    named = ["partitions" if family == "partition" else f"{family} faults" for family in ordered]
+    return f"under {listed(named, 'and')}"
 
 
 def listed(parts: list[str], last_word: str) -> str:

@@ -95,13 +95,13 @@ def _separating(targets: Targets) -> list[_Row]:
 
 
 def _rows(columns: Sequence[TargetFigures]) -> Iterator[_Row]:
-    yield _Row("reads / writes served, cut off", "sides", partial(_served, side="minority"), "cut off")
+    yield _Row("reads / writes served, cut off", "sides", partial(_served, side="minority"), "served cut off")
     yield _Row("reads / writes served, majority", "sides", partial(_served, side="majority"))
     yield _Row(
-        "acknowledged writes lost", "lost_writes", lambda column: Figure.of(column, "lost_writes").text(), "lost"
+        "acknowledged writes lost", "lost_writes", lambda column: Figure.of(column, "lost_writes").text(), "writes lost"
     )
     yield _Row(
-        "stalest read", "staleness_ms", partial(cells.time, field="staleness_ms", nothing="never stale"), "stalest"
+        "stalest read", "staleness_ms", partial(cells.time, field="staleness_ms", nothing="never stale"), "stalest read"
     )
     counted = dict.fromkeys(words for column in columns for words, count in column["figures"].items() if count)
     for words in list(filterfalse(is_staleness, counted))[:_COUNTS_MAX]:
@@ -110,7 +110,7 @@ def _rows(columns: Sequence[TargetFigures]) -> Iterator[_Row]:
         yield _Row("requests served", "served", lambda column: _share(column["served"].get("during_faults")))
     for region, path in list(cells.latency_paths(columns).items())[:_REGIONS_MAX]:
         words = f"read / write ms in {region}" if region else "read / write ms"
-        yield _Row(words, _CALM, partial(_latency, path=path), "" if region else "ms")
+        yield _Row(words, _CALM, partial(_latency, path=path), "" if region else "latency ms")
     if any(tipping.FIELD in column for column in columns):
         yield _Row("highest load served", _CALM, _highest_load)
 

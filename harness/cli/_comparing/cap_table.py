@@ -48,7 +48,7 @@ _STALE_READS = Question(
 )
 
 _FINDINGS = (
-    Question("choice under partition", "choice", "consistency", lambda column: column["stance"]),
+    Question("choice under partition", "CP or AP", "consistency", lambda column: column["stance"]),
     Question("consistency", "consistency", "consistency", cells.consistency),
 )
 
@@ -56,22 +56,36 @@ QUESTIONS = (
     Question("strongest model not refuted", "strongest model", "consistency", lambda column: _model(column)),
     Question("violation found", "violation", None, lambda column: _violation(column)),
     Question("stalest read", "stalest read", "consistency", lambda column: _stalest(column)),
-    Question("time to converge after healing", "converged", "consistency", lambda column: _converged(column)),
-    Question("acknowledged writes lost", "lost", "consistency", lambda column: cells.count(column, "lost_writes")),
+    Question("time to converge after healing", "time to converge", "consistency", lambda column: _converged(column)),
+    Question(
+        "acknowledged writes lost", "writes lost", "consistency", lambda column: cells.count(column, "lost_writes")
+    ),
     _STALE_READS,
     Question(
-        "answered on the majority side", "majority", "availability", lambda column: cells.side(column, "majority")
+        "answered on the majority side",
+        "served on the majority side",
+        "availability",
+        lambda column: cells.side(column, "majority"),
     ),
     Question(
-        "answered on the minority side", "minority", "availability", lambda column: cells.side(column, "minority")
+        "answered on the minority side",
+        "served while cut off",
+        "availability",
+        lambda column: cells.side(column, "minority"),
     ),
     Question(
-        "latency in ms without faults, p50 / p99", "calm ms", "availability", lambda column: _latency(column, "calm")
+        "latency in ms without faults, p50 / p99",
+        "p50 / p99 ms without faults",
+        "availability",
+        lambda column: _latency(column, "calm"),
     ),
     Question(
-        "latency in ms during faults, p50 / p99", "faults ms", "availability", lambda column: _latency(column, "faults")
+        "latency in ms during faults, p50 / p99",
+        "p50 / p99 ms during faults",
+        "availability",
+        lambda column: _latency(column, "faults"),
     ),
-    Question("longest recovery after healing", "recovery", "availability", lambda column: _recovery(column)),
+    Question("longest recovery after healing", "time to recover", "availability", lambda column: _recovery(column)),
 )
 
 
@@ -94,14 +108,14 @@ def unmeasured(columns: Mapping[str, Column]) -> list[tuple[str, str, str]]:
 
     Each item is a tuple of (metric names, target names, reason).
     """
-    return cells.reasons(columns, "unmeasured")
+    return cells.reasons(columns, "unmeasured", named=str)
 
 
 def heads(columns: Mapping[str, Column], *parts: str) -> list[str]:
     """Returns the column headings for the table that has one row per target."""
     metrics = [one.head for one in _questions(columns) if one.part in parts]
     refusals = [f"{noun} not served" for noun in _of_all(columns, "refusals", "availability" in parts)]
-    return ["target", *metrics, *refusals, *_of_all(columns, "figures", "consistency" in parts), "claims"]
+    return ["target", *metrics, *refusals, *_of_all(columns, "figures", "consistency" in parts), "its own claims"]
 
 
 def down(columns: Mapping[str, Column], *parts: str) -> list[list[str]]:

@@ -43,6 +43,8 @@ def _rows(figures: TargetFigures) -> Iterator[tuple[Json, ...]]:
     else:
         yield _figure("", "strongest_model", Figure.of(figures, "strongest_model"))
     yield _finding("consistent", figures["rule"]["words"], Finding.of(figures["consistent"]))
+    if in_plan := figures.get("consistent_in_plan"):
+        yield _finding("consistent_in_plan", figures["rule"]["words"], Finding.of(in_plan))
     yield _finding("available", None, Finding.of(figures["available"]))
     for model in figures["model_results"]:
         yield _finding(f"model_results.{model}", None, Finding.of(figures["model_results"][model]))

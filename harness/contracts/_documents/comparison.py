@@ -13,7 +13,7 @@ from typing_extensions import TypedDict
 from splitbrain.harness.contracts._documents.fields import JsonObject, VerdictName
 from splitbrain.harness.contracts._documents.run import IsolationReading
 
-FindingName: TypeAlias = Literal["consistent", "available"]
+FindingName: TypeAlias = Literal["consistent", "consistent_in_plan", "available"]
 
 
 class Share(TypedDict):
@@ -225,6 +225,8 @@ class TargetFigures(RunFigures, total=False):
     stance: Literal["CP", "AP", "neither", "outage", "not tested"]
     """The target's choice under partition."""
     consistent: FindingDocument
+    consistent_in_plan: FindingDocument
+    """Whether the guarantee held under the plan's own faults. Unlike `consistent`, it needs no partition."""
     available: FindingDocument
     model_results: dict[str, FindingDocument]
     model_workload: str
@@ -252,6 +254,8 @@ class Advice(TypedDict):
     need: str
     requires: FindingName | None
     targets: list[str]
+    preferred: NotRequired[list[str]]
+    """The `targets`, except those that served clearly less than another on the majority side of partitions."""
     answer: str
     costs: list[str]
     priced: NotRequired[list[str]]

@@ -248,6 +248,95 @@ def test_a_target_is_the_fastest_only_by_a_clear_margin(took: float, is_tie: boo
     assert ("Without faults, a is the fastest: read 10.0 ms, write 10.0 ms." in costs) != is_tie
 
 
+def cp_store(*shares: float, asked: int = 100) -> Run:
+    """Returns a CP target whose majority side served every read, and in each run one of these shares of the writes."""
+    run, reads = measured(partitions()), {"asked": 9000, "served": 9000, "share": 1}
+    writes = [{"asked": asked, "served": round(asked * share), "share": share} for share in shares]
+    sides = [run["sides"] | {"majority": {"read": reads, "write": counts}} for counts in writes]
+    return pooled("", [run | {"sides": of_run} for of_run in sides])
+
+
+def test_the_cp_store_whose_majority_keeps_writing_is_preferred() -> None:
+    choice, _ = advise({"a": cp_store(0, 0.2), "b": cp_store(0.95), "c": cp_store(1)})
+    assert choice["answer"] == "Choose b or c. Also suitable, but served less on the majority side: a (10 % of writes)."
+    assert (choice["targets"], choice["preferred"]) == (["a", "b", "c"], ["b", "c"])
+
+
+@pytest.mark.parametrize(
+    ("shares", "asked"), [((0.88,), 100), ((0.2, 0.9), 100), ((0,), 5)], ids=["close", "varied", "few"]
+)
+def test_a_preference_needs_a_clear_difference(shares: tuple[float, ...], asked: int) -> None:
+    assert advise({"a": cp_store(*shares, asked=asked), "b": cp_store(0.95)})[0]["answer"] == "Choose a or b."
+
+
+def killed(*, lost: int = 0) -> Run:
+    """Returns a run without a partition, in which a restart loses the last `lost` writes."""
+    script = Script().phase("load", 0).fault("kill-1", 20, 21, ["n1"])
+    for value in range(1, 13):
+        script.op(value, f="write", value=value).op(value + 0.5, value=value)
+    for at, node in enumerate(NODES, 22):
+        script.op(at, node, value=12 - lost).op(at + 4, node, f="write", value=at).op(at + 20, node, value=24)
+    return measured(script.phase("heal", 30).phase("final", 35))
+
+
+def test_without_a_partition_the_advice_covers_only_the_faults_that_were_tested(tmp_path: Path) -> None:
+    targets = {"a": pooled("a", [killed()]), "b": pooled("b", [killed(lost=3)])}
+    under_kills, consistent, available = advise(targets)
+    assert under_kills["need"].startswith("If the data must stay consistent under kill faults (")
+    assert consistent["need"].startswith("If the data must stay consistent under partitions (")
+    assert consistent["targets"] == available["targets"] == []
+    assert answer.across(targets)[1:3] == [
+        ["choice under partition", "not tested", "not tested"],
+        ["guarantee", "linearizable: held under kill faults", "linearizable: violated"],
+    ]
+    page = parse(comparison([ComparisonRow.of(label, figures, tmp_path) for label, figures in targets.items()]))
+    for text in (words(page), cap_table.markdown(targets, "")):
+        assert "Choose a. b violated it." in text
+        assert "a stayed linearizable under kill faults (but a later write to a register can hide a lost one)" in text
+
+
+@pytest.mark.parametrize(
+    "defect",
+    [
+        {"faults": []},
+        {"served": {}},
+        {"outage": "no write was served"},
+        {"problem": "a heal failed"},
+        {"lost_writes": 1},
+        {"writes_became_visible": False},
+        {"doubts": {"linearizable": "no budget"}},
+        {
+            "rule": {"name": "invariant", "words": "the total stays", "is_invariant": True, "hides_losses": True},
+            "invariant": {"verdict": "pass", "why": ""},
+        },
+    ],
+    ids=lambda defect: next(iter(defect)),
+)
+def test_advice_for_other_faults_needs_evidence_too(defect: Run) -> None:
+    choices = advise({"a": pooled("a", [killed()]), "b": pooled("b", [killed() | defect])})
+    assert [label for choice in choices for label in choice["targets"]] == ["a"]
+    assert any("b" in choice["priced"] for choice in choices)
+
+
+def test_a_single_node_is_not_preferred_to_a_cluster_that_survived_the_same_faults() -> None:
+    cluster = pooled("b", [killed()], ExtraRuns([measured(partitions()) | EXTRA]))
+    under_kills, consistent, _ = advise({"a": pooled("a", [killed()]), "b": cluster})
+    assert (under_kills["answer"], consistent["answer"]) == ("Choose a or b.", "Choose b. Not tested: a.")
+
+
+def test_the_results_of_the_previous_release_get_no_advice_for_other_faults() -> None:
+    stored = pooled("a", [killed()])
+    del stored["consistent_in_plan"]
+    assert [choice["requires"] for choice in advise({"a": stored})] == ["consistent", "available", None]
+
+
+def test_headings_and_notes_name_no_json_field() -> None:
+    text = cap_table.markdown({"a": pooled("a", [killed()]), "b": pooled("b", [measured(partitions())])}, "")
+    assert "| p50 / p99 ms without faults |" in text
+    assert "not measured: service while cut off of a" in text
+    assert not re.search(r"calm|_|availability\.", text)
+
+
 def test_a_kind_of_request_that_was_sent_only_during_partitions_shows_no_outage() -> None:
     script = partitions()
     for at in range(2, 14):
