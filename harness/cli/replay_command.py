@@ -131,6 +131,7 @@ def _import(file: Path, runs_root: Path) -> RunFolder:
 
 def _replay(folder: RunFolder, runs_root: Path, message_log: Path, as_json: bool) -> int:
     from splitbrain.harness.cli import show
+    from splitbrain.harness.cli._options.plan_from_options import warn_of_missing_files
     from splitbrain.harness.cli._stories import show_story
     from splitbrain.harness.cli.live import Live, replay_for_messages
     from splitbrain.harness.contracts.history import History
@@ -140,6 +141,7 @@ def _replay(folder: RunFolder, runs_root: Path, message_log: Path, as_json: bool
     from splitbrain.harness.running.planning import plan_file
     from splitbrain.harness.running.planning._resolving.experiment import resolve
 
+    warn_of_missing_files(folder.plan)
     plan = plan_file.to_repeat(folder)
     experiment = resolve(plan)
     if _has_failed(folder):

@@ -11,13 +11,14 @@ from pydantic import ValidationError
 from splitbrain.harness.cli.output import echo
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.errors import PlanError, UsageError
+from splitbrain.harness.contracts.foreign_text import printable
 from splitbrain.harness.contracts.option_signatures import Option
 from splitbrain.harness.contracts.quotas import Quotas
 from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.running.planning._reading import documents, overriding, pipes, spellings
 from splitbrain.harness.running.planning._reading.plugin_types import EXPECTATION
 from splitbrain.harness.running.planning._resolving.factories import first_workload, needed_nodes
-from splitbrain.harness.running.planning._targets import target_files
+from splitbrain.harness.running.planning._targets import target_files, target_paths
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
 _SAME_AS_IN_PLANS = (
@@ -101,12 +102,20 @@ def _plan(target: Any, plan_file: Path | None, given: dict[str, Any]) -> Plan:
         # Expanded only once, because reading a compose file builds its images.
         overrides["target"] = target_files.expanded(overrides["target"], Path.cwd())
         given = {**given, "workload": given["workload"] or first_workload(PluginSpec.of(overrides["target"]))}
+    if plan_file and target is None:
+        warn_of_missing_files(plan_file)
     plan = Plan.build(overrides, plan_file).with_quotas(quotas_from(given))
     if machines:
         plan = _with_machines(plan, machines, is_sized="nodes" in overrides or "nodes" in planned)
     elif target is not None and "nodes" not in plan.model_fields_set and (nodes := needed_nodes(plan.target)):
         plan = plan.model_copy(update={"nodes": nodes})
     return _with_workload(plan, given)
+
+
+def warn_of_missing_files(plan_file: Path) -> None:
+    """Says why the plan of another machine's run is about to fail."""
+    for message in target_paths.missing_files(plan_file):
+        echo(printable(f"warning: {message}"), err=True)
 
 
 def _planned(plan_file: Path | None) -> Mapping[str, Any]:

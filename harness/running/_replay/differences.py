@@ -154,6 +154,8 @@ def _only_in(files: Mapping[str, File], others: Mapping[str, File]) -> list[str]
 
 def _circumstances(run: RunFolder, replay: RunFolder) -> Iterator[str]:
     then, now = Inputs.read(run) or Inputs(), Inputs.read(replay) or Inputs()
+    if then.folders and now.folders and then.folders[0] != now.folders[0] and not run.files.is_dir():
+        yield f"the target was in {then.folders[0]} and is in {now.folders[0]}, so the paths that it prints differ"
     changes = _changes(then.machine, now.machine) if now.machine else []
     yield from (f"{name}: recorded with {old}, replayed with {new}" for name, old, new in changes)
     for name, folder, inputs in (("the recorded run", run, then), ("the replay", replay, now)):

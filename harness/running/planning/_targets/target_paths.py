@@ -2,7 +2,8 @@
 
 A plan names the target's files by absolute paths, so that it works from any directory. inputs.json records the target's
 directories and the original location of the run. If the run is moved together with those directories, or imported with
-copies of them, the paths are changed to the new location.
+copies of them, the paths are changed to the new location. If the run has come alone, as from CI, and its directories
+are not on this machine, they are sought in the current directory.
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ from urllib.parse import quote, unquote
 
 from splitbrain.harness.clusters.supervised.view import TEMPORARY
 from splitbrain.harness.contracts import _arch, plugins
+from splitbrain.harness.contracts.suggestions import listed
 from splitbrain.harness.running.planning import file_records
 from splitbrain.harness.running.planning._reading.documents import Document
 from splitbrain.harness.running.planning.file_records import is_below
@@ -133,13 +135,39 @@ def recorded_inputs(document: Document) -> Inputs | None:
     return Inputs.read(run) if Path(document.file) == run.plan else None
 
 
+def missing_files(plan_file: Path) -> Iterator[str]:
+    """Yields a message for each directory of a stored run's target that `relocated` cannot find."""
+    run = RunFolder(plan_file.parent)
+    if plan_file != run.plan or not run.history.exists() or not (inputs := Inputs.read(run)):
+        return
+    for folder in inputs.folders:
+        names = [os.path.relpath(path, folder) for path in inputs.named if path != folder and is_below(path, [folder])]
+        if names and not _exists(folder) and _new_place(folder, inputs, run) == folder:
+            yield (
+                f"the run used {folder}, which is not on this machine: build your project, and repeat the command "
+                f"in the directory that has {listed(names)}"
+            )
+
+
 def _new_place(folder: str, inputs: Inputs, run: RunFolder) -> str:
     if run.files.is_dir():
         return f"{run.files.resolve()}{folder}"
     moved = os.path.normpath(run.path.resolve() / os.path.relpath(folder, inputs.run or "/"))
-    needed = [moved + path.removeprefix(folder) for path in inputs.named if is_below(path, [folder])]
-    is_there = all(map(os.path.exists, needed)) if needed else Path(moved).exists() and not Path(folder).exists()
-    return moved if is_there else folder
+    needed = [path.removeprefix(folder) for path in inputs.named if is_below(path, [folder])]
+    if not needed:
+        return moved if Path(moved).exists() and not Path(folder).exists() else folder
+    places = [moved] if _exists(folder) else [moved, *_in_current_project(folder, inputs)]
+    return next((place for place in places if all(_exists(place + path) for path in needed)), folder)
+
+
+def _in_current_project(folder: str, inputs: Inputs) -> list[str]:
+    """Returns where a directory would be if the run had been started here, and then the current directory itself."""
+    project = os.path.normpath(f"{inputs.run}/../../..")  # a run is in PROJECT/runs/TARGET
+    return [os.path.normpath(Path.cwd() / os.path.relpath(folder, project)), str(Path.cwd())]
+
+
+def _exists(path: str) -> bool:
+    return os.path.exists(path)  # noqa: PTH110 - another user's directory is no error
 
 
 def _substitute(text: str, places: Mapping[str, str]) -> str:
