@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from splitbrain.harness.batch._gate.failed_tests import without_failures
 from splitbrain.harness.batch.explain.sentences import sentences
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.results.explanation import Explanation, Share
@@ -50,3 +51,35 @@ def test_a_failure_names_the_faults_of_the_plan_that_the_test_did_not_expect(tmp
     explanation = Explanation(claim="exit-codes", injected=["kill-1"], without_faults=Share(failed=4, runs=4))
     said = " ".join(sentences(explanation, {span["id"]: span for span in outcome.faults}))
     assert said.startswith("The test injects its own faults in every run. No other fault is needed")
+
+
+UNMATCHED = 'call "/intercept?caller=web&callee=db&containing=PATCH" >/dev/null'
+
+
+def test_a_missing_fault_does_not_excuse_an_earlier_failure(tmp_path: Path) -> None:
+    """As with `node --test`, another process prints the first result a little late."""
+    script = f"""
+        echo 1..2; put 1 >/dev/null
+        (sleep 0.03; echo 'not ok 1 crash') &
+        {UNMATCHED}; echo 'not ok 2 retry'; wait; exit 1
+    """
+    outcome = shop.run(tmp_path, script, entry={"report": "output"}, expect=["exit-codes"])
+    [claim] = outcome.claims
+    assert claim.verdict is Verdict.FAIL, shop.why(outcome)
+    assert [anomaly.key for anomaly in claim.anomalies] == ["crash"]
+    with_baseline = without_failures(claim, outcome)
+    assert with_baseline.verdict is Verdict.INCONCLUSIVE
+    assert "went on without intercept(caller='web', callee='db', containing='PATCH'" in with_baseline.why
+
+
+def test_failures_after_an_unmatched_interception_are_no_violations(tmp_path: Path) -> None:
+    script = f"put 1 >/dev/null; echo 'ok 1 plain'; {UNMATCHED}; printf 'not ok 2 retry\\nnot ok 3 total\\n1..3\\n'"
+    outcome = shop.run(tmp_path, script, entry={"report": "output"}, expect=["exit-codes", "no-crash"])
+    assert outcome.verdict is Verdict.INCONCLUSIVE
+    assert "none of 1 intercept faults" in shop.why(outcome)
+    assert "sweep" not in shop.why(outcome)
+
+
+def test_a_note_calls_an_interception_by_that_name(tmp_path: Path) -> None:
+    outcome = shop.run(tmp_path, 'put 1; call "/intercept?caller=web&callee=db"; put 2 || true')
+    assert outcome.notes == ["story ended without healing an interception, so splitbrain did"]

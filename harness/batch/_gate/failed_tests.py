@@ -15,7 +15,7 @@ from splitbrain.harness.contracts._documents.gate import ReportedTest, TestResul
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.observations import COMMAND
 from splitbrain.harness.contracts.operation import Type
-from splitbrain.harness.judging._test_results.recorded import fields_of
+from splitbrain.harness.judging._test_results.recorded import OF_LATER_TESTS, fields_of
 from splitbrain.harness.judging._test_results.results import joined
 
 if TYPE_CHECKING:
@@ -115,6 +115,8 @@ def _as_successes(history: History) -> History:
             recorder.invoke(op.time, op.process, op.f, op.key, op.value, op.node)
         elif invocation is None:
             recorder.event(op.time, op.process, op.type, op.f, op.key, op.value, op.node, op.error)
+        elif op.f == COMMAND and OF_LATER_TESTS in fields_of(op):
+            recorder.complete(invocation, op.time, Type.INFO, None, fields_of(op)[OF_LATER_TESTS])
         elif op.f == COMMAND and op.type is Type.FAIL and fields_of(op).keys() & {"failed", "checks"}:
             recorder.complete(invocation, op.time, Type.OK, None, None)
         else:

@@ -239,6 +239,10 @@ class ProgramsCluster(Cluster):
         """See `harness.contracts.cluster.RunsCommands`."""
         return await self._commands.execute(node, command)
 
+    def printed_bytes(self, url: str) -> int:
+        """See `harness.contracts._abilities.calls.MeasuresOutput`."""
+        return self._commands.printed_bytes(url)
+
     async def fill_volumes(self, node: str, volumes: Volumes) -> None:
         """See `harness.contracts._abilities.containers.FillsVolumes`."""
         images = self._home / "images"

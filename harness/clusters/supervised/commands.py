@@ -16,6 +16,7 @@ from splitbrain.harness.clusters.linux.programs import as_program
 from splitbrain.harness.clusters.supervised.control import Control
 from splitbrain.harness.clusters.supervised.nodes import Node
 from splitbrain.harness.clusters.supervised.processes import PAUSED, STOPPED, Processes
+from splitbrain.harness.contracts._abilities.calls import URL
 from splitbrain.harness.contracts.errors import NodeError, check_nodes
 from splitbrain.harness.contracts.system import KILLED, NOT_FOUND, Command, Finished
 from splitbrain.harness.images import node_roots
@@ -36,6 +37,14 @@ class Commands:
         self._processes = processes
         self._numbers = count(1)
         self._reports = Reports(is_simulated=True)
+        self._outputs_by_url: dict[str, Path] = {}
+
+    def printed_bytes(self, url: str) -> int:
+        """See `harness.contracts._abilities.calls.MeasuresOutput`."""
+        try:
+            return self._outputs_by_url[url].lstat().st_size
+        except (KeyError, OSError):
+            return 0
 
     async def execute(self, name: str, command: Command) -> Finished:
         """See `harness.contracts.cluster.RunsCommands`."""
@@ -54,12 +63,15 @@ class Commands:
             return Finished(NOT_FOUND, f"{command.argv[0]}: command not found")
         description |= {"name": program, "log": str(output), "log_name": command.log and f"{command.log}.log"}
         description |= {"forwarded": True} if command.is_test and "forwards" in node.settings else {}
+        if url := command.env.get(URL, ""):
+            self._outputs_by_url[url] = output
         try:
             async with asyncio.timeout(command.timeout_s):
                 finished = await self._run(node.name, description)
         except TimeoutError:
             finished = Finished(KILLED, timed_out=True)
         finally:
+            self._outputs_by_url.pop(url, None)
             text = logs.take_output(output, command.log, command.output_bytes)
         return replace(finished, output=text)
 

@@ -40,3 +40,12 @@ class HearsCommands(Protocol):
     async def listen_for_commands(self, node: str) -> Listener:
         """Listens in the node's own network namespace. Raises `Unsupported` if it has none, and `HarnessError`."""
         ...
+
+
+@runtime_checkable
+class MeasuresOutput(Protocol):
+    """A cluster that can tell how far a command has come when it calls."""
+
+    def printed_bytes(self, url: str) -> int:
+        """Returns the size of the output of the running command that was given this `URL`, or else 0."""
+        ...

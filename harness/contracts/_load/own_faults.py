@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar, runtime_checkable
 
-from splitbrain.harness.contracts.faults import Status, nemesis_ops
+from splitbrain.harness.contracts.faults import FaultSpan, Status, family_of, nemesis_ops
 from splitbrain.harness.contracts.suggestions import listed
 
 if TYPE_CHECKING:
@@ -16,6 +16,11 @@ if TYPE_CHECKING:
 
 IN_TEST = "in_test"
 """The parameter that is true in the draw of a test's own fault."""
+
+INTERCEPT = "intercept"
+"""The word with which a test asks for one hit of the nemesis `_INTERCEPTING`."""
+
+_INTERCEPTING = "sweep"
 
 LEFT_BY = "left_by"
 """The field of a heal that names the test which has ended without healing its fault."""
@@ -45,7 +50,16 @@ def applied(spans: Iterable[Mapping[str, Any]]) -> tuple[str, ...]:
 
 def kind_of(span: Mapping[str, Any]) -> str:
     """Returns a fault's family, or the word with which a test has asked for it."""
-    return "intercept" if _is_own(span) and span["family"] == "sweep" else str(span["family"])
+    return INTERCEPT if _is_own(span) and span["family"] == _INTERCEPTING else str(span["family"])
+
+
+def is_interception(span: FaultSpan) -> bool:
+    return span.family == _INTERCEPTING and bool(span.draw.get(IN_TEST))
+
+
+def name_in_messages(id: str) -> str:
+    """Returns what a message calls a test's own fault."""
+    return "an interception" if family_of(id) == _INTERCEPTING else id
 
 
 def _is_own(span: Mapping[str, Any]) -> bool:
@@ -57,5 +71,5 @@ def leftovers(history: History) -> list[str]:
     left: dict[str, dict[str, None]] = {}
     for op in nemesis_ops(history):
         if isinstance(op.value, Mapping) and LEFT_BY in op.value:
-            left.setdefault(op.value[LEFT_BY], {})[op.value["fault"]] = None
+            left.setdefault(op.value[LEFT_BY], {})[name_in_messages(op.value["fault"])] = None
     return [f"{test} ended without healing {listed(faults)}, so splitbrain did" for test, faults in left.items()]

@@ -13,6 +13,7 @@ from dataclasses import replace
 from itertools import compress
 
 from splitbrain.harness.contracts._draws.requests import is_at_request
+from splitbrain.harness.contracts._load.own_faults import is_interception
 from splitbrain.harness.contracts.faults import Effect, FaultSpan, Status, family_of
 from splitbrain.harness.contracts.observations import COMMAND
 from splitbrain.harness.contracts.operation import Type
@@ -52,6 +53,7 @@ def coverage(
             remaining=() if family in planned.listed else _remaining(own),
             unreached=[id for id in planned.scripted if family_of(id) == family and id not in begun],
             leaders=frozenset(str(span.resolved.get(LEADER, "")) for span in own if span.applied),
+            are_interceptions=bool(own) and all(map(is_interception, own)),
         )
     return Coverage(
         len(answers),

@@ -21,6 +21,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, NamedTuple
 
+from splitbrain.harness.contracts._load.own_faults import INTERCEPT
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule.outcomes import PROVED_NOTHING, REQUEST
 from splitbrain.harness.judging._pass_rule.planned import INFERRED, RANDOM, UNKNOWN
@@ -75,6 +76,7 @@ class FamilyCoverage:
     remaining: Sequence[str] = ()
     unreached: Sequence[str] = ()
     leaders: frozenset[str] = frozenset()
+    are_interceptions: bool = False
 
     def to_json(self) -> FamilyCoverageDocument:
         document: FamilyCoverageDocument = {
@@ -200,7 +202,8 @@ def gaps(tested: Coverage, *, needs_service: bool) -> list[Gap]:
     if needs_service and tested.requests and not tested.requests[1]:
         return [_unserved(tested.requests[0], tested.unconnected, "")]
     found = list(_each_kind_succeeded(tested)) if needs_service else []
-    for name, family in tested.families.items():
+    for nemesis, family in tested.families.items():
+        name = INTERCEPT if family.are_interceptions else nemesis
         if faults_gaps := list(_faults_happened(name, family)):
             found += faults_gaps
         elif needs_service:
@@ -227,6 +230,8 @@ def _faults_happened(name: str, family: FamilyCoverage) -> Iterator[Gap]:
     if not family.applied:
         reasons = f" ({'; '.join(family.whys[:_REASONS_SHOWN])})" if family.whys else ""
         advice = "raise `time`, or aim the faults at nodes that they can affect"
+        if family.are_interceptions:
+            advice = "check the interception's `caller`, `callee` and `containing`, and that the request is sent"
         yield Gap(f"none of {tried} {name} faults is known to have been applied{reasons}", advice)
         return
     for command, why in family.failed_commands.items():

@@ -31,6 +31,9 @@ TESTS = "tests"
 NO_TESTS, BAD_REPORT, NO_CONTACT = "no-tests", "bad-report", "no-contact"
 """The error types of an execution that exited with 0, but proves nothing."""
 
+OF_LATER_TESTS = "later_tests"
+"""The field of a failure whose later tests went without a fault. It has the error that leaves them indeterminate."""
+
 NAMES_MAX = 100_000
 
 _MESSAGES_MAX = 3
@@ -50,6 +53,12 @@ class Numbering:
     def names_of(self, ranges: str) -> list[str]:
         names = list(self._numbers)
         return [names[number] for number in _members(ranges, len(names))]
+
+    def only_failures(self, names: Sequence[str], fields: Mapping[str, Any]) -> dict[str, Any]:
+        """Returns the fields of a completion that describe some of its failed tests."""
+        numbers = {self._numbers[name] for name in names}
+        messages = {number: text for number, text in fields.get("messages", {}).items() if int(number) in numbers}
+        return {Status.FAILED.value: _ranges(list(numbers)), "messages": messages}
 
     def encode(self, cases: Sequence[Case]) -> tuple[list[str], dict[str, Any]]:
         """Returns the names for a new marker, and the fields of the completion."""

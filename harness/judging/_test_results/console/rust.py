@@ -8,6 +8,9 @@ from splitbrain.harness.judging._test_results.results import Results, joined
 
 SUMMARY = re.compile(r"^test result: \w+\. (\d{1,9}) passed; (\d{1,9}) failed;.*", re.MULTILINE)
 
+FAILED = re.compile(r"^test (\S+) \.\.\. FAILED$", re.MULTILINE)
+"""Matches what is printed as soon as a test has failed."""
+
 _START = re.compile(r"^running \d+ tests?$", re.MULTILINE)
 _PROGRAM = re.compile(r"^ +(?:Running (?:unittests )?(.+) \(.*/(\w+)-[0-9a-f]+\)|(Doc-tests \S+))$", re.MULTILINE)
 _OUTPUT = re.compile(r"^---- (.+) stdout ----$", re.MULTILINE)

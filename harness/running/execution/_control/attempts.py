@@ -5,6 +5,7 @@ The process of a scenario imports this module, which therefore imports nothing c
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any, Literal
@@ -12,6 +13,9 @@ from typing import Any, Literal
 from splitbrain.harness.contracts.errors import NodeError, SplitbrainError
 
 Action = Literal["lose-request", "lose-reply", "hold-request", "hold-reply"]
+
+_OPTIONS_OF_INTERCEPT = {"callers": "caller", "callees": "callee", "containing": "containing", "behaviours": "action"}
+"""What a test calls each option of an `interception`."""
 
 
 class FaultNotApplied(SplitbrainError):
@@ -27,6 +31,8 @@ def interception(caller: str, callee: str, containing: str | None = None, action
 
 def name_of(family: str, options: Mapping[str, Any]) -> str:
     """Returns the name that all attempts at one fault share."""
+    if family == "sweep" and options.keys() == _OPTIONS_OF_INTERCEPT.keys():
+        return name_of("intercept", {written: options[name] for name, written in _OPTIONS_OF_INTERCEPT.items()})
     return f"{family}({', '.join(f'{name}={value!r}' for name, value in options.items())})"
 
 
@@ -40,7 +46,7 @@ class Attempts:
     def __init__(self) -> None:
         self._errors: dict[str, SplitbrainError] = {}
         self._applied: set[str] = set()
-        self.refusals = 0
+        self.refused = Counter[str]()
 
     @contextmanager
     def attempt(self, fault: str) -> Iterator[None]:
@@ -52,7 +58,7 @@ class Attempts:
         except NodeError:
             raise
         except SplitbrainError as error:
-            self.refusals += 1
+            self.refused[fault] += 1
             self._errors[fault] = type(error)(f"the test went on without {fault}: {error}")
             raise
 

@@ -14,7 +14,7 @@ from splitbrain.harness.contracts._abilities.simulated_disks import AIMED_FAULTS
 from splitbrain.harness.contracts._draws.clients import clients_of
 from splitbrain.harness.contracts._draws.parameters import FAILOVER, HANDOVER, IN_ORDER, ROLLING, ROTATION
 from splitbrain.harness.contracts._draws.points import TRIGGER
-from splitbrain.harness.contracts._load.own_faults import IN_TEST, LEFT_BY
+from splitbrain.harness.contracts._load.own_faults import IN_TEST, LEFT_BY, name_in_messages
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.faults import FaultDescription, Status
@@ -106,7 +106,7 @@ class OwnFaults:
             return ""
         await self.heal(fault.id)
         reasons = dict.fromkeys(found["why"] for found in evidence if found.get("why"))
-        return f"{fault.id} was not applied: {'; '.join(reasons) or 'it selects no node'}"
+        return f"{name_in_messages(fault.id)} was not applied: {'; '.join(reasons) or 'it selects no node'}"
 
     async def heal(self, id: str, left_by: str | None = None) -> list[str]:
         """Heals a fault unless that has been done, and returns the nodes on which it was undone.

@@ -14,6 +14,12 @@ from splitbrain.harness.running.execution._control.attempts import Attempts, Fau
 from splitbrain.harness.running.execution._control.controls import Controls
 from splitbrain.harness.running.execution._control.session import Session
 
+_PRINTING_S = 0.05
+"""The virtual time that a runner gets to print its earlier results, once a fault waits for its request.
+
+`node --test` prints them from another process, some milliseconds after the next test has begun.
+"""
+
 
 class NotFound(UsageError):
     """The error for a path, node or fault that does not exist."""
@@ -23,10 +29,12 @@ class Caller:
     """The command `name` on `node`. Unless it is part of the load (`may_inject`), it can only look at the system.
 
     The server sets `mistake` to the first invalid request for a change, and `last_refusal` to the error of the latest
-    request if that was invalid.
+    request if that was invalid. `printed_bytes` returns the current size of the command's output.
     """
 
-    def __init__(self, controls: Controls, name: str, node: str, *, may_inject: bool) -> None:
+    def __init__(
+        self, controls: Controls, name: str, node: str, printed_bytes: Callable[[], int], *, may_inject: bool
+    ) -> None:
         self.controls = controls
         self.calls: dict[asyncio.Task[None], None] = {}
         self.mistake: UsageError | None = None
@@ -35,6 +43,8 @@ class Caller:
         self._may_inject = may_inject
         self._session = Session(controls, name, node)
         self._attempts = Attempts()
+        self._printed_bytes = printed_bytes
+        self._printed_before: dict[str, int] = {}
         self._names: dict[str, str] = {}
         self._refused_kills: set[str] = set()
         self._refused_families: set[str] = set()
@@ -42,14 +52,25 @@ class Caller:
     @property
     def refusals(self) -> int:
         """The number of times that the command has asked for a fault in vain."""
-        return self._attempts.refusals
+        return self._attempts.refused.total()
+
+    @property
+    def printed_before_refusals(self) -> int:
+        """The size of the output when the command first asked for one of the faults that it was refused."""
+        return min((self._printed_before.get(name, 0) for name in self._attempts.refused), default=0)
 
     async def inject(self, family: str, options: Mapping[str, Any]) -> str:
+        name = name_of(family, options)
+        is_first = name not in self._printed_before
         try:
-            return await self._attempt(name_of(family, options), lambda: self._session.inject(family, options))
+            id = await self._attempt(name, lambda: self._session.inject(family, options))
         except FaultNotApplied:
             self._refused_families.add(family)
             raise
+        if is_first and self._printed_before[name] and not await self.controls.has_matched(id):
+            await asyncio.sleep(_PRINTING_S)  # the test awaits the reply, so only earlier tests can be reported
+            self._printed_before[name] = self._printed_bytes()
+        return id
 
     async def kill(self, node: str) -> str:
         try:
@@ -106,6 +127,7 @@ class Caller:
         await self.controls.services.are_ready(await self._session.close())
 
     async def _attempt(self, name: str, inject: Callable[[], Awaitable[str]]) -> str:
+        self._printed_before.setdefault(name, self._printed_bytes())
         with self._attempts.attempt(name):
             if not self._may_inject:
                 raise UsageError(

@@ -7,11 +7,11 @@ import secrets
 from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import count
 from typing import TYPE_CHECKING, Any
 
-from splitbrain.harness.contracts._abilities.calls import URL, Line, Listener
+from splitbrain.harness.contracts._abilities.calls import URL, Line, Listener, MeasuresOutput
 from splitbrain.harness.contracts._load.command_suite import DRIVERS, SuiteCommand
 from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.errors import HarnessError, SplitbrainError
@@ -41,6 +41,17 @@ class Access:
     caller: Caller | None = None
     problem: SplitbrainError | None = None
 
+    @property
+    def printed_before_missing_fault(self) -> int:
+        """The size of the output that no missing fault can have influenced, if `outcome` has found one. Otherwise 0."""
+        return self.caller.printed_before_refusals if self.caller and isinstance(self.problem, FaultNotApplied) else 0
+
+    @property
+    def advice(self) -> dict[str, str]:
+        """The field that a failure gets if the command's faults overlap with those of the plan."""
+        advice = self.caller and self.caller.controls.advice("/stop-faults")
+        return {"advice": advice} if advice else {}
+
     async def outcome(self, type: Type, error: Any, failed_tests: Sequence[str]) -> tuple[Type, Any]:
         """Returns the outcome of the command, given that of its process.
 
@@ -52,8 +63,7 @@ class Access:
             return type, error
         self.problem = await self.caller.end(has_failed=type is Type.FAIL)
         if self.problem is None and type is Type.FAIL and self.caller.has_asked_for_faults:
-            advice = self.caller.controls.advice("/stop-faults")
-            return type, error | ({"advice": advice} if advice else {})
+            return type, error | self.advice
         if self.problem is None or type is Type.INFO:
             return type, error
         if not isinstance(self.problem, FaultNotApplied):
@@ -114,8 +124,10 @@ class FaultApi:
         # In the simulator, only commands can connect, and a secret would make each replay differ.
         key = str(next(self._numbers)) if self._is_simulated else secrets.token_hex(16)
         may_inject = command.kind in (*DRIVERS, "anytime")
-        self._callers[key] = caller = Caller(self._controls, command.name, node, may_inject=may_inject)
-        access = Access({URL: f"http://{self._listeners[node].address}/{key}"}, caller)
+        url = f"http://{self._listeners[node].address}/{key}"
+        printed_bytes = partial(self._printed_bytes, url)
+        self._callers[key] = caller = Caller(self._controls, command.name, node, printed_bytes, may_inject=may_inject)
+        access = Access({URL: url}, caller)
         try:
             yield access
         finally:
@@ -123,6 +135,10 @@ class FaultApi:
             await self._close(caller)
         if access.problem is not None and not isinstance(access.problem, FaultNotApplied):
             raise HarnessError(f"the test command {command.name} was refused by ${URL}: {access.problem}")
+
+    def _printed_bytes(self, url: str) -> int:
+        cluster = self._stage.cluster
+        return cluster.printed_bytes(url) if isinstance(cluster, MeasuresOutput) else 0
 
     @cached_property
     def _controls(self) -> Controls:

@@ -11,7 +11,7 @@ from splitbrain.harness.contracts._output_limits import REPORT_BYTES_MAX, TAIL_B
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.system import Finished
 from splitbrain.harness.judging._failures.log_excerpt import excerpt
-from splitbrain.harness.judging._test_results import aborts, builds, recorded, scripts
+from splitbrain.harness.judging._test_results import aborts, builds, progress, recorded, scripts
 from splitbrain.harness.judging._test_results.console import go, runners
 from splitbrain.harness.judging._test_results.report import of_files, of_output, plain
 from splitbrain.harness.judging._test_results.results import Results, Status
@@ -24,6 +24,9 @@ _ERROR_STATUSES = (134, 255)
 """The statuses of `abort` and of `exit(-1)`, with which a script may end after it has named its failure."""
 
 _CHECKS_MAX = 50
+
+_OF_ALL_TESTS = ("doubt", Status.PASSED.value, Status.SKIPPED.value)
+"""The fields of a failure that may describe any part of the execution."""
 
 _TOO_LONG = f"the output is longer than {REPORT_BYTES_MAX >> 20} MiB"
 
@@ -59,6 +62,13 @@ class Endings:
     def failed_tests(self, command: SuiteCommand, ending: Ending) -> list[str]:
         """Returns the names of the tests that have failed in an execution."""
         return self._numberings[command.name].names_of((ending.error or {}).get(Status.FAILED.value, ""))
+
+    def with_failures_before(self, size: int, command: SuiteCommand, finished: Finished, ending: Ending) -> Ending:
+        """Returns an ending with only the tests that had failed when the output had `size` bytes, which may be none."""
+        beginning = "" if _is_cut(finished) else finished.output.encode()[:size].decode("utf-8", "ignore")
+        names = progress.failed_within(beginning, self.failed_tests(command, ending))
+        error = {field: value for field, value in ending.error.items() if field not in _OF_ALL_TESTS}
+        return Ending(Type.FAIL, error | self._numberings[command.name].only_failures(names, error))
 
     def _of_success(self, command: SuiteCommand, results: Results | None) -> Ending:
         tests = self._encoded(command, results) if results and command.report else {}

@@ -14,8 +14,8 @@ from splitbrain.harness.contracts.cluster import RunsCommands
 from splitbrain.harness.contracts.errors import NodeError
 from splitbrain.harness.contracts.observations import COMMAND
 from splitbrain.harness.contracts.operation import Type
-from splitbrain.harness.contracts.system import Command
-from splitbrain.harness.judging._test_results.recorded import NO_CONTACT
+from splitbrain.harness.contracts.system import Command, Finished
+from splitbrain.harness.judging._test_results.recorded import NO_CONTACT, OF_LATER_TESTS
 from splitbrain.harness.running.execution._control.http.endpoint import Access, FaultApi
 from splitbrain.harness.running.execution._loads.commands import requests
 from splitbrain.harness.running.execution._loads.commands.endings import Ending, Endings
@@ -57,6 +57,7 @@ class Launcher:
         contacts = await requests.contacts_of(self._network, node) if is_check else None
         process = self._process()
         invocation = self._journal.invoke(process, COMMAND, one.name, node)
+        finished = None
         try:
             finished = await self._cluster.execute(node, command)
         except NodeError as problem:
@@ -71,13 +72,23 @@ class Launcher:
         is_silent = contacts is not None and contacts == await requests.contacts_of(self._network, node)
         if is_silent and ending.type is Type.OK:
             ending = Ending(Type.INFO, {"type": NO_CONTACT, "text": _NO_CONTACT, **(ending.value or {})})
-        outcome = await access.outcome(ending.type, ending.error, self._endings.failed_tests(one, ending))
-        if outcome != (ending.type, ending.error):
-            ending = Ending(*outcome)
+        ending = await self._considering_calls(one, access, finished, ending)
         self._journal.complete(invocation, *ending)
         self.last_outcome = ending.type
         if ending.type is not Type.INFO:  # an indeterminate operation ends its process
             self._idle.append(process)
+
+    async def _considering_calls(
+        self, command: SuiteCommand, access: Access, finished: Finished | None, ending: Ending
+    ) -> Ending:
+        """Returns the ending as the fault API sees it. A missing fault excuses no test that had failed before."""
+        failed_tests = self._endings.failed_tests(command, ending)
+        type, error = await access.outcome(ending.type, ending.error, failed_tests)
+        if finished and failed_tests and (size := access.printed_before_missing_fault):
+            earlier = self._endings.with_failures_before(size, command, finished, ending)
+            if self._endings.failed_tests(command, earlier):
+                return Ending(Type.FAIL, earlier.error | access.advice | {OF_LATER_TESTS: error})
+        return ending if (type, error) == (ending.type, ending.error) else Ending(type, error)
 
     def _command(self, one: SuiteCommand, node: str, env: Mapping[str, str]) -> Command:
         command = one.command if isinstance(one.command, Command) else one.command(self._cluster.place(node))
