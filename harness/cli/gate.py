@@ -139,7 +139,10 @@ def _run(cases: list[Case], settings: gate_scheduler.Settings) -> tuple[list[Cas
 def _without_runs(memory: Memory, not_run: set[str]) -> list[EarlierFailure]:
     """Lists the remembered failures whose case had no runs. Forgets those whose claim has left the file."""
     unselected = [failure for failure in memory.failures if failure["case"] in not_run]
-    listed = [answer.earlier_failure(failure, State.UNSEEN, "--only left out its claim") for failure in unselected]
+    listed = [
+        answer.earlier_failure(failure, State.UNSEEN, "--only left out its claim", memory.file_of(failure))
+        for failure in unselected
+    ]
     for failure in memory.orphans:
         listed.append(answer.earlier_failure(failure, State.UNSEEN, "its claim was removed, so the gate forgets it"))
         memory.forget(failure)

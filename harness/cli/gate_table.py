@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from splitbrain.harness.batch._gate.wording import earlier_failure, faults, follow_up, runs
+from splitbrain.harness.batch._gate.wording import earlier_failure, faults, follow_up, run_name, runs
 from splitbrain.harness.cli import show
 from splitbrain.harness.contracts._documents.gate import CaseDocument, GateDocument, ViolationDocument
 from splitbrain.harness.contracts.verdict import Verdict
@@ -62,7 +62,8 @@ def _counterexample(out: Console, case: CaseDocument, shown: ViolationDocument) 
 
 
 def _unclaimed(out: Console, case: CaseDocument, violation: ViolationDocument) -> None:
-    finding = f"{case['name']}: outside the claim, seed {violation['seed']}: {violation['message']}"
+    run = run_name(violation["seed"], violation.get("remark", ""))
+    finding = f"{case['name']}: outside the claim, {run}: {violation['message']}"
     out.print(f"{show.plain(_where(case))}: {show.plain(finding, has_lines=True)}")
     if violation["run"]:
         out.print(f"  report: {show.plain(violation['run'])}/report.html")

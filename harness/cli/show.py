@@ -45,9 +45,6 @@ TAIL = 300
 
 NEVER_HIT_MAX = 30
 
-_FACTS_MAX = 3
-"""The number of waits, and of disk losses, that are printed with a violation. The report has more."""
-
 _MARKS = {"pass": "✓", "fail": "✗", "inconclusive": "?", "error": "!"}
 
 
@@ -147,19 +144,19 @@ def _load(result: Outcome) -> str:
 
 def _facts(result: Outcome) -> dict[str, list[str]]:
     """Returns the sentences about waits and lost data, by the claim under which to print them. None is repeated."""
-    from splitbrain.harness.running._timeline.diagnosis.selection import Diagnosis
+    from splitbrain.harness.running._timeline.diagnosis.selection import PRINTED_MAX, Diagnosis
 
     if result.history is None or result.verdict is Verdict.PASS:
         return {}
     diagnosis = Diagnosis(result.folder, result.history)
     if result.verdict is not Verdict.FAIL:
         undecided = [claim.id for claim in result.claims if claim.verdict is not Verdict.PASS]
-        return {undecided[0]: diagnosis.of_undecided_run(_FACTS_MAX)} if undecided else {}
+        return {undecided[0]: diagnosis.of_undecided_run(PRINTED_MAX)} if undecided else {}
     facts: dict[str, list[str]] = {}
     printed: set[str] = set()
     for claim in result.claims:
         if claim.verdict is Verdict.FAIL and claim.anomalies:
-            sentences = diagnosis.of_violation(claim.anomalies[0], _FACTS_MAX)
+            sentences = diagnosis.of_violation(claim.anomalies[0], PRINTED_MAX)
             facts[claim.id] = [sentence for sentence in sentences if sentence not in printed]
             printed.update(sentences)
     return facts

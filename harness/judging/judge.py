@@ -113,13 +113,17 @@ def violations(claims: Sequence[J]) -> list[tuple[J, Anomaly]]:
     return list(found.values())
 
 
-def validate(claims: Sequence[Claim], workload: Workload, lookup: Lookup) -> None:
+_Choices: TypeAlias = Callable[[], Sequence[str]]
+"""Returns the expectations to offer in place of an unknown one. By default, they are those of the workload."""
+
+
+def validate(claims: Sequence[Claim], workload: Workload, lookup: Lookup, choices: _Choices | None = None) -> None:
     """Instantiates every checker, so that invalid claims are reported before the run starts.
 
     Raises `UnknownName` for an expectation without a checker, and `UsageError` for invalid checker options.
     """
     for claim in claims:
-        _checker(claim.expect, workload, lookup)
+        _checker(claim.expect, workload, lookup, choices=choices)
 
 
 def judge(
@@ -168,16 +172,16 @@ def _options(expect: Expectation, workload: Workload) -> dict[str, Json]:
 
 
 def _checker(
-    expect: Expectation, workload: Workload, lookup: Lookup, logs: Path | None = None
+    expect: Expectation, workload: Workload, lookup: Lookup, logs: Path | None = None, choices: _Choices | None = None
 ) -> tuple[str | None, Checker]:
     """Returns a claim's flow and checker. The flow is None if the claim covers the whole history."""
     try:
         factory = lookup(expect.name)
     except UnknownName as problem:
+        names = choices() if choices else sorted(workload.expectations)
         raise UnknownName(
             f"there is no expectation {expect.name!r} for workload {workload.name}: "
-            f"{did_you_mean(expect.name, workload.expectations)}expected one of "
-            + ", ".join(sorted(workload.expectations))
+            f"{did_you_mean(expect.name, names)}expected one of {', '.join(names)}"
         ) from problem
     flow, given = flows.separate(_options(expect, workload), workload)
     if why := options.misfit(expect.name, factory, (), given):

@@ -10,6 +10,7 @@ import stat
 from contextlib import suppress
 from dataclasses import dataclass
 
+from splitbrain.harness.batch._gate import wording
 from splitbrain.harness.contracts._documents import reading
 from splitbrain.harness.contracts._documents.gate import CaseDocument, GateDocument, ViolationDocument
 from splitbrain.harness.contracts.errors import UsageError
@@ -50,6 +51,8 @@ class CaseFacts:
     runs: int
     shown: Shown | None
     known: int
+    faults: str = ""
+    """The `nemeses`, and the faults that the tests have injected."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,6 +110,7 @@ def _case(case: CaseDocument, store: Store) -> CaseFacts:
         case["runs"],
         _shown(case["shown"], store) if case["shown"] else None,
         len(case["known"]),
+        _name(wording.faults(case)),
     )
 
 

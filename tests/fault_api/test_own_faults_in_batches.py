@@ -119,3 +119,16 @@ def test_lint_refuses_a_report_outside_the_nodes_files(tmp_path: Path) -> None:
     file.write_text("command: sleep 9\ntest: [{command: 'true', when: once, report: /tmp/a.xml}]\n")
     _, [mistake] = lint([file])
     assert "kv.yaml" in mistake and "write it below {data}" in mistake
+
+
+def test_a_gate_has_the_diagnosis_that_a_run_prints(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    script = """
+        put 1; call "/nodes/db/run?argv=sh&argv=-c&argv=seq+9999|tee+a+b+c+d+e|wc"
+        call "/faults/power?targets=db"; call /faults/power/heal; exit 1
+    """
+    outcome = shop.run(tmp_path, script, entry={"prepare": ["power"]})
+    show.outcome(outcome)
+    losses = {line.strip() for line in capsys.readouterr().out.splitlines() if "In power-1" in line}
+    [judged] = run_and_judge(outcome.experiment.plan, ["exit-codes"], tmp_path, Keep.FAILURES).judged
+    assert losses
+    assert losses <= set(judged.sightings[0].witness)

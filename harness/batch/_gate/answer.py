@@ -11,6 +11,7 @@ import json
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 from datetime import date
+from pathlib import Path
 
 from splitbrain.harness.batch._gate import follow_up
 from splitbrain.harness.batch._gate.baseline import Accepted
@@ -56,7 +57,7 @@ def document(
         "baseline": [_entry(entry, standings, today, not_run) for entry in accepted],
         "objections": [],
         "earlier_failures": [
-            earlier_failure(recheck.failure, recheck.state, recheck.why)
+            earlier_failure(recheck.failure, recheck.state, recheck.why, recheck.file if recheck.is_open else None)
             for standing in standings
             for recheck in standing.rechecks
         ],
@@ -66,9 +67,9 @@ def document(
     return result
 
 
-def earlier_failure(failure: RememberedFailure, state: State, why: str) -> EarlierFailure:
-    """Returns what the gate has found out about a remembered failure."""
-    return {
+def earlier_failure(failure: RememberedFailure, state: State, why: str, file: Path | None = None) -> EarlierFailure:
+    """Returns what the gate has found out about a remembered failure. Deleting `file` would forget it."""
+    result: EarlierFailure = {
         "case": failure["case"],
         "anomaly": failure["anomaly"],
         "found": failure["found"],
@@ -76,6 +77,9 @@ def earlier_failure(failure: RememberedFailure, state: State, why: str) -> Earli
         "state": state.value,
         "why": why,
     }
+    if file:
+        result["file"] = str(file)
+    return result
 
 
 def _never_hit(standings: Sequence[CaseStatus]) -> list[NeverHit]:
@@ -189,6 +193,8 @@ def _shown(standing: CaseStatus, example: Counterexample) -> ViolationDocument:
         violation["causes"] = list(example.sighting.causes)
     if example.choice:
         violation["choice"] = example.choice
+    if example.remark:
+        violation["remark"] = example.remark
     if example.is_replay:
         violation["replayed"] = True
     return violation

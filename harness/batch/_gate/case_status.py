@@ -34,6 +34,7 @@ from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun, Violati
 from splitbrain.harness.batch._gate.recheck import Recheck, State
 from splitbrain.harness.batch._gate.runs import PlannedRun, Purpose
 from splitbrain.harness.batch._gate.severity import Severity
+from splitbrain.harness.batch._gate.wording import run_name
 from splitbrain.harness.batch._known_failures.identity import OUTAGES
 from splitbrain.harness.batch._known_failures.objections import missing_test
 from splitbrain.harness.contracts._documents.gate import SearchChoice
@@ -77,6 +78,11 @@ class Counterexample:
     """The claim's ID in the run, if the run has violated other claims too."""
     digest: str = ""
     """See `PlannedRun.digest`."""
+    remark: str = ""
+    """See `PlannedRun.remark`."""
+
+    def __str__(self) -> str:
+        return f"{run_name(self.seed, self.remark)}: {self.sighting.message}"
 
 
 @dataclass(slots=True)
@@ -121,6 +127,8 @@ class CaseStatus:
     tests: TestTally = field(default_factory=TestTally)
     vague: set[Accepted] = field(default_factory=set)
     """The baseline entries that seem to be meant for a failed test command, but could stand for other failures too."""
+    remarks: dict[tuple[int, str], str] = field(default_factory=dict)
+    """The `PlannedRun.remark` of each run in the `tally`."""
 
     @property
     def tally(self) -> Tally[tuple[int, str]]:
@@ -233,7 +241,7 @@ class CaseStatus:
             return
         tell_once(judged.outdated)
         if judged.refusals and not self.refusals:
-            self.refusals = f"seed {trial.seed}: {judged.refusals}"
+            self.refusals = f"{run_name(trial.seed, run.remark)}: {judged.refusals}"
         self.properties.add(*trial.properties)
         self.tests.add(judged.tests)
         self.experiments.test_faults.update(trial.test_faults)
@@ -294,6 +302,7 @@ class CaseStatus:
     def _count(self, trial: JudgedRun, judged: Judged, run: PlannedRun, result: RunResult) -> None:
         tally = self.tally
         tally.add((trial.seed, result.why), result)
+        self.remarks.setdefault((trial.seed, result.why), run.remark)
         self.clean, self.tried = tally.passes, tally.runs
         if result.verdict is Verdict.FAIL:
             self.shown = next(iter(self.new.values()))
@@ -377,7 +386,9 @@ class CaseStatus:
         is_replay = run.purpose in (Purpose.REPLAY, Purpose.VARIATION)
         violated = [judged for judged in trial.judged if judged.verdict is Verdict.FAIL]
         claim = next((judged.claim for judged in violated if sighting in judged.sightings), "") if violated[1:] else ""
-        return Counterexample(trial.seed, sighting, command, trial.folder, run.choice, is_replay, claim, run.digest)
+        return Counterexample(
+            trial.seed, sighting, command, trial.folder, run.choice, is_replay, claim, run.digest, run.remark
+        )
 
     @property
     def verdict(self) -> Verdict:
@@ -410,18 +421,18 @@ def _reason(standing: CaseStatus) -> str:
     if standing.verdict is Verdict.ERROR:
         crashed = {example.seed for example in standing.unclaimed.values() if example.sighting.anomaly in _CRASHES}
         culprit = "a node crashed" if tally.errors and tally.errors[0][0] in crashed else "the harness failed"
-        return f"{culprit} in {_runs(len(tally.errors))}: {_first(tally.errors)}"
+        return f"{culprit} in {_runs(len(tally.errors))}: {_first(standing, tally.errors)}"
     if standing.case.expect.negated:
         return _why_limit(standing)
     if standing.shown:
-        return f"seed {standing.shown.seed}: {standing.shown.sighting.message}{_beyond_baseline(standing)}"
+        return f"{standing.shown}{_beyond_baseline(standing)}"
     if tally.outages:
-        return f"the system did not work again in {_runs(len(tally.outages))}: {_first(tally.outages)}"
+        return f"the system did not work again in {_runs(len(tally.outages))}: {_first(standing, tally.outages)}"
     if standing.case.obstacle:
         return standing.case.obstacle
     evidence = _evidence(standing)
     unsure = f"{_runs(len(tally.inconclusive))} inconclusive"
-    reason = standing.given_up or f"{unsure}: {_first(tally.inconclusive)}"
+    reason = standing.given_up or f"{unsure}: {_first(standing, tally.inconclusive)}"
     if tally.passes < standing.case.wanted:
         return f"{tally.passes} of {standing.case.wanted} passing runs; {reason}; {evidence}"
     if missed := standing.missed:
@@ -465,7 +476,7 @@ def _evidence(standing: CaseStatus) -> str:
 def _why_limit(standing: CaseStatus) -> str:
     name = standing.case.expect.name
     if standing.shown:
-        return f"{name} was violated, as expected: seed {standing.shown.seed}: {standing.shown.sighting.message}"
+        return f"{name} was violated, as expected: {standing.shown}"
     if not standing.tried:
         return standing.given_up or "the case was not run"
     return f"expected a violation of {name}, but found none in {_runs(standing.tried)}"
@@ -475,8 +486,8 @@ def _runs(count: int, noun: str = "run") -> str:
     return f"1 {noun}" if count == 1 else f"{count} {noun}s"
 
 
-def _first(reasons: Sequence[tuple[int, str]]) -> str:
+def _first(standing: CaseStatus, reasons: Sequence[tuple[int, str]]) -> str:
     if not reasons:
         return "no run was executed"
     seed, why = reasons[0]
-    return f"seed {seed}: {why}"
+    return f"{run_name(seed, standing.remarks.get((seed, why), ''))}: {why}"

@@ -119,7 +119,10 @@ def status_of(case: Case, settings: Settings) -> CaseStatus:
     if case.name in settings.remembered:
         choice = settings.remembered_choices.get(case.name)
         failures.append(remembered.failure_of(case, settings.remembered[case.name], settings.today, choice))
-    rechecks = [Recheck(failure, case, among=len(failures)) for failure in failures]
+    rechecks = [
+        Recheck(failure, case, among=len(failures), file=settings.memory.file_of(failure) if settings.memory else None)
+        for failure in failures
+    ]
     return CaseStatus(case, settings.accepted, settings.today, collects=settings.collects, rechecks=rechecks)
 
 

@@ -7,6 +7,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
+from functools import cache, partial
 from itertools import compress
 from pathlib import Path
 from typing import Any, Protocol
@@ -36,6 +37,7 @@ from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.judging.witness import witness
 from splitbrain.harness.running._launch.run import Launch, Outcome, explain, launch, needs_replay, record_and_judge
 from splitbrain.harness.running._launch.warnings import warnings_of
+from splitbrain.harness.running._timeline.diagnosis.selection import PRINTED_MAX, Diagnosis
 from splitbrain.harness.running._timeline.story.telling import Stories
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan
@@ -243,7 +245,7 @@ def run_and_judge(
         unexpected = [Judged("", False, Verdict.FAIL, "", others)] if others else []
         if not is_abandoned and keeping.wants(outcome, [*judged, *unexpected]):
             outcome = _saved(run, outcome, replays=study is None)
-            judged = _with_stories(judged, outcome)
+            judged = _explained(judged, outcome)
     planned = own_faults.of_plan(outcome.faults)
     return JudgedRun(
         seed=plan.seed,
@@ -304,16 +306,19 @@ def _saved(run: Launch, outcome: Outcome, *, replays: bool) -> Outcome:
     return outcome
 
 
-def _with_stories(judged: tuple[Judged, ...], outcome: Outcome) -> tuple[Judged, ...]:
-    """Adds its story to the witness of each violation. Only a run that was saved and replayed has stories."""
+def _explained(judged: tuple[Judged, ...], outcome: Outcome) -> tuple[Judged, ...]:
+    """Adds its diagnosis and its story to the witness of each violation. Only a run that was replayed has stories."""
     if outcome.history is None:
         return judged
     stories = Stories(outcome.folder, outcome.history)
+    diagnosis = cache(partial(Diagnosis, outcome.folder, outcome.history))
     anomalies = {anomaly.message: anomaly for claim in outcome.claims for anomaly in claim.anomalies[:ANOMALIES_MAX]}
 
     def told(violation: Violation) -> Violation:
         lines = list(violation.witness)
         if anomaly := anomalies.get(violation.message):
+            with explaining("the waits and disk losses cannot be listed", lines.append):
+                lines += diagnosis().of_violation(anomaly, PRINTED_MAX)
             with explaining("the exchanges cannot be listed", lines.append):
                 lines += stories.lines(anomaly)
         return replace(violation, witness=tuple(lines))

@@ -56,6 +56,9 @@ class Memory:
         """The failures whose claim has been removed from the file."""
         return [failure for failure in self.failures if failure["case"] not in self._cases]
 
+    def file_of(self, failure: RememberedFailure) -> Path | None:
+        return next((path for path, known in self._failures.items() if known is failure), None)
+
     def adopt(self, record: Path) -> None:
         """Remembers the failures in the result of a gate of release 0.5 or earlier, which had no other memory."""
         try:
@@ -89,7 +92,7 @@ class Memory:
                 self._store(path, failure)
 
     def forget(self, failure: RememberedFailure) -> None:
-        for path in [path for path, known in self._failures.items() if known is failure]:
+        if path := self.file_of(failure):
             del self._failures[path]
             self._stored_text.pop(path, None)
             try:

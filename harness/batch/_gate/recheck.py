@@ -14,6 +14,7 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 from enum import StrEnum
+from pathlib import Path
 
 from splitbrain.harness.batch._gate import choices, remembered
 from splitbrain.harness.batch._gate.claims_file import Case
@@ -48,8 +49,9 @@ class State(StrEnum):
 class Recheck:
     """One gate's test of one remembered failure. `among` is the number of failures that share the case's effort."""
 
-    def __init__(self, failure: RememberedFailure, case: Case, among: int = 1) -> None:
+    def __init__(self, failure: RememberedFailure, case: Case, among: int = 1, file: Path | None = None) -> None:
         self.failure = failure
+        self.file = file
         self.state = State.UNSEEN
         self._case = case
         self._load_s_max = _LOAD_S_MAX / among

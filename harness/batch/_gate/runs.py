@@ -35,6 +35,13 @@ class Purpose(Enum):
         return self in (Purpose.MEASURING, Purpose.TRIAL)
 
 
+_REMARKS = {
+    Purpose.REPLAY: "plan of an earlier failure",
+    Purpose.VARIATION: "variation of an earlier failure",
+    Purpose.CHEAPER: "lighter load",
+}
+
+
 @dataclass(frozen=True, slots=True)
 class PlannedRun:
     """A run of a gate.
@@ -59,6 +66,13 @@ class PlannedRun:
         """A hash of the load and the faults. It stays the same for another build, and for settings that are added."""
         fields = self.plan.model_dump(mode="json", include=_EXPERIMENT, exclude_defaults=True)
         return hashlib.sha256(json.dumps(fields, sort_keys=True).encode()).hexdigest()[:16]
+
+    @property
+    def remark(self) -> str:
+        """What tells the run from the claim's usual run with the same seed. Empty for that one."""
+        if not self.purpose.measures:
+            return _REMARKS.get(self.purpose, "")
+        return f"short run with {', '.join(self.plan.families)}" if self.plan.families else "short run"
 
     @property
     def ends_search(self) -> bool:

@@ -12,6 +12,10 @@ def runs(answer: GateDocument) -> str:
     return "1 run" if answer["runs"] == 1 else f"{answer['runs']} runs"
 
 
+def run_name(seed: int, remark: str = "") -> str:
+    return f"seed {seed} ({remark})" if remark else f"seed {seed}"
+
+
 def faults(case: CaseDocument) -> str:
     own = f"by the tests: {', '.join(case['test_faults'])}" if "test_faults" in case else ""
     return "; ".join(filter(None, [", ".join(case["nemeses"]), own])) or "no faults"
@@ -20,7 +24,8 @@ def faults(case: CaseDocument) -> str:
 def earlier_failure(failure: EarlierFailure) -> str:
     run = ", ".join(filter(None, [failure["anomaly"], f"seed {failure['seed']}"]))
     state = _STATES.get(failure["state"], "is unseen")
-    return f"{failure['case']}: the failure of {failure['found']} ({run}) {state}: {failure['why']}"
+    remedy = f"; to forget it, delete {failure['file']}" if "file" in failure else ""
+    return f"{failure['case']}: the failure of {failure['found']} ({run}) {state}: {failure['why']}{remedy}"
 
 
 def damaged_failure(defect: str) -> str:

@@ -30,7 +30,7 @@ class ViolationDocument(TypedDict):
     anomaly: str
     message: str
     witness: list[str]
-    """The lines of the counterexample. They end with the story of the failure, if a saved run has one."""
+    """The lines of the counterexample. They end with the diagnosis and the story of a saved run."""
     command: str
     """The command that repeats the run."""
     run: str
@@ -41,6 +41,8 @@ class ViolationDocument(TypedDict):
     """The assertion or test command that failed."""
     causes: NotRequired[list[str]]
     choice: NotRequired[SearchChoice]
+    remark: NotRequired[str]
+    """What tells the run from the claim's usual run with the same seed."""
     replayed: NotRequired[bool]
     """Present if the plan is, or varies, that of an earlier failure."""
 
@@ -150,6 +152,8 @@ class EarlierFailure(TypedDict):
     seed: int
     state: Literal["recurred", "accepted", "gone", "unseen"]
     why: str
+    file: NotRequired[str]
+    """Where the failure is stored, if it is unseen and later gates will try it again."""
 
 
 class NeverHit(TypedDict):

@@ -68,3 +68,9 @@ def test_any_json_gives_an_answer(tmp_path_factory: pytest.TempPathFactory, case
     gate = gates.one(store, "claims")
     assert gate.runs >= 0 and gate.seconds >= 0
     assert all(case.verdict in STATES for case in gate.cases)
+
+
+def test_the_faults_of_a_case_include_those_of_its_tests(tmp_path: Path) -> None:
+    document = answer(case(nemeses=[], test_faults=["intercept"]), case(nemeses=[]))
+    cases = gates.one(kept(tmp_path, document), "claims").cases
+    assert [facts.faults for facts in cases] == ["by the tests: intercept", "no faults"]

@@ -17,6 +17,9 @@ from splitbrain.harness.running._timeline.entries import Entry, seconds
 from splitbrain.harness.running._timeline.history_entries import moment_ns
 from splitbrain.harness.running.run_directory import RunFolder
 
+PRINTED_MAX = 3
+"""The number of waits, and of disk losses, that are printed with a violation. The report has more."""
+
 _NO_WAIT = "No program had waited for more than a second for a reply from another node."
 
 _POLLS_MIN = 3

@@ -50,6 +50,7 @@ from splitbrain.harness.running.planning._script import nemeses as planned_nemes
 from splitbrain.harness.running.planning._script.entries import by_id
 from splitbrain.harness.running.planning._secrets import unmasked
 from splitbrain.harness.running.planning._secrets.confidential import Confidential
+from splitbrain.harness.running.planning._suitability.rule import choices
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
 
@@ -213,7 +214,7 @@ def resolve(plan: Plan) -> Experiment:
             upgrades.meet_successor(successor := successor_of(plan, target, upgrades, partial(make, "targets")))
     with about("expect"):
         claims = claims_of(plan, target, nemeses)
-        judge.validate(claims, workload, checker_factory)
+        judge.validate(claims, workload, checker_factory, partial(choices, workload, target, plan.node_names))
     with about("arrivals", "workload"):
         opened = open_load.opened(plan, workload, system, nemeses, claims, keeps_clients=keeps_clients)
     if opened is not plan:  # the workload depends on the number of clients

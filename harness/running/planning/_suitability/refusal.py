@@ -8,9 +8,8 @@ from pathlib import Path
 
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts._plugin_options import spelled_options
-from splitbrain.harness.contracts.claims import Claim, Expectation
+from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.contracts.observations import NO_CRASH, WORKS_AGAIN
 from splitbrain.harness.contracts.suggestions import listed
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.judging import judge
@@ -18,7 +17,7 @@ from splitbrain.harness.running.planning._reading import documents
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning._resolving.factories import checker_factory, make
 from splitbrain.harness.running.planning._suitability import origins
-from splitbrain.harness.running.planning._suitability.rule import objection
+from splitbrain.harness.running.planning._suitability.rule import choices, objection
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
 
@@ -44,19 +43,16 @@ def _check(claim: Claim, experiment: Experiment) -> None:
         unused: Workload = make("workloads", spec, concurrency=plan.concurrency)
         return unused
 
-    def objection_to(expect: Expectation) -> str:
-        return objection(expect, workload(), experiment.target, plan.node_names)
+    def suitable() -> list[str]:
+        return choices(workload(), experiment.target, plan.node_names)
 
     if claim not in experiment.claims:  # `resolve` has spelled and validated only those
         options = spelled_options(checker_factory(claim.expect.name), claim.expect.options)
         claim = replace(claim, expect=replace(claim.expect, options=options))
-        judge.validate([claim], workload(), checker_factory)
-    if reason := objection_to(claim.expect):
-        usual = dict.fromkeys([*getattr(workload(), "expectations", ()), NO_CRASH, WORKS_AGAIN])
-        installed = plugins.names("checkers")
-        suitable = [name for name in usual if name in installed and not objection_to(Expectation(name, {}))]
-        advice = f"; expected one of {listed(suitable)}{_other_workloads(claim, experiment)}"
-        if claim.expect.name in suitable:  # only its options are wrong
+        judge.validate([claim], workload(), checker_factory, suitable)
+    if reason := objection(claim.expect, workload(), experiment.target, plan.node_names):
+        advice = f"; expected one of {listed(suitable())}{_other_workloads(claim, experiment)}"
+        if claim.expect.name in suitable():  # only its options are wrong
             advice = ""
         raise UsageError(f"{claim.expect.name} does not suit the workload {claim.workload}: {reason}{advice}")
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts._bundled import is_bundled
 from splitbrain.harness.contracts._load.command_suite import WORKLOAD, HasCommandSuite
 from splitbrain.harness.contracts._load.traits import traits_of
@@ -47,6 +48,15 @@ A cart is a set if its `mix` has no removals. A test compares this table with th
 
 _REINTERPRETING = ("model", "of", "read", "flow")
 """The options with which a checker reads other operations than by default."""
+
+
+def choices(workload: Workload, target: Target, nodes: Sequence[str]) -> list[str]:
+    """Returns the expectations to offer in place of one that is unknown or unsuitable."""
+    usual = dict.fromkeys([*getattr(workload, "expectations", ()), NO_CRASH, WORKS_AGAIN])
+    installed = plugins.names("checkers")
+    return [
+        name for name in usual if name in installed and not objection(Expectation(name, {}), workload, target, nodes)
+    ]
 
 
 def objection(expect: Expectation, workload: Workload, target: Target, nodes: Sequence[str]) -> str:

@@ -97,6 +97,8 @@ def _expanded(target: Any, folder: Path, document: Document | None, location: Lo
     except UsageError as problem:
         raise document.error(str(problem), location) if document else problem from None
     if is_file(name):
+        if document and not os.path.exists(folder / name):  # noqa: PTH110 - no errors
+            raise document.error(f"target: there is no file {folder / name}", location)
         return _with_options(_of_file(folder / name, _without_level(options)), options)
     if "/" in name.partition(" ")[0]:
         return _with_options(_of_program(name, _without_level(of_system(options)), folder), options)

@@ -9,6 +9,7 @@ from splitbrain.harness.batch._gate.baseline import Accepted
 from splitbrain.harness.batch._gate.case_status import ERRORS_MAX, CaseStatus
 from splitbrain.harness.batch._gate.claims_file import Case
 from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun, Violation
+from splitbrain.harness.batch._gate.runs import PlannedRun, Purpose
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning.plan import Plan
@@ -107,3 +108,13 @@ def test_a_budget_that_ran_out_is_told_with_what_is_known() -> None:
     case.given_up = "the budget of 60 s ended"
     assert case.verdict is Verdict.INCONCLUSIVE
     assert case.why == ("1 of 3 passing runs; the budget of 60 s ended; 1 passing run")
+
+
+def test_runs_with_the_same_seed_have_different_names() -> None:
+    reasons = []
+    for purpose in (Purpose.WRITTEN, Purpose.MEASURING, Purpose.REPLAY, Purpose.VARIATION):
+        status = standing()
+        status.note(JudgedRun(0, (LOST,), "", "", 100, 12.0, 0.5), LOST, PlannedRun(purpose, 0, status.case.plan))
+        reasons.append(status.why)
+    assert reasons[:2] == ["seed 0: 7 was lost", "seed 0 (short run): 7 was lost"]
+    assert len(set(reasons)) == len(reasons)

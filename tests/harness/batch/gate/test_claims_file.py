@@ -184,3 +184,16 @@ def test_two_claims_of_one_checker_need_ids(tmp_path: Path) -> None:
 def test_a_claim_that_is_named_after_its_checker_is_named_once(tmp_path: Path) -> None:
     with pytest.raises(PlanError, match=r"claims.yaml:2: recovers: share must be"):
         cases(tmp_path, HEAD + "  - {id: recovers, target: raft, nemeses: [kill], expect: {recovers: {share: 2}}}\n")
+
+
+def test_a_missing_target_file_has_the_line_that_names_it(tmp_path: Path) -> None:
+    with pytest.raises(PlanError, match=r"claims\.yaml:2: target: there is no file .*gone\.yaml"):
+        cases(tmp_path, "defaults:\n  target: gone.yaml\nclaims: [{target: raft, expect: linearizable}]")
+
+
+def test_unknown_and_unsuitable_expectations_get_the_same_choices(tmp_path: Path) -> None:
+    with pytest.raises(PlanError) as caught:
+        cases(tmp_path, "defaults: {target: raft, workload: set}\nclaims: [nonsense, siblings]")
+    unknown, unsuitable = (line.partition("expected one of ")[2] for line in str(caught.value).splitlines())
+    assert unknown == unsuitable.partition(";")[0]
+    assert "no-crash" in unknown

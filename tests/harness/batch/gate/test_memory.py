@@ -10,6 +10,7 @@ from click.testing import CliRunner
 
 from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun, Violation
 from splitbrain.harness.batch._gate.remembered import VARIATIONS
+from splitbrain.harness.batch._gate.wording import earlier_failure
 from splitbrain.harness.batch._workers import machines
 from splitbrain.harness.batch._workers.worker_processes import Done, Pool
 from splitbrain.harness.cli.gate_command import command
@@ -308,3 +309,12 @@ def test_claims_that_share_their_runs_count_each_once(gate, build):
     answer = gate()
     assert answer["runs"] == len(build.plans) < 3
     assert answer["cases"][0]["why"] == "1 passing run"
+
+
+def test_an_unseen_failure_names_the_file_to_delete(gate, build):
+    fail_once(gate, build)
+    [file] = remembered()
+    [unseen] = gate("--only", "crashes", "--cpu-budget", "40s")["earlier_failures"]
+    assert earlier_failure(unseen).endswith(f"; to forget it, delete {file}")
+    [gone] = gate()["earlier_failures"]
+    assert "delete" not in earlier_failure(gone)
