@@ -29,6 +29,8 @@ class GateProgress(Ticker):
         settled = ", ".join(f"{count[verdict]} {verdict.value}" for verdict in reversed(Verdict) if count[verdict])
         runs = run_count(standings)
         running = ", ".join(dict.fromkeys(map(_label, plans)))
+        if retries := _retries(standings):
+            running = f"confirming the fix of an earlier failure, {retries} to go · {running}"
         self._share = share_done(standings)
         self._status = f"{settled or 'no claim decided yet'} · {runs} {'run' if runs == 1 else 'runs'} done · {running}"
 
@@ -36,6 +38,11 @@ class GateProgress(Ticker):
         elapsed_s = time.monotonic() - self._began
         estimate = share_and_time_left(self._share, elapsed_s, self._budget_s)
         return f"gate: {elapsed_s:.0f} s, {estimate} · {self._status}"
+
+
+def _retries(standings: Sequence[CaseStatus]) -> int:
+    """Counts the variations of earlier failures that have yet to run."""
+    return sum(recheck.wants for standing in standings if standing.wants for recheck in standing.rechecks)
 
 
 def _label(plan: Plan) -> str:

@@ -63,7 +63,7 @@ def test_a_gate_fails_and_passes_soon_after_the_fix(tmp_path: Path) -> None:
     answer = json.loads(done.stdout)
     assert answer["runs"] <= 3
     assert answer["cases"][0]["test_faults"] == ["intercept"]
-    assert "only 1 of the 59 variations" in answer["earlier_failures"][0]["why"]
+    assert answer["earlier_failures"][0]["why"].startswith("1 of the 59 similar runs")
 
 
 def test_scripts_and_campaigns_take_only_the_faults_of_the_plan(tmp_path: Path) -> None:

@@ -58,6 +58,9 @@ ERRORS_MAX = 3
 
 _CRASHES = (CRASH, FAILED_RESTART)
 
+_NAMES_MAX = 3
+"""The number of further failed tests that fit into the line of a claim. The report has all."""
+
 _TRIES_PER_FAMILY = 2
 """A family gets a second run, like any other run that is inconclusive."""
 
@@ -278,6 +281,7 @@ class CaseStatus:
         An accepted violation counts only if the earlier one is accepted too. Otherwise it is another defect.
         """
         violations = self._sightings(judged) if judged.verdict is Verdict.FAIL else ()
+        violations = sorted(violations, key=lambda shown: remembered.is_of_another_test(recheck.failure, shown))
         unaccepted = (violation for violation in violations if not self._is_accepted(violation))
         earlier = remembered.violation(recheck.failure)
         return next(unaccepted, earlier if violations and self._is_accepted(earlier) else None)
@@ -407,7 +411,7 @@ class CaseStatus:
         if anomalies:
             clauses.append(f"also found, outside the claim: {', '.join(anomalies)}")
         if self.verdict is Verdict.PASS and any(recheck.state is State.UNSEEN for recheck in self.rechecks):
-            clauses.append("an earlier failure is unseen, but not known to be gone")
+            clauses.append("the fix of an earlier failure is not confirmed yet")
         return "; ".join(clauses)
 
 
@@ -425,7 +429,7 @@ def _reason(standing: CaseStatus) -> str:
     if standing.case.expect.negated:
         return _why_limit(standing)
     if standing.shown:
-        return f"{standing.shown}{_beyond_baseline(standing)}"
+        return f"{standing.shown}{_beyond_baseline(standing) or _other_tests(standing, standing.shown)}"
     if tally.outages:
         return f"the system did not work again in {_runs(len(tally.outages))}: {_first(standing, tally.outages)}"
     if standing.case.obstacle:
@@ -446,6 +450,17 @@ def _reason(standing: CaseStatus) -> str:
     if tally.inconclusive:
         evidence += f" ({unsure}, repeated with other seeds)"
     return f"{evidence}; {standing.refusals}" if standing.refusals else evidence
+
+
+def _other_tests(standing: CaseStatus, shown: Counterexample) -> str:
+    """Names the tests that have failed besides the one in the counterexample."""
+    names = [
+        name
+        for (_, command, name), example in standing.new.items()
+        if (command, name) in standing.tests.counts and example is not shown
+    ]
+    more = f" and {len(names) - _NAMES_MAX} more" if names[_NAMES_MAX:] else ""
+    return f"; also failed: {', '.join(names[:_NAMES_MAX])}{more}" if names else ""
 
 
 def _beyond_baseline(standing: CaseStatus) -> str:

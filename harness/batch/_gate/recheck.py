@@ -42,6 +42,8 @@ class State(StrEnum):
     RECURRED = "recurred"
     ACCEPTED = "accepted"
     """The violation occurred again, and the baseline accepts it."""
+    CHANGED = "changed"
+    """Another test has failed instead. It takes the place of the remembered one."""
     GONE = "gone"
     UNSEEN = "unseen"
 
@@ -64,6 +66,7 @@ class Recheck:
         self._tried = 0
         self._undecided_in_a_row = 0
         self._why_undecided = ""
+        self._former_test = ""
         self._is_concluded = False
         self._is_case_failing = False
         self._has_enough_passes = False
@@ -113,11 +116,13 @@ class Recheck:
             self._tried += 1
             rate = min(RATE, 1 / (failure["passed"] + 1) / _RARER)
             failure["needed"] = max(failure["needed"], runs_for(CONFIDENCE, rate))
+        self.state = State.ACCEPTED if is_accepted else State.RECURRED
+        if remembered.is_of_another_test(failure, violation):
+            self.state, self._former_test = State.CHANGED, failure["causes"][0]
         remembered.note_recurrence(failure, self._case, violation)
         if self._is_altered and self.replay:
             failure["digest"], failure["violation_s"] = self.replay.digest, None
         self._is_replayed = True
-        self.state = State.ACCEPTED if is_accepted else State.RECURRED
 
     def note_replay(self, result: RunResult, faults: Sequence[FaultDocument] | None) -> None:
         """Records a replay without the violation. `faults` are those that it injected, or None after an error."""
@@ -160,6 +165,8 @@ class Recheck:
         passed = self.failure["passed"]
         if self.state is State.UNSEEN:
             return self._why_unseen()
+        if self.state is State.CHANGED:
+            return f"the claim now fails because of {self.failure['causes'][0]}, not {self._former_test}"
         if self.state is State.GONE:
             share = f"under {percent(bound(passed))} of them fail, at {CONFIDENCE * 100:g} % confidence"
             return f"its plan no longer fails, nor do {passed} of its variations: {share}"
@@ -184,10 +191,10 @@ class Recheck:
             return f"its plan ended in an error: {self._why_undecided}"
         if failure["passed"] >= failure["needed"] and self._tried > self._undecided_in_a_row:
             return f"{failure['passed']} variations of its plan have passed, but the claim has not"
-        progress = f"{failure['passed']} of the {failure['needed']} variations that would show it gone have passed"
+        progress = f"{failure['passed']} of the {failure['needed']} similar runs needed to confirm a fix have passed"
         if self._undecided_in_a_row:
             return f"{progress}; the last was inconclusive: {self._why_undecided}"
-        return f"its plan no longer fails, but only {progress}; the next gate goes on"
+        return f"{progress}, and later gates run the rest"
 
 
 def _replay(failure: RememberedFailure, case: Case) -> PlannedRun | None:

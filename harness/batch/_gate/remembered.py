@@ -84,6 +84,13 @@ def violation(failure: RememberedFailure) -> Violation:
     return Violation(failure["anomaly"], "", (), failure["subject"], tuple(failure["causes"]))
 
 
+def is_of_another_test(failure: RememberedFailure, shown: Violation) -> bool:
+    """Returns whether a violation names a failed test, but not the remembered one."""
+    if not (failure["causes"] and shown.causes and shown.identification and shown.identification.names):
+        return False
+    return shown.subject != failure["subject"] or set(shown.causes).isdisjoint(failure["causes"])
+
+
 def note_violation(failure: RememberedFailure, shown: Violation) -> None:
     failure |= {"anomaly": shown.anomaly, "subject": shown.subject, "causes": list(shown.causes)}
 

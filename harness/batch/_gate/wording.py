@@ -5,7 +5,12 @@ from __future__ import annotations
 
 from splitbrain.harness.contracts._documents.gate import CaseDocument, EarlierFailure, GateDocument
 
-_STATES = {"recurred": "is still there", "accepted": "is still there, and accepted", "gone": "is gone"}
+_STATES = {
+    "recurred": "is still there",
+    "accepted": "is still there, and accepted",
+    "changed": "has changed",
+    "gone": "is gone",
+}
 
 
 def runs(answer: GateDocument) -> str:
@@ -23,7 +28,7 @@ def faults(case: CaseDocument) -> str:
 
 def earlier_failure(failure: EarlierFailure) -> str:
     run = ", ".join(filter(None, [failure["anomaly"], f"seed {failure['seed']}"]))
-    state = _STATES.get(failure["state"], "is unseen")
+    state = _STATES.get(failure["state"], "was not seen")
     remedy = f"; to forget it, delete {failure['file']}" if "file" in failure else ""
     return f"{failure['case']}: the failure of {failure['found']} ({run}) {state}: {failure['why']}{remedy}"
 

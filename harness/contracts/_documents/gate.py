@@ -150,7 +150,7 @@ class EarlierFailure(TypedDict):
     anomaly: str
     found: str
     seed: int
-    state: Literal["recurred", "accepted", "gone", "unseen"]
+    state: Literal["recurred", "accepted", "changed", "gone", "unseen"]
     why: str
     file: NotRequired[str]
     """Where the failure is stored, if it is unseen and later gates will try it again."""

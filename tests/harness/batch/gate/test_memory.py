@@ -8,12 +8,14 @@ from random import Random
 import pytest
 from click.testing import CliRunner
 
+from splitbrain.harness.batch._gate.failed_tests import Identification
 from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun, Violation
 from splitbrain.harness.batch._gate.remembered import VARIATIONS
 from splitbrain.harness.batch._gate.wording import earlier_failure
 from splitbrain.harness.batch._workers import machines
 from splitbrain.harness.batch._workers.worker_processes import Done, Pool
 from splitbrain.harness.cli.gate_command import command
+from splitbrain.harness.cli.gate_progress import GateProgress
 from splitbrain.harness.contracts._documents.gate import GateDocument
 from splitbrain.harness.contracts.verdict import Verdict
 from tests.documents.declared import assert_declared
@@ -188,8 +190,8 @@ def test_later_gates_go_on_where_a_budget_ended(gate, build):
     first = gate("--only", "crashes", "--cpu-budget", "40s")
     tried = {plan.load_seed for plan in build.plans} - {None}
     assert (first["exit_code"], states(first)) == (0, {"crashes": "unseen"})
-    assert f"only {len(tried)} of the {VARIATIONS} variations" in first["earlier_failures"][0]["why"]
-    assert "not known to be gone" in first["cases"][0]["why"]
+    assert first["earlier_failures"][0]["why"].startswith(f"{len(tried)} of the {VARIATIONS} similar runs")
+    assert "not confirmed yet" in first["cases"][0]["why"]
     assert states(gate()) == {"crashes": "gone"}
     assert tried.isdisjoint(plan.load_seed for plan in build.plans)
 
@@ -318,3 +320,34 @@ def test_an_unseen_failure_names_the_file_to_delete(gate, build):
     assert earlier_failure(unseen).endswith(f"; to forget it, delete {file}")
     [gone] = gate()["earlier_failures"]
     assert "delete" not in earlier_failure(gone)
+
+
+def test_the_failure_of_another_test_is_not_blamed_on_a_fix(gate, build):
+    def with_failing(*names):
+        violations = tuple(
+            Violation("command-failed", f"{name} failed", (), "suite", (name,), None, Identification((name,)))
+            for name in names
+        )
+        tests = {"suite": {name: {"failed": 1} for name in names}}
+        build.run = lambda *_: Judged("exit-codes", False, Verdict.FAIL, "", violations, tests=tests)
+        return gate("--only", "crashes")
+
+    assert with_failing(*"ABCDE")["cases"][0]["why"] == "seed 0: A failed; also failed: B, C, D and 1 more"
+    assert states(with_failing("B", "A")) == {"crashes": "recurred"}
+    [failure] = with_failing("B")["earlier_failures"]
+    assert earlier_failure(failure).endswith("has changed: the claim now fails because of B, not A")
+    assert states(with_failing("B")) == {"crashes": "recurred"}
+
+
+def test_the_progress_says_when_a_fix_is_being_confirmed(gate, build, monkeypatch):
+    lines, watch = [], GateProgress.watch
+
+    def recording(progress, *state):
+        watch(progress, *state)
+        lines.append(progress.line())
+
+    monkeypatch.setattr(GateProgress, "watch", recording)
+    fail_once(gate, build)
+    assert not any("confirming" in line for line in lines)
+    gate()
+    assert any("confirming the fix of an earlier failure, 30 to go" in line for line in lines)
