@@ -14,6 +14,7 @@ from pathlib import Path
 
 from splitbrain.harness.batch._comparing import bounds, conditions, contenders, evidence, tradeoff, visibility
 from splitbrain.harness.batch._comparing.measure import PERIODS, Measure
+from splitbrain.harness.batch._comparing.recovery_time import usual_recovery_s
 from splitbrain.harness.batch._comparing.regions import Requests
 from splitbrain.harness.batch._comparing.rules import Rule, needs_loss_workload, rule_of
 from splitbrain.harness.contracts import plugins
@@ -175,7 +176,7 @@ def columns(outcome: Outcome) -> RunFigures:
     if outcome.history is None or len(outcome.history) == 0:
         return measured
     measure = Measure(outcome.experiment, outcome.history)
-    requests = Requests(outcome.history)
+    requests = Requests(outcome.history, usual_recovery_s(outcome.experiment))
     outage = evidence.outage(outcome.history, requests)
     has_flows, has_regions = isinstance(workload, HasFlows), conditions.has_own_regions(outcome.experiment)
     applied = [fault for fault in spans(outcome.history) if fault.applied]
@@ -189,7 +190,7 @@ def columns(outcome: Outcome) -> RunFigures:
         "outage": outage,
         **_availability(outcome.experiment, measure, requests),
         "sides": {side: requests.kinds_on_side(side, plan.node_names, has_flows=has_flows) for side in SIDES},
-        "latency_ms": measure.latencies(),
+        "latency_ms": measure.latencies() | {"calm": requests.calm_latency()},
         "latency_ms_by_f": requests.latencies(),
         "regions": requests.by_region(outcome.experiment.layout) if has_regions else {},
         "stale_reads": measure.stale_reads(),
@@ -281,5 +282,5 @@ def _unmeasured(column: RunFigures) -> Iterator[tuple[str, str]]:
             yield f"availability.{side}", f"no operation was invoked on the {side} side of {partition}"
     for period in PERIODS:
         if column["latency_ms"][period]["p50"] is None:
-            when = "while a fault was active" if period == "faults" else "while no fault was active"
+            when = "while a fault was active" if period == "faults" else "before the faults, or long enough after one"
             yield f"latency_ms.{period}", f"no operation succeeded {when}"

@@ -10,6 +10,7 @@ from typing import Any
 
 from splitbrain.harness.batch._comparing import conditions, evidence
 from splitbrain.harness.batch._comparing.comparison import judged_on_something
+from splitbrain.harness.batch._comparing.recovery_time import usual_recovery_s
 from splitbrain.harness.batch._comparing.rules import rule_of, shows_losses
 from splitbrain.harness.batch._gate import search
 from splitbrain.harness.batch._gate.stated import Stated
@@ -22,7 +23,7 @@ from splitbrain.harness.batch.campaign._search.schedule import fault
 from splitbrain.harness.contracts._draws.parameters import PRIMARIES
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
-from splitbrain.harness.contracts.optional_attributes import OfTarget, OfWorkload
+from splitbrain.harness.contracts.optional_attributes import OfWorkload
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.running.execution._starting.admission import admit
@@ -63,9 +64,6 @@ _RECOVERIES_OF_FAILOVERS = 8
 
 _CLIENTS_PER_NODE = 4
 """A sustained load needs few clients, because stand-ins replace those that hang. Each repeats all final reads."""
-
-_ROUND_TRIPS_PER_RECOVERY = 10
-"""Election timeouts are commonly set to ten round trips."""
 
 _CAPACITY_SHARE = 0.5
 """The default load uses at most this share of a node's capacity, so that it measures no overload."""
@@ -108,7 +106,7 @@ def by_default(plans: Sequence[Plan], stated: Collection[str]) -> list[Plan]:
     cuttable = [contender for contender in contenders if not obstacle(contender)]
     if not cuttable or plans[0].time < TIME_S_MIN:
         return list(plans)
-    recovery_s = max(map(_recovery_s, cuttable))
+    recovery_s = max(map(usual_recovery_s, cuttable))
     pace, cuts = _Pace.of(recovery_s), max(len(_victims(contender, with_followers=True)) for contender in cuttable)
     rate = max(_rate(contender, pace) for contender in cuttable)
     capacities = [limit for contender in contenders for limit in capacity.of_nodes(contender.system).values()]
@@ -157,13 +155,13 @@ def loss_workload(contender: Experiment) -> PluginSpec | None:
 
 def has_full_cuts(contender: Experiment) -> bool:
     """Returns whether the plan's own cuts last as long as those of `each_node_cut`."""
-    cut_s = _Pace.of(_recovery_s(contender)).cut_s
+    cut_s = _Pace.of(usual_recovery_s(contender)).cut_s
     return bool(contender.plan.script) and all(entry.lasts >= cut_s for entry in contender.plan.script)
 
 
 def each_node_cut(contender: Experiment, workload: PluginSpec, *, is_long: bool, with_followers: bool = False) -> Plan:
     """Returns the plan that cuts off the leader, and then each node. Raises `UsageError` if there can be none."""
-    pace = _Pace.of(_recovery_s(contender))
+    pace = _Pace.of(usual_recovery_s(contender))
     if is_long:
         pace = replace(pace, cut_s=pace.cut_s + evidence.FAILOVER_S_MAX)
     rate = _rate(contender, pace) * (_SET_RATE_SHARE if workload.name == "set" else 1)
@@ -192,7 +190,7 @@ def failovers(contender: Experiment) -> Plan:
     A leader that soon notices its isolation is wrong only for a moment, which a few long partitions mostly miss.
     """
     [schedule] = [schedule for schedule in OF_A_GROUP if schedule.name == "failover"]
-    recovery_s = _recovery_s(contender)
+    recovery_s = usual_recovery_s(contender)
     plan = _extra_plan(contender, contender.plan.workload, _rate(contender, _Pace(recovery_s, recovery_s)))
     settings = {
         "time": _RECOVERIES_OF_FAILOVERS * recovery_s,
@@ -221,7 +219,7 @@ def _extra_plan(contender: Experiment, workload: PluginSpec, rate: float) -> Pla
         "expect": ["converges"] if "converges" in made.expectations else list(checkers),
         "workload": workload,
         "regions": contender.plan.regions or conditions.region_for_each_node(contender),
-        "timeout": _recovery_s(contender),
+        "timeout": usual_recovery_s(contender),
         "extend": 0.0,
         "value_size": 0,
     }
@@ -287,12 +285,6 @@ def _spared(plan: Plan) -> dict[str, list[str]]:
         spared = options.get(SPARE) or []
         names += spared if isinstance(spared, list) else [spared]
     return {SPARE: names} if names else {}
-
-
-def _recovery_s(contender: Experiment) -> float:
-    """Returns the unit of the durations. It is also the timeout, so it is never below the user's."""
-    for_distance_s = _ROUND_TRIPS_PER_RECOVERY * contender.layout.longest_round_trip_s
-    return max(OfTarget(contender.target).recovery_s or 0, RECOVERY_S, for_distance_s, contender.plan.timeout)
 
 
 def _rate(contender: Experiment, pace: _Pace) -> float:

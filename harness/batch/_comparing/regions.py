@@ -23,25 +23,53 @@ ASKED_MIN = 10
 
 
 class Requests:
-    """The requests of a run's load. With fixed arrivals, each stands for the same amount of time."""
+    """The requests of a run's load. With fixed arrivals, each stands for the same amount of time.
 
-    def __init__(self, history: History) -> None:
+    A request is *calm* unless it was sent during a fault, or within `recovery_s` of a heal. Elections and
+    retransmissions would otherwise count as the latency of a healthy store.
+    """
+
+    def __init__(self, history: History, recovery_s: float) -> None:
         self._history = history
         self._answers = client_answers(history)
         self._faults = [fault for fault in spans(history) if fault.status is not Status.SKIPPED]
         self._end_ns = load_end_ns(history)
-        disturbed = {
-            row for fault in self._faults for row in self._answers.between(fault.injected_at_ns, fault.healed_at_ns)
-        }
-        self._calm = [row for row in self._answers.between(0, self._end_ns) if row not in disturbed]
+        self._between_faults = self._outside_faults(recovery_ns=0)
+        self._calm = self._outside_faults(recovery_ns=round(recovery_s * 1e9))
+
+    def _outside_faults(self, *, recovery_ns: int) -> list[int]:
+        disturbed: set[int] = set()
+        for fault in self._faults:
+            recovered_ns = None if fault.healed_at_ns is None else fault.healed_at_ns + recovery_ns
+            disturbed.update(self._answers.between(fault.injected_at_ns, recovered_ns))
+        return [row for row in self._answers.between(0, self._end_ns) if row not in disturbed]
+
+    @cached_property
+    def _calm_latencies_ns(self) -> dict[int, int]:
+        """The latency of each calm request that succeeded before the next fault."""
+        answers = self._answers
+        starts_ns = sorted(fault.injected_at_ns for fault in self._faults)
+        latencies_ns = {}
+        for row in self._calm:
+            invoked_ns, completed_ns = answers.invoked_ns[row], answers.completed_ns[row]
+            met_fault = bisect_left(starts_ns, invoked_ns) < bisect_left(starts_ns, completed_ns)
+            if answers.outcome[row] == Type.OK and not met_fault:
+                latencies_ns[row] = completed_ns - invoked_ns
+        return latencies_ns
+
+    def calm_latency(self) -> dict[str, float | None]:
+        """Returns the percentiles of all operations that succeeded without a fault, whatever their kind."""
+        if not self._calm_latencies_ns:
+            return {"p50": None, "p99": None}
+        percentiles = _percentiles(sorted(self._calm_latencies_ns.values()))
+        return {"p50": percentiles["p50"], "p99": percentiles["p99"]}
 
     def latencies(self, nodes: Collection[str] | None = None) -> dict[str, Percentiles]:
         """Returns the latencies of the operations that succeeded without a fault, on the given nodes or on all."""
-        answers = self._answers
+        answers, latencies_ns = self._answers, self._calm_latencies_ns
         taken_ns = defaultdict(list)
-        for row in self._calm if nodes is None else self._on(nodes, self._calm):
-            if answers.outcome[row] == Type.OK:
-                taken_ns[answers.fs[answers.f[row]]].append(answers.completed_ns[row] - answers.invoked_ns[row])
+        for row in latencies_ns if nodes is None else self._on(nodes, latencies_ns):
+            taken_ns[answers.fs[answers.f[row]]].append(latencies_ns[row])
         return {f: _percentiles(sorted(taken_ns[f])) for f in sorted(taken_ns, key=operation_order)}
 
     def served(self) -> dict[str, Served]:
@@ -53,7 +81,7 @@ class Requests:
         """Returns the kinds of operation of which none was served, although enough were sent without a fault."""
         answers = self._answers
         counts = self._counted({row: bool(answers.served[row]) for row in answers.between(0, self._end_ns)})
-        calm = self._served_when_calm(self._calm)["by_f"]
+        calm = self._served_when_calm(self._between_faults)["by_f"]
         return [f for f, of_f in calm.items() if of_f["asked"] >= ASKED_MIN and not counts["by_f"][f]["served"]]
 
     def by_region(self, layout: Layout) -> dict[str, RegionFigures]:
@@ -132,7 +160,7 @@ class Requests:
 
     @cached_property
     def _calm_wait_ns(self) -> int:
-        return self._wait_ns(row for row in self._calm if self._answers.served[row])
+        return self._wait_ns(row for row in self._between_faults if self._answers.served[row])
 
     def _wait_ns(self, rows: Iterable[int]) -> int:
         """Returns the time within which nearly all the given requests were answered."""

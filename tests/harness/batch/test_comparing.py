@@ -62,6 +62,16 @@ def test_each_region_has_its_latencies_and_its_share_while_cut_off() -> None:
     assert (regions["west"]["cut_off"]["share"], regions["west"]["during_faults"]["share"]) == (None, 1)
 
 
+def test_the_latency_without_faults_leaves_out_the_recovery() -> None:
+    script = Script().phase("load", 0).cut("partition-1", 10, 20, [["n1"], ["n2", "n3"]])
+    script.phase("heal", 30).phase("final", 35)
+    script.op(1, took=0.002).op(28, took=0.004)
+    script.op(9.9, took=1)  # caught by the fault
+    script.op(20.1, took=0.7).op(20.9, took=0.6).op(21.6, took=0.3)
+    measured = figures(script)
+    assert measured["latency_ms"]["calm"] == measured["latency_ms_by_f"]["read"] == {"p50": 2, "p99": 4}
+
+
 def test_the_minority_side_has_the_share_of_the_region_that_is_cut_off() -> None:
     found = figures(cut_off())
     assert (found["availability"], found["asked"]) == (
