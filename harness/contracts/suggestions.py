@@ -4,17 +4,22 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+_ABBREVIATION_MIN = 3
+"""Fewer letters often begin a name by accident."""
+
 
 def did_you_mean(name: object, known: Iterable[str], *, likeness: float = 0.6) -> str:
     """Returns a hint such as `did you mean raft? ` with a trailing space, or an empty string if no name is similar.
 
     `likeness` is the minimum similarity, from 0 to 1. Use a higher value for short names, because they often match by
-    accident.
+    accident. An abbreviation of exactly one known name matches too, as `env` does for `environment`.
     """
     from difflib import get_close_matches
 
-    close = get_close_matches(str(name), list(known), n=1, cutoff=likeness)
-    return f"did you mean {close[0]}? " if close else ""
+    given, names = str(name), list(known)
+    expansions = [full for full in names if len(given) >= _ABBREVIATION_MIN and full.startswith(given)]
+    close = get_close_matches(given, names, n=1, cutoff=likeness) or expansions
+    return f"did you mean {close[0]}? " if len(close) == 1 else ""
 
 
 def no_such(kind: str, name: str, known: Iterable[str]) -> str:

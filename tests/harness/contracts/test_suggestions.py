@@ -1,0 +1,15 @@
+"""The hints for unknown names."""
+
+from __future__ import annotations
+
+import pytest
+
+from splitbrain.harness.contracts.suggestions import did_you_mean
+
+
+@pytest.mark.parametrize(
+    ("given", "hint"),
+    [("enviroment", "did you mean environment? "), ("env", "did you mean environment? "), ("en", ""), ("con", "")],
+)
+def test_a_misspelling_or_a_unique_abbreviation_gets_a_hint(given: str, hint: str) -> None:
+    assert did_you_mean(given, ["environment", "concurrency", "contenders"]) == hint
