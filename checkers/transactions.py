@@ -103,7 +103,8 @@ def _judged(
     count = f"{report['txns']:,} transaction{'' if report['txns'] == 1 else 's'}"
     if anomalies:
         kinds = ", ".join(sorted(names, key=_severity))
-        why = f"not {level}: {kinds} in {count}; the weakest level violated is {' and '.join(stats['not'])}"
+        weakest = "level violated is" if len(stats["not"]) == 1 else "levels violated are"
+        why = f"not {level}: {kinds} in {count}; the weakest {weakest} {', '.join(stats['not'])}"
         return Verdict.FAIL, f"{why}; {defect(report['unconfirmed'])}" if report["unconfirmed"] else why
     if report["unconfirmed"]:
         return Verdict.ERROR, defect(report["unconfirmed"])

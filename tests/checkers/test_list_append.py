@@ -47,7 +47,7 @@ def test_a_cycle_is_told_edge_by_edge() -> None:
     assert result.stats["not"] == ["consistent-view", "repeatable-read"]
     assert "strong-serializable" in result.stats["also_not"]
     assert "parallel-snapshot-isolation" in result.stats["strongest"]
-    assert result.why.startswith("not strong-serializable: G-single-item in 3 transactions; the weakest level violated")
+    assert result.why.startswith("not strong-serializable: G-single-item in 3 transactions; the weakest level")
 
 
 def test_a_weaker_level_passes_and_says_what_does_not() -> None:
