@@ -3,7 +3,7 @@
 The format has no standard, so this module writes the subset that Jenkins, GitLab and GitHub Actions read. A violated
 claim is a `failure`. An inconclusive claim or a harness failure is an `error`, because `skipped` would be shown in
 green. Only an inconclusive claim that the user tolerates is `skipped`. The gate's objections form a suite of their own.
-So do the tests that the test commands of a claim report, except the one whose failure is that of the claim.
+So do the tests that the test commands of a claim report.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ def junit(answer: GateDocument) -> str:
     cases = list(map(worded, answer["cases"]))
     objections = answer.get("objections", [])
     of_objections = [objection["verdict"] for objection in objections]
-    of_tests = [_test_outcome(test, case) for case in cases for test in _other_tests(case)]
+    of_tests = [_test_outcome(test, case) for case in cases for test in case.get("tests", ())]
     root = Element("testsuites", {"name": "splitbrain", "time": f"{answer['seconds']:.3f}"})
     root.attrib |= _counts([*map(_outcome, cases), *of_objections, *of_tests])
     for target in dict.fromkeys(case["target"] for case in cases):
@@ -41,7 +41,7 @@ def junit(answer: GateDocument) -> str:
         for case in mine:
             _case(suite, case)
     for case in cases:
-        if tests := _other_tests(case):
+        if tests := case.get("tests"):
             suite = _suite(root, f"{case['name']}: tests", (_test_outcome(test, case) for test in tests))
             for test in tests:
                 _test(suite, test, case)
@@ -70,13 +70,6 @@ def _counts(outcomes: Iterable[str]) -> dict[str, str]:
 
 def _outcome(case: CaseDocument) -> str:
     return "skipped" if case.get("tolerated") else case["verdict"]
-
-
-def _other_tests(case: CaseDocument) -> list[ReportedTest]:
-    """Leaves out the test that the claim's own failure names, which CI would count twice."""
-    shown = case["shown"] if case["verdict"] == "fail" else None
-    counted = {(shown.get("subject"), name) for name in shown.get("causes", ())} if shown else set()
-    return [test for test in case.get("tests", ()) if (test["command"], test["name"]) not in counted]
 
 
 def _test_outcome(test: ReportedTest, case: CaseDocument) -> str:

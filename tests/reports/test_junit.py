@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from answers import HOSTILE, answer, case, hostile, shown
+from answers import HOSTILE, answer, case, hostile
 from junitparser import Error, Failure, JUnitXml
 
 from splitbrain.reports.junit import junit
@@ -47,12 +47,3 @@ def test_a_claim_without_an_answer_is_an_error_and_never_skipped(verdict: str) -
 def test_hostile_words_are_text(text: str) -> None:
     xml = read(hostile(text))
     assert (xml.tests, xml.failures, xml.errors) == (2, 1, 1)
-
-
-@pytest.mark.parametrize("failed", [["refund"], ["refund", "retry"]])
-def test_each_failed_test_is_one_failure(failed: list[str]) -> None:
-    tests = [{"command": "suite", "name": name, "result": "failed"} for name in failed]
-    tests.append({"command": "suite", "name": "plain", "result": "passed"})
-    xml = read(answer(case("fail", shown=shown(subject="suite", causes=["refund"]), tests=tests)))
-    assert (xml.tests, xml.failures) == (len(tests), len(failed))
-    assert [test.name for suite in xml for test in suite if test.result] == ["raft-linearizable", *failed[1:]]
