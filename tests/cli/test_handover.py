@@ -21,7 +21,6 @@ from splitbrain.harness.running._launch.run import execute
 from splitbrain.harness.running._replay import differences, importing
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning._resolving.experiment import resolve
-from splitbrain.harness.running.run_directory import RunFolder
 from tests import images
 from tests.documents.declared import assert_declared
 from tests.supervised import needs_namespaces, needs_supervisor
@@ -124,21 +123,14 @@ def test_a_run_moves_with_its_project(recorded: Recorded, splitbrain: Splitbrain
 
 
 @needs_supervisor
-def test_a_run_from_ci_finds_its_files_in_the_current_directory(recorded: Recorded, splitbrain: Splitbrain) -> None:
+def test_a_run_without_its_project_says_where_it_belongs(recorded: Recorded) -> None:
+    place = recorded.run.relative_to(recorded.home / "project")
     run = shutil.copytree(recorded.run, recorded.home / "downloads" / "artifact" / "ids" / "run")
     checkout = (recorded.home / "project").rename(recorded.home / "checkout")
-    assert Splitbrain(checkout).json("replay", str(run))["identical"]
     for command in (["replay", str(run)], ["run", "--plan", str(run / "plan.yaml")]):
-        assert "repeat the command in the directory that has ids" in splitbrain(*command).stderr
-
-
-@needs_supervisor
-def test_a_run_prefers_its_own_files_to_those_of_the_current_directory(
-    recorded: Recorded, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    run = shutil.copytree(recorded.run, recorded.home / "downloads" / "artifact" / "ids" / "run")
-    monkeypatch.chdir(shutil.copytree(recorded.home / "project", recorded.home / "other"))
-    assert plan_file.read(RunFolder(run)).target.options["bin"] == str(recorded.home / "project" / "ids")
+        assert (
+            f"move the run to {place}, relative to the directory that has ids" in Splitbrain(checkout)(*command).stderr
+        )
 
 
 @needs_supervisor

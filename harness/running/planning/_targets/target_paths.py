@@ -2,8 +2,7 @@
 
 A plan names the target's files by absolute paths, so that it works from any directory. inputs.json records the target's
 directories and the original location of the run. If the run is moved together with those directories, or imported with
-copies of them, the paths are changed to the new location. If the run has come alone, as from CI, and its directories
-are not on this machine, they are sought in the current directory.
+copies of them, the paths are changed to the new location.
 """
 
 from __future__ import annotations
@@ -144,8 +143,8 @@ def missing_files(plan_file: Path) -> Iterator[str]:
         names = [os.path.relpath(path, folder) for path in inputs.named if path != folder and is_below(path, [folder])]
         if names and not _exists(folder) and _new_place(folder, inputs, run) == folder:
             yield (
-                f"the run used {folder}, which is not on this machine: build your project, and repeat the command "
-                f"in the directory that has {listed(names)}"
+                f"the run used {folder}, which is not on this machine: move the run to "
+                f"{os.path.relpath(inputs.run or '/', folder)}, relative to the directory that has {listed(names)}"
             )
 
 
@@ -156,14 +155,7 @@ def _new_place(folder: str, inputs: Inputs, run: RunFolder) -> str:
     needed = [path.removeprefix(folder) for path in inputs.named if is_below(path, [folder])]
     if not needed:
         return moved if Path(moved).exists() and not Path(folder).exists() else folder
-    places = [moved] if _exists(folder) else [moved, *_in_current_project(folder, inputs)]
-    return next((place for place in places if all(_exists(place + path) for path in needed)), folder)
-
-
-def _in_current_project(folder: str, inputs: Inputs) -> list[str]:
-    """Returns where a directory would be if the run had been started here, and then the current directory itself."""
-    project = os.path.normpath(f"{inputs.run}/../../..")  # a run is in PROJECT/runs/TARGET
-    return [os.path.normpath(Path.cwd() / os.path.relpath(folder, project)), str(Path.cwd())]
+    return moved if all(_exists(moved + path) for path in needed) else folder
 
 
 def _exists(path: str) -> bool:
