@@ -14,12 +14,6 @@ from splitbrain.harness.running.execution._control.attempts import Attempts, Fau
 from splitbrain.harness.running.execution._control.controls import Controls
 from splitbrain.harness.running.execution._control.session import Session
 
-_PRINTING_S = 0.05
-"""The virtual time that a runner gets to print its earlier results, once a fault waits for its request.
-
-`node --test` prints them from another process, some milliseconds after the next test has begun.
-"""
-
 
 class NotFound(UsageError):
     """The error for a path, node or fault that does not exist."""
@@ -60,17 +54,11 @@ class Caller:
         return min((self._printed_before.get(name, 0) for name in self._attempts.refused), default=0)
 
     async def inject(self, family: str, options: Mapping[str, Any]) -> str:
-        name = name_of(family, options)
-        is_first = name not in self._printed_before
         try:
-            id = await self._attempt(name, lambda: self._session.inject(family, options))
+            return await self._attempt(name_of(family, options), lambda: self._session.inject(family, options))
         except FaultNotApplied:
             self._refused_families.add(family)
             raise
-        if is_first and self._printed_before[name] and not await self.controls.has_matched(id):
-            await asyncio.sleep(_PRINTING_S)  # the test awaits the reply, so only earlier tests can be reported
-            self._printed_before[name] = self._printed_bytes()
-        return id
 
     async def kill(self, node: str) -> str:
         try:
