@@ -264,7 +264,7 @@ class CaseStatus:
             if recurrence := self._recurrence(recheck, judged):
                 recheck.note_recurrence(recurrence, is_accepted=self._is_accepted(recurrence))
             elif varied:
-                recheck.note_variation(result)
+                recheck.note_variation(result, judged.tests)
             else:
                 recheck.note_replay(result, trial.seen)
 

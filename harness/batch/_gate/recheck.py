@@ -19,6 +19,7 @@ from pathlib import Path
 from splitbrain.harness.batch._gate import choices, remembered
 from splitbrain.harness.batch._gate.claims_file import Case
 from splitbrain.harness.batch._gate.confidence import CONFIDENCE, RATE, bound, percent, runs_for
+from splitbrain.harness.batch._gate.failed_tests import Tests
 from splitbrain.harness.batch._gate.judged_run import Violation
 from splitbrain.harness.batch._gate.runs import PlannedRun, Purpose
 from splitbrain.harness.batch._gate.stated import stated_by
@@ -134,15 +135,16 @@ class Recheck:
             violation_s = None if self._is_altered else self.failure["violation_s"]
             self._variations = Variations(self._case, self.replay.plan, faults, violation_s)
 
-    def note_variation(self, result: RunResult) -> None:
+    def note_variation(self, result: RunResult, tests: Tests) -> None:
         """Records that the next variation has not shown the violation."""
         self._tried += 1
         self.failure["variation"] += 1
-        if result.verdict is Verdict.PASS:
+        skipped = remembered.skipped_test(self.failure, tests)
+        if result.verdict is Verdict.PASS and not skipped:
             self.failure["passed"] += 1
             self._undecided_in_a_row = 0
             return
-        self._why_undecided = result.why
+        self._why_undecided = f"the test {skipped} was skipped" if skipped else result.why
         self._undecided_in_a_row += 1
         if self._undecided_in_a_row >= _UNDECIDED_MAX:
             self.failure["violation_s"] = None  # the next gate runs them at full length, which may give them coverage

@@ -9,6 +9,7 @@ from datetime import date
 
 from splitbrain.harness.batch._gate.claims_file import Case
 from splitbrain.harness.batch._gate.confidence import CONFIDENCE, runs_for
+from splitbrain.harness.batch._gate.failed_tests import Tests
 from splitbrain.harness.batch._gate.judged_run import Violation
 from splitbrain.harness.contracts._documents.fields import Json
 from splitbrain.harness.contracts._documents.gate import (
@@ -89,6 +90,12 @@ def is_of_another_test(failure: RememberedFailure, shown: Violation) -> bool:
     if not (failure["causes"] and shown.causes and shown.identification and shown.identification.names):
         return False
     return shown.subject != failure["subject"] or set(shown.causes).isdisjoint(failure["causes"])
+
+
+def skipped_test(failure: RememberedFailure, tests: Tests) -> str:
+    """Returns the test that had failed, if a run lists it without a pass. Such a run says nothing about a fix."""
+    reported = tests.get(failure["subject"], {})
+    return next((name for name in failure["causes"] if name in reported and not reported[name].get("passed")), "")
 
 
 def note_violation(failure: RememberedFailure, shown: Violation) -> None:

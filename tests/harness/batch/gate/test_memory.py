@@ -339,6 +339,20 @@ def test_the_failure_of_another_test_is_not_blamed_on_a_fix(gate, build):
     assert states(with_failing("B")) == {"crashes": "recurred"}
 
 
+def test_a_skipped_test_confirms_no_fix(gate, build):
+    def with_result(result, verdict, *violations):
+        tests = {"suite": {"A": {result: 1}, "B": {"passed": 1}}}
+        build.run = lambda *_: Judged("exit-codes", False, verdict, "", violations, tests=tests)
+        return gate("--only", "crashes")
+
+    violation = Violation("command-failed", "A failed", (), "suite", ("A",), None, Identification(("A",)))
+    with_result("failed", Verdict.FAIL, violation)
+    skipping = with_result("skipped", Verdict.PASS)
+    assert (skipping["exit_code"], states(skipping)) == (0, {"crashes": "unseen"})
+    assert skipping["earlier_failures"][0]["why"].endswith("the test A was skipped")
+    assert states(with_result("passed", Verdict.PASS)) == {"crashes": "gone"}
+
+
 def test_the_progress_says_when_a_fix_is_being_confirmed(gate, build, monkeypatch):
     lines, watch = [], GateProgress.watch
 
