@@ -190,6 +190,9 @@ class _PlanAssessment(Assessment):
             yield "no fault was confirmed"
         if sum(map(_served_writes, with_faults)) < ASKED_MIN:
             yield "too few writes were served"
+        for family, nodes in self.figures["unrestarted"].items():
+            if nodes:
+                yield f"no {family} fault hit {', '.join(nodes)} after the first writes: raise --time or --seeds"
         if self.figures["rule"]["hides_losses"]:
             yield "the invariant survives a lost write, so compare with --workload set"
 

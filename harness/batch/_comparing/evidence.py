@@ -11,9 +11,10 @@ from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
+from itertools import islice
 
 from splitbrain.harness.batch._comparing.regions import ASKED_MIN, Requests, is_write
-from splitbrain.harness.contracts.faults import FaultSpan, load_end_ns, spans
+from splitbrain.harness.contracts.faults import Effect, FaultSpan, Status, load_end_ns, spans
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.system import System
 from splitbrain.harness.judging._pass_rule import attempts, measuring
@@ -59,6 +60,21 @@ def gap(experiment: Experiment, history: History) -> Gap | None:
     if any(_key_count(experiment.workload, option) > CONTENDED_KEYS for option in KEY_OPTIONS):
         return Gap.CONTENTION
     return None
+
+
+def unrestarted(experiment: Experiment, history: History) -> dict[str, list[str]]:
+    """Returns the nodes that each kind of restart missed once there was data to lose. Each may have the only copy."""
+    restarts = [fault for fault in spans(history) if fault.applied and fault.has(Effect.RESTARTS)]
+    if not restarts:
+        return {}
+    requests = attempts.of_rows(history, range(len(client_answers(history))))
+    writes = list(islice((request for request in requests if request.is_ok and is_write(request.kind)), ASKED_MIN))
+    nodes = experiment.system.nodes
+    missed = {fault.family: {node.name for node in nodes if not node.is_spared(fault.family)} for fault in restarts}
+    for fault in restarts:
+        if sum(write.completed_ns < fault.injected_at_ns for write in writes) >= ASKED_MIN:
+            missed[fault.family] -= {node for node, seen in fault.nodes.items() if seen.status is Status.APPLIED}
+    return {family: sorted(names) for family, names in missed.items()}
 
 
 def outage(history: History, requests: Requests) -> str:

@@ -178,6 +178,10 @@ def _evidence(runs: AllRuns) -> RunFigures:
     return {
         "invariant": invariants[Verdict.worst(invariants)] if invariants else None,
         "gap": own[0]["gap"] if all(run["gap"] for run in own) else None,
+        "unrestarted": {
+            family: sorted(set.intersection(*map(set, missed)))
+            for family, missed in _by_key(run["unrestarted"] for run in runs.of_plan).items()
+        },
         "converged": _combined([run["converged"] for run in runs.recorded], all),
         "writes_became_visible": _combined([run["writes_became_visible"] for run in own], any),
         "faults": sorted({family for run in runs.recorded for family in run["faults"]}),

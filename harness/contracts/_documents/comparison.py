@@ -127,6 +127,8 @@ class _Results(Harm, total=False):
     """Whether all nodes agreed at the end."""
     gap: str | None
     """The reason why consistency was not put to the test."""
+    unrestarted: dict[str, list[str]]
+    """For each kind of fault that restarts nodes, the nodes that it did not hit after the first acknowledged writes."""
     outage: str
     """The service that never worked, or did not work again."""
     faults: list[str]

@@ -269,9 +269,9 @@ def test_a_preference_needs_a_clear_difference(shares: tuple[float, ...], asked:
     assert advise({"a": cp_store(*shares, asked=asked), "b": cp_store(0.95)})[0]["answer"] == "Choose a or b."
 
 
-def killed(*, lost: int = 0) -> Run:
+def killed(*, lost: int = 0, nodes=NODES, at_s: float = 20) -> Run:
     """Returns a run without a partition, in which a restart loses the last `lost` writes."""
-    script = Script().phase("load", 0).fault("kill-1", 20, 21, ["n1"])
+    script = Script().phase("load", 0).fault("kill-1", at_s, at_s + 0.2, nodes)
     for value in range(1, 13):
         script.op(value, f="write", value=value).op(value + 0.5, value=value)
     for at, node in enumerate(NODES, 22):
@@ -316,6 +316,16 @@ def test_advice_for_other_faults_needs_evidence_too(defect: Run) -> None:
     choices = advise({"a": pooled("a", [killed()]), "b": pooled("b", [killed() | defect])})
     assert [label for choice in choices for label in choice["targets"]] == ["a"]
     assert any("b" in choice["priced"] for choice in choices)
+
+
+def test_restarts_must_hit_every_node_after_some_writes() -> None:
+    def finding(*runs: Run):
+        return pooled("a", runs)["consistent_in_plan"]
+
+    first, others = killed(nodes=NODES[:1]), killed(nodes=NODES[1:])
+    assert finding(others)["why"].startswith("no kill fault hit n1 after")
+    assert finding(killed(at_s=0.5))["why"].startswith("no kill fault hit n1, n2")
+    assert finding(first, others)["status"] == "tested"
 
 
 def test_a_single_node_is_not_preferred_to_a_cluster_that_survived_the_same_faults() -> None:
