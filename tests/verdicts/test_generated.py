@@ -272,7 +272,7 @@ def test_a_key_that_fails_only_in_probes_of_its_kind_is_probed_too(tmp_path: Pat
     assert claim.is_outage, claim.why
 
 
-@pytest.mark.parametrize(("lasts_s", "verdict"), [(1000, Verdict.INCONCLUSIVE), (5, Verdict.PASS)])
+@pytest.mark.parametrize(("lasts_s", "verdict"), [(1000, Verdict.INCONCLUSIVE), (60, Verdict.PASS)])
 @pytest.mark.parametrize("faults", [{}, {"script": []}], ids=["partition", "none"])
 @pytest.mark.parametrize("workload", ["read-write", "append", "log"])
 def test_a_node_that_first_refuses_a_probe_must_serve_again(

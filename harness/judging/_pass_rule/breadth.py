@@ -37,6 +37,9 @@ if TYPE_CHECKING:
 SOUGHT = "sought"
 """The field of a probe's marker that lists the keys of the scopes for which it was sent."""
 
+RELAPSE = "relapse"
+"""The field of a probe's marker which says that only an earlier probe had raised the doubt."""
+
 TRIAL = "trial"
 """The field of a probe's marker which says that operations with a condition were compared. Stored runs may lack it."""
 
@@ -75,8 +78,11 @@ class Loss(NamedTuple):
     probes: Sequence[Operation]
     has_worked: bool
     has_ended: bool = False
-    is_relapse: bool = False
-    """The nodes had recovered, and served the kind until the probes began. Those may have used up a quota."""
+
+    @property
+    def is_relapse(self) -> bool:
+        """Whether the service had recovered, and lasted until the probes began. Those may have used up a quota."""
+        return bool(self.probes[-1].value.get(RELAPSE))
 
     def __str__(self) -> str:
         verb = "no longer served" if self.has_worked else "never served"
@@ -163,11 +169,13 @@ class Breadth:
             elif reply is Reply.FAILED and key is not None:
                 place.failures += 1  # which raises a doubt about the key, but proves nothing
 
-    def doubt(self, node: str, f: str) -> None:
-        """Demands new evidence that a node serves a function. The doubt itself proves nothing."""
-        for scope in self.places:
-            if scope.key is None and function_of(scope.kind) == f and self.serves(scope, node):
-                self.places[scope][node].failures += 1
+    def doubt(self, node: str, f: str) -> list[Scope]:
+        """Demands new evidence that a node serves a function, and returns the scopes concerned."""
+        kinds = [scope for scope in self.places if scope.key is None and function_of(scope.kind) == f]
+        served = [scope for scope in kinds if self.serves(scope, node)]
+        for scope in served:
+            self.places[scope][node].failures += 1
+        return served
 
     def _count_declines(self, attempt: Attempt) -> None:
         if trials := self.trials.get(Scope(attempt.kind)):
@@ -251,13 +259,7 @@ class Breadth:
         former = [node for node in failed if self._has_worked(scope, node)]
         probes = [probe for node in former or failed for probe in self.place(scope, node).failed_probes]
         probes.sort(key=lambda probe: probe.time)
-        is_relapse = scope.key is None and all(self._has_relapsed(scope, node) for node in former or failed)
-        return Loss(scope, former or failed, probes, has_worked=bool(former), is_relapse=is_relapse)
-
-    def _has_relapsed(self, scope: Scope, node: str) -> bool:
-        place = self.place(scope, node)
-        has_failed_only_probes = place.reply is Reply.FAILED and place.failures == len(place.failed_probes)
-        return has_failed_only_probes and place.answered_ns >= self._healed_ns
+        return Loss(scope, former or failed, probes, has_worked=bool(former))
 
     def _has_worked(self, scope: Scope, node: str) -> bool:
         """A node that declines a whole kind is proved wrong on one key, which it may never have been asked before."""

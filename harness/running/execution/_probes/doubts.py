@@ -1,4 +1,4 @@
-"""The second round of probes: the nodes and keys that have not been seen to serve (see `_pass_rule.breadth`)."""
+"""The later rounds of probes: the nodes and keys that have not been seen to serve (see `_pass_rule.breadth`)."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from collections.abc import Collection
 from splitbrain.harness.contracts.observations import PROBE
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging._pass_rule.attempts import READS, Attempt, Scope, function_of, of_probe, subject_of
-from splitbrain.harness.judging._pass_rule.breadth import SOUGHT, TRIAL, Breadth
+from splitbrain.harness.judging._pass_rule.breadth import RELAPSE, SOUGHT, TRIAL, Breadth
 from splitbrain.harness.running.execution._probes.agenda import DETOURS_MAX, Agenda, Worth, marker_value
 from splitbrain.harness.running.execution.journal import Journal
 
@@ -22,17 +22,26 @@ _WAITING_NS_MAX = 100_000_000_000
 class Doubts(Agenda):
     """Probes the kinds of operation, and then their keys, until no doubt is left or a loss has outlasted the deadline.
 
-    `blocking` are the functions that may wait for another client indefinitely.
+    `blocking` are the functions that may wait for another client indefinitely. If there are `relapsed` scopes, only
+    those are probed.
     """
 
     def __init__(
-        self, breadth: Breadth, blocking: Collection[str], journal: Journal, deadline_ns: int, refusal_ns: int
+        self,
+        breadth: Breadth,
+        blocking: Collection[str],
+        journal: Journal,
+        deadline_ns: int,
+        refusal_ns: int,
+        relapsed: Collection[Scope] = (),
     ) -> None:
         super().__init__(journal, deadline_ns, refusal_ns)
         self._breadth = breadth
         self._blocking = blocking
-        keyed = [scope for scope in reversed(breadth.places) if scope.key is not None and breadth.doubted(scope)]
-        self._kinds = [scope for scope in breadth.places if scope.key is None]
+        scopes = [scope for scope in breadth.places if not relapsed or scope in relapsed]
+        self._follows_relapse = bool(relapsed)
+        keyed = [scope for scope in reversed(scopes) if scope.key is not None and breadth.doubted(scope)]
+        self._kinds = [scope for scope in scopes if scope.key is None]
         self._keyed = sorted(keyed, key=self._failures, reverse=True)[:_KEYS_MAX]
         self._detours = Counter[tuple[Scope, str]]()
         self._vain_searches = Counter[str]()
@@ -65,6 +74,8 @@ class Doubts(Agenda):
         value = marker_value(invoked, event) | {"kind": kind, "keys": keys, SOUGHT: [scope.key for scope in sought]}
         if Scope(kind) in self._breadth.trials:
             value |= {TRIAL: True, "type": event.type.label}
+        if self._follows_relapse:
+            value[RELAPSE] = True
         self._journal.mark(PROBE, value, at)
         marker = event._replace(f=PROBE, value=value)
         self._breadth.add_probe(marker)

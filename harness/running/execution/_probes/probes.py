@@ -6,7 +6,8 @@ that the others work, so the probes also return to the keys on which an operatio
 
 Without that claim, the first round (`needs`) probes only the kinds that have not succeeded since the last fault ended.
 The second round (`doubts`) probes the nodes and keys for which the rule for a pass still lacks evidence. The rounds are
-separate so that the runs of releases that had only the first still replay.
+separate so that the runs of releases that had only the first still replay. A third follows up the nodes that served
+until a probe failed. It comes last, so that it cannot take the time in which another loss would be proved.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.optional_attributes import OfTarget, OfWorkload
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.judging._pass_rule import collapses, extra_reads, outcomes
-from splitbrain.harness.judging._pass_rule.breadth import Breadth, failed_last_probes
+from splitbrain.harness.judging._pass_rule.breadth import Breadth, failed_last_probes, losses
 from splitbrain.harness.judging._pass_rule.coverage import coverage
 from splitbrain.harness.judging.answers import Answers, client_answers
 from splitbrain.harness.judging.flows import HasFlows
@@ -75,6 +76,11 @@ _RECOVERIES = 10
 def longest_s(experiment: Experiment) -> float:
     """Returns the time that one round of probes may take."""
     return _time_to_serve_s(experiment) + PROBES_MIN * max(experiment.plan.timeout, PROBE_TIMEOUT_S) + _OVERTIME_S
+
+
+def longest_relapse_s(experiment: Experiment) -> float:
+    """Returns the time that the third round may take."""
+    return patience_s(experiment) + longest_s(experiment) if is_patient(experiment.plan) else 0.0
 
 
 def _time_to_serve_s(experiment: Experiment) -> float:
@@ -157,6 +163,7 @@ class Probes:
             self._if_needed(thread, self._extra_reads, longest_s(self._experiment), extra_reads.START),
             self._if_needed(thread, self._first_round, limit_s),
             self._if_needed(thread, self._second_round, longest_s(self._experiment)),
+            self._if_needed(thread, self._third_round, longest_relapse_s(self._experiment)),
         ]
 
     def _if_needed(
@@ -210,10 +217,7 @@ class Probes:
         A plan without any time to settle is meant to end with its load. Only repeated failures prolong it.
         """
         history = self._history()
-        failing = failed_last_probes(history) if self._is_patient else set()
-        if not self._experiment.load.has_clients or _may_stop_for_good(history):
-            return None
-        if _was_uneventful(history) and not failing:
+        if not self._experiment.load.has_clients or not _may_have_narrowed(history):
             return None
         if _has_stopped(history) and not isinstance(self._experiment.workload, HasFlows):  # another flow might pass
             return None
@@ -222,11 +226,22 @@ class Probes:
             return None
         deadline_ns = phases(history)["settle"].time + round(_time_to_serve_s(self._experiment) * 1e9)
         breadth = Breadth(history, compares_conditions=self._is_patient)
-        for node, f in failing:
-            breadth.doubt(node, f)
         blocking = OfWorkload(self._experiment.workload).blocking
         doubts = Doubts(breadth, blocking, self._journal, deadline_ns, self._refusal_ns)
         return partial(self._probe, doubts) if doubts.nodes() else None
+
+    def _third_round(self) -> _Round | None:
+        """Probes until a relapse ends. No bound applies to it, because the node had recovered."""
+        history = self._history()
+        failing = failed_last_probes(history) if self._is_patient else set()
+        if not failing or _may_stop_for_good(history) or _has_stopped(history) or losses(history):
+            return None
+        breadth = Breadth(history)
+        scopes = [scope for node, f in sorted(failing) for scope in breadth.doubt(node, f)]
+        deadline_ns = self._journal.now() + round(patience_s(self._experiment) * 1e9)
+        blocking = OfWorkload(self._experiment.workload).blocking
+        doubts = Doubts(breadth, blocking, self._journal, deadline_ns, refusal_ns=0, relapsed=scopes)
+        return partial(self._probe, doubts) if scopes and doubts.nodes() else None
 
     async def _probe(self, agenda: Agenda) -> None:
         nodes = self._experiment.system.serving
@@ -254,8 +269,11 @@ class Probes:
         self._last_process = max(tally.processes)
 
 
-def _was_uneventful(history: History) -> bool:
-    return not spans(history) and all(client_answers(history).served)
+def _may_have_narrowed(history: History) -> bool:
+    """Returns false if nothing has happened to the system, or if it may stop for good."""
+    if not spans(history) and all(client_answers(history).served):
+        return False
+    return not _may_stop_for_good(history)
 
 
 def _may_stop_for_good(history: History) -> bool:
