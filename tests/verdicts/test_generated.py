@@ -260,6 +260,17 @@ def test_a_quota_that_outlasts_the_bound_is_no_violation_without_a_fault(tmp_pat
     assert claim.verdict is Verdict.INCONCLUSIVE, claim.why
 
 
+@pytest.mark.parametrize(
+    ("quota", "verdict"),
+    [(64, Verdict.FAIL), (68, Verdict.INCONCLUSIVE)],
+    ids=["used up by the load", "used up by the final reads"],
+)
+def test_a_short_bound_does_not_turn_a_quota_into_an_outage(tmp_path: Path, quota: int, verdict: Verdict) -> None:
+    expect = expectations("read-write", True, 30)
+    consistency, recovery = judged(tmp_path, "read-write", {"quota": quota}, expect=expect, script=[])
+    assert (consistency.verdict, recovery.verdict) == (Verdict.PASS, verdict), recovery.why
+
+
 def test_a_current_value_does_not_excuse_a_refusal_without_a_condition(tmp_path: Path) -> None:
     store = {"effect": "declines-with-value", "extent": "writes", "beginning": "fault"}
     _, claim = judged(tmp_path, "set", store, expect=expectations("set", True))

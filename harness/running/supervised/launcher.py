@@ -26,7 +26,7 @@ from splitbrain.harness.contracts.foreign_text import printable
 from splitbrain.harness.contracts.service import system_of
 from splitbrain.harness.downloads.fetching import COMPLETE, cache
 from splitbrain.harness.running.execution._loads.clients import load_class
-from splitbrain.harness.running.execution._probes.probes import bound_s, longest_relapse_s, longest_s
+from splitbrain.harness.running.execution._probes.probes import bound_s, longest_s
 from splitbrain.harness.running.execution._settling.final_rounds import longest_wait_s
 from splitbrain.harness.running.execution._starting.installing import installed
 from splitbrain.harness.running.execution.lifecycle import Progress
@@ -172,7 +172,7 @@ def _prerequisites(experiment: Experiment) -> list[str]:
 
 def _configuration(experiment: Experiment, home: Path, *arguments: str) -> Mapping[str, Any]:
     plan = experiment.plan
-    probes_s = bound_s(experiment) + longest_s(experiment) + longest_relapse_s(experiment)
+    probes_s = bound_s(experiment) + 2 * longest_s(experiment)  # the first round, and the two later ones
     recovery_s = 2 * longest_wait_s(experiment) + probes_s  # the final reads, the health checks and the probes
     overtime_s = _commands_s(experiment) + load_class(experiment.workload).overtime_s(experiment)
     cluster = experiment.cluster(inner_harness.RUN.name)

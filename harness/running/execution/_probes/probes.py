@@ -75,12 +75,13 @@ _RECOVERIES = 10
 
 def longest_s(experiment: Experiment) -> float:
     """Returns the time that one round of probes may take."""
-    return _time_to_serve_s(experiment) + PROBES_MIN * max(experiment.plan.timeout, PROBE_TIMEOUT_S) + _OVERTIME_S
+    waiting_s = max(_time_to_serve_s(experiment), _refusal_s(experiment))
+    return waiting_s + PROBES_MIN * max(experiment.plan.timeout, PROBE_TIMEOUT_S) + _OVERTIME_S
 
 
-def longest_relapse_s(experiment: Experiment) -> float:
-    """Returns the time that the third round may take."""
-    return patience_s(experiment) + longest_s(experiment) if is_patient(experiment.plan) else 0.0
+def _refusal_s(experiment: Experiment) -> float:
+    """Returns the time that a refusal gets to end. Only its end reveals a rate limit, however short the bound is."""
+    return max(bound_s(experiment), patience_s(experiment)) if is_patient(experiment.plan) else 0.0
 
 
 def _time_to_serve_s(experiment: Experiment) -> float:
@@ -112,7 +113,7 @@ class Probes:
         self._bound_s = bound_s(experiment)
         self._is_patient = is_patient(experiment.plan)
         self._first_round_s = _time_to_serve_s(experiment) if self._is_patient else self._bound_s
-        self._refusal_ns = round(self._first_round_s * 1e9) if self._is_patient else 0
+        self._refusal_ns = round(_refusal_s(experiment) * 1e9)
         self._timeout_s = max(experiment.plan.timeout, PROBE_TIMEOUT_S)
         self._journal = journal
         self._spawn = spawn
@@ -158,12 +159,12 @@ class Probes:
 
     def final(self, thread: str) -> list[Generator]:
         """Returns the phases that run the probes. `thread` is the harness's thread."""
-        limit_s = self._first_round_s + PROBES_MIN * self._timeout_s + _OVERTIME_S
+        limit_s = max(self._first_round_s, _refusal_s(self._experiment)) + PROBES_MIN * self._timeout_s + _OVERTIME_S
         return [
             self._if_needed(thread, self._extra_reads, longest_s(self._experiment), extra_reads.START),
             self._if_needed(thread, self._first_round, limit_s),
             self._if_needed(thread, self._second_round, longest_s(self._experiment)),
-            self._if_needed(thread, self._third_round, longest_relapse_s(self._experiment)),
+            self._if_needed(thread, self._third_round, longest_s(self._experiment)),
         ]
 
     def _if_needed(
