@@ -50,6 +50,9 @@ _SET_RATE_SHARE = 5 / 8
 _RECOVERIES_PER_CUT = 3
 """The length of a partition in recovery times: one to notice it, one to fail over, and one with two leaders."""
 
+_CALM_SHARE_MAX = 0.25
+"""A short load spends at most this share of its time before the first cut, so that the cuts still get over half."""
+
 _BRIEF_CUT_S, _BRIEF_CUTS = 0.4, 6
 """A cached copy is most likely to be served stale as a cut begins, so many beginnings show more than long cuts."""
 
@@ -83,17 +86,26 @@ _Victims = Sequence[str | list[str]]
 
 @dataclass(frozen=True, slots=True)
 class _Pace:
-    """The lengths of the cuts and of the pauses between them."""
+    """The lengths of the cuts and of the pauses around them. `lead_s` lengthens the pause before the first cut."""
 
     cut_s: float
     pause_s: float
+    lead_s: float = 0
 
     @classmethod
     def of(cls, recovery_s: float) -> _Pace:
         return cls(_RECOVERIES_PER_CUT * recovery_s, recovery_s)
 
     def time_s(self, cuts: int) -> float:
-        return round(self.pause_s + cuts * (self.cut_s + self.pause_s), 3)
+        return round(self.lead_s + self.pause_s + cuts * (self.cut_s + self.pause_s), 3)
+
+    def fitted(self, time_s: float, cuts: int) -> _Pace:
+        """Scales the cuts to a duration. The first pause shrinks last: only it shows the latency without faults."""
+        scaled_pause_s = self.pause_s * time_s / self.time_s(cuts)
+        calm_s = max(scaled_pause_s, min(self.pause_s, _CALM_SHARE_MAX * time_s))
+        scale = (time_s - calm_s) / (cuts * (self.cut_s + self.pause_s))
+        pause_s = scale * self.pause_s
+        return _Pace(scale * self.cut_s, pause_s, lead_s=calm_s - pause_s)
 
 
 def by_default(plans: Sequence[Plan], stated: Collection[str]) -> list[Plan]:
@@ -113,7 +125,7 @@ def by_default(plans: Sequence[Plan], stated: Collection[str]) -> list[Plan]:
     rate = min([rate, *(_CAPACITY_SHARE * limit for limit in capacities)])
     if "time" in stated:
         cuts = min(max(cuts, round(plans[0].time / (pace.cut_s + pace.pause_s))), ENTRIES_MAX)
-        pace = _Pace.of(recovery_s * plans[0].time / pace.time_s(cuts))
+        pace = pace.fitted(plans[0].time, cuts)
     timing = {"time": pace.time_s(cuts), "timeout": recovery_s}
     completed = []
     for plan, contender in zip(plans, contenders, strict=True):
@@ -168,7 +180,7 @@ def each_node_cut(contender: Experiment, workload: PluginSpec, *, is_long: bool,
     plan = _extra_plan(contender, workload, round(rate, 1))
     calm_s = pace.cut_s / 2 if is_long else 0  # at so low a rate, the pauses alone may lack some kind of request
     victims = _victims(contender, with_followers=with_followers)
-    return plan.model_copy(update=_cutting(contender, pace, victims, after_s=calm_s))
+    return plan.model_copy(update=_cutting(contender, replace(pace, lead_s=calm_s), victims))
 
 
 def brief_cuts(contender: Experiment) -> Plan | None:
@@ -181,7 +193,7 @@ def brief_cuts(contender: Experiment) -> Plan | None:
     rate = _BRIEF_NODE_RATE * len(contender.system.serving)
     plan = _with_options(_extra_plan(contender, contender.plan.workload, rate), {"mix": mix})
     calm_s = contender.plan.timeout  # without it, a slow store might serve no write in the whole run
-    return plan.model_copy(update=_cutting(contender, _Pace(cut_s, cut_s), victims, after_s=calm_s))
+    return plan.model_copy(update=_cutting(contender, _Pace(cut_s, cut_s, lead_s=calm_s), victims))
 
 
 def failovers(contender: Experiment) -> Plan:
@@ -236,21 +248,21 @@ def _without_own_faults(plan: Plan) -> Plan:
     return plan.model_copy(update={name: Plan.model_fields[name].default for name in _OF_OWN_FAULTS})
 
 
-def _cutting(contender: Experiment, pace: _Pace, victims: _Victims, *, after_s: float = 0) -> dict[str, Any]:
+def _cutting(contender: Experiment, pace: _Pace, victims: _Victims) -> dict[str, Any]:
     """Returns the fields of a plan that cuts off one group of nodes after the other."""
     plan = contender.plan
     script = [
         Entry.of(
             "partition",
             {"targets": nodes, **_spared(plan)},
-            at_s=round(after_s + pace.time_s(earlier), 3),
+            at_s=pace.time_s(earlier),
             lasts_s=round(pace.cut_s, 3),
         )
         for earlier, nodes in enumerate(victims)
     ]
     return {
         "script": script,
-        "time": round(after_s + pace.time_s(len(victims)), 3),
+        "time": pace.time_s(len(victims)),
         "regions": plan.regions or conditions.region_for_each_node(contender),
         "infer_leader": plan.infer_leader or plan.cluster.name == "sim",
     }

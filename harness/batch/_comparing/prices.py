@@ -11,6 +11,7 @@ from splitbrain.harness.batch._comparing import availability, cells
 from splitbrain.harness.batch._comparing.assessment import DIVERGED
 from splitbrain.harness.batch._comparing.figure import NOISE, Figure, at, extremes_at
 from splitbrain.harness.batch._comparing.finding import Finding, Status
+from splitbrain.harness.batch._comparing.regions import is_write
 from splitbrain.harness.batch._comparing.rules import APPLICATION, name_of
 from splitbrain.harness.batch._comparing.visibility import NEVER_VISIBLE
 from splitbrain.harness.batch._comparing.wording import damage_found, is_staleness, listed
@@ -156,11 +157,11 @@ def ties(targets: Targets) -> Iterator[str]:
 
 def latencies(targets: Targets) -> Iterator[str]:
     """Names the target with the lowest sum of median latencies, in each region or overall, if there is a clear one."""
-    operations = cells.operations(targets.values())
     for region, path in cells.latency_paths(targets.values()).items():
         place = f"In {region}" if region else "Without faults"
+        operations = _comparable_operations(targets, path)
         paths = [(*path, f, "p50") for f in operations]
-        if not paths or any(at(column, *median) is None for column in targets.values() for median in paths):
+        if not paths:
             continue
         fastest = [
             label
@@ -174,6 +175,16 @@ def latencies(targets: Targets) -> Iterator[str]:
         medians = cells.medians(targets[label], path)
         times = ", ".join(f"{f} {cells.digits(medians[f])} ms" for f in operations)
         yield f"{place}, {label} {'is the fastest' if len(targets) > 1 else 'takes'}: {times}."
+
+
+def _comparable_operations(targets: Targets, path: Sequence[str]) -> list[str]:
+    """Returns the operations that have a latency for every target, or none if that loses all reads or all writes.
+
+    The time without faults is short, so a region may have sent no request of a rare kind.
+    """
+    operations = cells.operations(targets.values())
+    shared = [f for f in operations if all(f in cells.medians(column, path) for column in targets.values())]
+    return shared if set(map(is_write, shared)) == set(map(is_write, operations)) else []
 
 
 def _are_alike(one: TargetFigures, other: TargetFigures) -> bool:

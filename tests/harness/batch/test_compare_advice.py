@@ -151,6 +151,13 @@ def test_the_default_cuts_fit_what_the_user_states(time_s: float, cuts: int) -> 
     assert 0.8 * time_s < completed.script[-1].at + completed.script[-1].lasts < time_s
 
 
+@pytest.mark.parametrize(("time_s", "calm_s"), [(4, 1), (10, 2), (42, 2)])
+def test_a_short_comparison_keeps_time_for_the_latency_without_faults(time_s: float, calm_s: float) -> None:
+    [completed] = default_plans("raft", time=time_s)
+    assert completed.script[0].at == calm_s
+    assert sum(entry.lasts for entry in completed.script) > time_s / 2
+
+
 def test_the_default_cuts_off_whole_regions() -> None:
     regions = {"east": {"nodes": ["n1", "n5"], "round_trip": {"west": "300ms"}}, "west": {"nodes": ["n2", "n3", "n4"]}}
     [completed] = default_plans("raft", regions=regions)
@@ -246,6 +253,16 @@ def test_a_target_is_the_fastest_only_by_a_clear_margin(took: float, is_tie: boo
     costs = advise(targets)[0]["costs"]
     assert ("The runs cannot separate a and b." in costs) == is_tie
     assert ("Without faults, a is the fastest: read 10.0 ms, write 10.0 ms." in costs) != is_tie
+
+
+@pytest.mark.parametrize(("missing", "is_ranked"), [({"cas"}, True), ({"cas", "write"}, False), ({"read"}, False)])
+def test_a_ranking_by_latency_needs_reads_and_writes_but_not_every_kind(missing: set[str], is_ranked: bool) -> None:
+    def store(kinds: set[str], ms: float) -> Run:
+        return pooled("", [measured(partitions()) | {"latency_ms_by_f": {f: {"p50": ms, "p99": ms} for f in kinds}}])
+
+    kinds = {"read", "write", "cas"}
+    costs = advise({"a": store(kinds - missing, 10), "b": store(kinds, 50)})[0]["costs"]
+    assert any("a is the fastest" in cost for cost in costs) == is_ranked
 
 
 def cp_store(*shares: float, asked: int = 100) -> Run:
