@@ -31,6 +31,7 @@ from splitbrain.harness.judging.flows import HasFlows
 from splitbrain.harness.running._launch.run import Outcome, execute, launch, record_and_judge
 from splitbrain.harness.running.execution.live_checks import Standings
 from splitbrain.harness.running.planning._loads.fixed_load import fixed_rate
+from splitbrain.harness.running.planning._nemeses.nemesis_packages import ALL, PACKAGES
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning._resolving.factories import make, offer_of
 from splitbrain.harness.running.planning._resolving.time_to_recover import default_patience_s
@@ -102,7 +103,9 @@ def judged_on_something(plan: Plan) -> Plan:
     if plan.patience is None:
         usual_s = default_patience_s(OfTarget(make("targets", plan.target)).recovery_s, plan.settle)
         plan = plan.model_copy(update={"patience": plan.recovery or usual_s})
-    if plan.expect or any(claim.speaks_for(plan.workload.name, plan.families) for claim in offer.claims):
+    families = [family for name in plan.families for family in PACKAGES.get(name, (name,))]
+    is_claimed = ALL not in families and any(claim.speaks_for(plan.workload.name, families) for claim in offer.claims)
+    if plan.expect or is_claimed:
         return plan
     return plan.model_copy(update={"expect": [conditions.NO_CLAIM]})
 

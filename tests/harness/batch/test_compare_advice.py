@@ -18,7 +18,7 @@ import pytest
 from splitbrain.harness.batch._comparing import extra_runs, plans
 from splitbrain.harness.batch._comparing.advice import advise
 from splitbrain.harness.batch._comparing.all_runs import ExtraRuns
-from splitbrain.harness.batch._comparing.comparison import columns
+from splitbrain.harness.batch._comparing.comparison import columns, judged_on_something
 from splitbrain.harness.batch._comparing.evidence import Gap
 from splitbrain.harness.batch._comparing.figure import Certainty, Figure
 from splitbrain.harness.batch._comparing.pooling import pooled
@@ -156,6 +156,13 @@ def test_a_short_comparison_keeps_time_for_the_latency_without_faults(time_s: fl
     [completed] = default_plans("raft", time=time_s)
     assert completed.script[0].at == calm_s
     assert sum(entry.lasts for entry in completed.script) > time_s / 2
+
+
+@pytest.mark.parametrize(("package", "keeps_claims"), [("standard", True), ("process", True), ("all", False)])
+def test_a_comparison_accepts_a_package_of_faults(package: str, keeps_claims: bool) -> None:
+    completed = resolve(judged_on_something(Plan.build({"target": "raft", "nemeses": [package]}))).plan
+    assert {"kill", "pause"} <= set(completed.families)
+    assert (not completed.expect) == keeps_claims
 
 
 def test_the_default_cuts_off_whole_regions() -> None:
