@@ -43,5 +43,5 @@ def follow_up(case: CaseDocument) -> list[str]:
         return []
     return [
         f"to make it a regression test, run before the fix: {commands['regression']}",
-        f"to tell whether the previous commit has it too, then build that commit and run: {commands['other_build']}",
+        f"after that, to look for it in the previous commit, build that commit and run: {commands['other_build']}",
     ]
