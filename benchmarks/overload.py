@@ -22,9 +22,9 @@ from typing import Any
 from benchmarks.common import MB, SPLITBRAIN, Parser, in_subprocess, one_of, positive
 from splitbrain import Budget, History, Verdict
 from splitbrain.checkers.recovery import Recovery
-from splitbrain.harness.batch._comparing.conditions import NO_CLAIM
 from splitbrain.harness.batch._workers.spending import process_cpu_s
 from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts._no_claim import NO_CLAIM
 from splitbrain.harness.judging._overload.service import SECOND_NS, Interval, Service
 from splitbrain.harness.judging.answers import client_answers
 from splitbrain.harness.running._launch.run import launch, record_and_judge

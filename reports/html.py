@@ -13,6 +13,7 @@ from pathlib import Path
 import yaml
 from markupsafe import escape
 
+from splitbrain.harness.contracts._no_claim import NO_CLAIM
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.observations import command_requests, commands
 from splitbrain.harness.contracts.operation import Type
@@ -163,6 +164,8 @@ def headline(run: RunData) -> str:
     verdicts = Counter(claim.verdict for claim in run.claims)
     claims = count(len(run.claims), "claim")
     match run.verdict:
+        case Verdict.PASS if [claim.expect for claim in run.claims] == [NO_CLAIM]:
+            return f"{subject} was only measured: this verdict says nothing about its data"
         case Verdict.PASS:
             return f"{subject} satisfied {'its claim' if len(run.claims) == 1 else f'all {claims}'}"
         case Verdict.FAIL:

@@ -265,6 +265,11 @@ def test_each_verdict_has_a_sentence_and_a_shape_of_its_own(verdict: Verdict, se
     assert "the disk is full" in page.one("p", class_="problem").text
 
 
+def test_a_run_that_only_measures_claims_no_guarantee() -> None:
+    run = run_data("kv", [], [], [ClaimRecord("availability", {"availability": {"min": 0}}, Verdict.PASS)])
+    assert parse(report(run)).one("h1").text.startswith("kv was only measured")
+
+
 def test_a_planted_bug_is_named_where_its_run_is_judged() -> None:
     page = parse(report(dataclasses.replace(sparse_failing(), bug="forgets-writes")))
     assert page.one("h1").text == "multi-leader with the planted bug forgets-writes violated 1 of 3 claims"

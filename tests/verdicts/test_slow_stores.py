@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.batch._comparing.comparison import columns, judged_on_something
-from splitbrain.harness.batch._comparing.conditions import NO_CLAIM
+from splitbrain.harness.contracts._no_claim import NO_CLAIM
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running._launch.run import Outcome, record_and_judge
 from splitbrain.harness.running.planning._resolving.experiment import resolve

@@ -19,6 +19,7 @@ from splitbrain.harness.batch._comparing.regions import Requests
 from splitbrain.harness.batch._comparing.rules import Rule, needs_loss_workload, rule_of
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts._documents.comparison import RunFigures, TargetFigures
+from splitbrain.harness.contracts._no_claim import NO_CLAIM
 from splitbrain.harness.contracts.faults import Effect, spans
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.optional_attributes import OfTarget
@@ -107,7 +108,7 @@ def judged_on_something(plan: Plan) -> Plan:
     is_claimed = ALL not in families and any(claim.speaks_for(plan.workload.name, families) for claim in offer.claims)
     if plan.expect or is_claimed:
         return plan
-    return plan.model_copy(update={"expect": [conditions.NO_CLAIM]})
+    return plan.model_copy(update={"expect": [NO_CLAIM]})
 
 
 def rank(column: RunFigures) -> tuple[int, float]:
@@ -130,7 +131,7 @@ def columns(outcome: Outcome) -> RunFigures:
         "seed": plan.seed,
         "verdict": outcome.verdict.value,
         "is_outage": outcome.result.is_outage,
-        "has_claims": plan.expect != [conditions.NO_CLAIM],
+        "has_claims": plan.expect != [NO_CLAIM],
         "run": str(outcome.folder.path),
         "workload": workload.name,
         "strongest_model": None,

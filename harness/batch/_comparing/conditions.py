@@ -16,9 +16,6 @@ from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning._resolving.factories import first_workload, make, offer_of
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
-NO_CLAIM = {"availability": {"min": 0}}
-"""The expectation of a target that claims nothing. No run can violate it."""
-
 _WITHOUT_CAS = "read-write"
 
 

@@ -21,6 +21,7 @@ from splitbrain.harness.batch.campaign._search.loads import CLIENTS
 from splitbrain.harness.batch.campaign._search.plans import RECOVERY_S, plan_of
 from splitbrain.harness.batch.campaign._search.schedule import fault
 from splitbrain.harness.contracts._draws.parameters import PRIMARIES
+from splitbrain.harness.contracts._no_claim import NO_CLAIM
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.optional_attributes import OfWorkload
@@ -145,7 +146,7 @@ def obstacle(contender: Experiment) -> str:
         return "this load does not send its requests to chosen nodes"
     if len(contender.system.serving) < 2:
         return "a test needs clients on both sides of a partition, and only one node serves clients"
-    trial = _cutting(contender, _Pace.of(RECOVERY_S), _victims(contender)) | {"expect": [conditions.NO_CLAIM]}
+    trial = _cutting(contender, _Pace.of(RECOVERY_S), _victims(contender)) | {"expect": [NO_CLAIM]}
     try:
         admit(resolve(_without_own_faults(contender.plan).model_copy(update=trial)))
     except UsageError as problem:

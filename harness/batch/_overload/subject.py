@@ -6,9 +6,10 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from splitbrain.harness.batch._comparing.conditions import NO_CLAIM, for_measuring
+from splitbrain.harness.batch._comparing.conditions import for_measuring
 from splitbrain.harness.contracts._documents.fields import JsonObject
 from splitbrain.harness.contracts._load.traits import traits_of
+from splitbrain.harness.contracts._no_claim import NO_CLAIM
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.faults.description import covers
 from splitbrain.harness.contracts.units import duration_s

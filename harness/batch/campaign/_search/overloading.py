@@ -8,7 +8,6 @@ from dataclasses import replace
 from functools import partial
 from math import isinf
 
-from splitbrain.harness.batch._comparing.conditions import NO_CLAIM
 from splitbrain.harness.batch._overload.readings import Gauge, Reading
 from splitbrain.harness.batch._overload.search import Search, Step
 from splitbrain.harness.batch._overload.subject import Subject, Trigger, share_claims
@@ -18,6 +17,7 @@ from splitbrain.harness.batch.campaign._search.search_space import Bounds, expan
 from splitbrain.harness.batch.campaign._search.stored import Attempt, FaultCount
 from splitbrain.harness.batch.campaign.runner import Runner
 from splitbrain.harness.contracts._documents.campaign import OverloadResult
+from splitbrain.harness.contracts._no_claim import NO_CLAIM
 from splitbrain.harness.running.planning._loads.offer import Offer
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning._resolving.factories import make
