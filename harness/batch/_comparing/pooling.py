@@ -99,7 +99,18 @@ def pooled(label: str, planned: Sequence[RunFigures], extra: ExtraRuns | None = 
     return figures | Assessment(figures, runs).to_json()
 
 
-_RESULTS = ("seed", "problem", "strongest_model", "violation", "invariant", "converged", "gap", "outage", "faults")
+_RESULTS = (
+    "seed",
+    "problem",
+    "strongest_model",
+    "violation",
+    "invariant",
+    "converged",
+    "gap",
+    "unrestarted",
+    "outage",
+    "faults",
+)
 _REASONS = ("unmeasured", "lower_bounds")
 _OF_EACH_RUN = (*_RESULTS, "verdict", "is_outage", *NUMERIC, *_REASONS)
 _OF_EXTRA_RUNS = (
