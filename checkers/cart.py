@@ -22,6 +22,7 @@ from splitbrain.checkers.requests import Request, requests
 from splitbrain.harness.contracts.checker import Budget, Result
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.judging._impact.losses import Loss
+from splitbrain.harness.judging._pass_rule.members import without_former_members
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -48,7 +49,7 @@ class Cart:
 
         The result is inconclusive if nothing was added, or a cart with items has no final read. Raises `HistoryError`.
         """
-        carts = _Carts(history)
+        carts = _Carts(without_former_members(history))
         findings = Findings("lost", "came-back", "doubled", "unexpected")
         final: dict[str | None, list[tuple[Request, set[Any]]]] = {}
         for read in carts.reads:

@@ -27,6 +27,7 @@ from splitbrain.checkers.vanished import vanished
 from splitbrain.harness.contracts.checker import Budget, Result
 from splitbrain.harness.contracts.option_signatures import COUNT, Takes, declared
 from splitbrain.harness.judging._impact.losses import Loss
+from splitbrain.harness.judging._pass_rule.members import without_former_members
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -96,9 +97,8 @@ class NoOversell:
 class NoLostOrder:
     """Shop checkout: every acknowledged order is eventually recorded, exactly once and unchanged.
 
-    An acknowledged order is lost if a final read lacks it and no later read contains it. An order is doubled if one
-    read contains it twice. An order in a read is unwanted in three cases: it was refused, it has different units, or it
-    had not yet been placed.
+    An acknowledged order is lost if a final read lacks it. An order is doubled if one read contains it twice. An order
+    in a read is unwanted in three cases: it was refused, it has different units, or it had not yet been placed.
     """
 
     judges_final_reads = True
@@ -114,7 +114,7 @@ class NoLostOrder:
         The result is inconclusive if no order was acknowledged, or an ordered item has no final read. Raises
         `HistoryError`.
         """
-        books = _Books(history)
+        books = _Books(without_former_members(history))
         findings = Findings("lost-order", "doubled-order", "unwanted-order")
         final: dict[str | None, list[tuple[Request, set[Any]]]] = defaultdict(list)
         for read, listed in books.reads:

@@ -24,6 +24,7 @@ from splitbrain.checkers.requests import Request, Requests, requests
 from splitbrain.harness.contracts.checker import Budget, Result
 from splitbrain.harness.contracts.option_signatures import FLAG, WHOLE, Takes, declared
 from splitbrain.harness.judging._impact.losses import Loss
+from splitbrain.harness.judging._pass_rule.members import without_former_members
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -59,7 +60,7 @@ class CounterFinal:
         """
         adds: dict[str | None, list[Request]] = defaultdict(list)
         reads: dict[str | None, list[Request]] = defaultdict(list)
-        found = _operations(history, self.initial)
+        found = _operations(without_former_members(history), self.initial)
         for request in found:
             if request.f == "add" and not request.failed:
                 adds[request.key].append(request)

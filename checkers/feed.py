@@ -8,7 +8,7 @@ returns the list of ids.
     {process 0, ok, send, key 3, 7}
     {process 1, ok, read, key 3, []}        a final read: 7 is lost
 
-An acknowledged entry is *lost* if it is missing from the final reads (see `checkers.vanished`). A *doubled* entry
+An acknowledged entry is *lost* if it is missing from any final read, on whichever node. A *doubled* entry
 appears twice in one read. An *unwanted* entry appears in a read, although its `add` failed or had not been invoked yet.
 """
 
@@ -25,6 +25,7 @@ from splitbrain.checkers.requests import Request, requests
 from splitbrain.checkers.vanished import vanished
 from splitbrain.harness.contracts.checker import Budget, Result
 from splitbrain.harness.judging._impact.losses import Loss
+from splitbrain.harness.judging._pass_rule.members import without_former_members
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -77,7 +78,7 @@ class NothingLost:
         The result is inconclusive if nothing was acknowledged, or a feed with an acknowledged entry has no final read.
         Raises `HistoryError`.
         """
-        feed = Feed(history, self.add)
+        feed = Feed(without_former_members(history), self.add)
         findings = Findings(f"lost-{self.noun}", f"doubled-{self.noun}", f"unwanted-{self.noun}")
         final: dict[str | None, list[tuple[Request, set[Entry]]]] = defaultdict(list)
         for read, found in feed.reads:

@@ -29,6 +29,7 @@ from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.option_signatures import ANY, COUNT, FLAG, Kind, Takes, declared
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._impact.losses import LOST_WRITES, OVERWRITTEN, Loss, first_completed, reported
+from splitbrain.harness.judging._pass_rule.members import without_former_members
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -85,6 +86,7 @@ class LostWrites:
         The check takes near-linear time and ignores the budget. Raises `HistoryError` if the history is not a register
         history.
         """
+        history = without_former_members(history)
         if self.model == "list-append":
             return self._of_lists(history)
         return self._of_registers(history, self._keys(history, is_complete=self.discarded))
@@ -140,12 +142,12 @@ class LostWrites:
         found = Elements(history, LISTS)
         lost: Counter[str] = Counter()
         anomalies = []
-        for element in found.lost:
+        for element in found.lacking:
             lost[element.key] += 1
             if lost[element.key] <= WITNESSES_MAX:
                 anomalies.append(found.anomaly(element))
         stats = {
-            "lost": len(found.lost),
+            "lost": len(found.lacking),
             "acknowledged": len(found.acknowledged),
             "keys": len(found.keys),
             "keys_failed": len(lost),

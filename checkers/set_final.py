@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from splitbrain.checkers.collection import CollectionChecker
 from splitbrain.harness import _core
+from splitbrain.harness.judging._pass_rule.members import without_former_members
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -42,7 +43,7 @@ class SetFinal(CollectionChecker):
         anomaly kind. The result is inconclusive without a final read, or if no `add` was acknowledged before the final
         reads. Raises `HistoryError`.
         """
-        return _core.check_set(history.core)
+        return _core.check_set(without_former_members(history).core)
 
     def passed(self, stats: Mapping[str, Any]) -> str:
         judged = stats["acknowledged"] - stats["acknowledged_too_late"]

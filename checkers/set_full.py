@@ -10,6 +10,8 @@ An element is *known* once its add is acknowledged or a read returns it. Conside
 If that read was invoked after the element became known, the element is either *stale* or *lost*. The element is stale
 if it appears in a read that was invoked later, and lost otherwise, as in Jepsen. An element that was read and is not
 lost is *stable*. The remaining elements are *never read*.
+
+In a history with a "final" phase, a known element is also lost if any final read lacks it, whatever their order.
 """
 
 from __future__ import annotations
@@ -19,14 +21,17 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
+from splitbrain.checkers._losses.bound import PARTLY_SEEN
 from splitbrain.checkers._losses.elements import Elements, collection
-from splitbrain.checkers.collection import CollectionChecker
+from splitbrain.checkers._losses.holes import Hole, Holes
+from splitbrain.checkers.collection import ANOMALIES_MAX, CollectionChecker
 from splitbrain.harness import _core
 from splitbrain.harness.contracts.checker import Budget, Result
 from splitbrain.harness.contracts.faults import Status, spans
 from splitbrain.harness.contracts.option_signatures import FLAG, Takes, declared
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._impact.losses import Loss
+from splitbrain.harness.judging._pass_rule.members import without_former_members
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -47,6 +52,7 @@ class SetFull(CollectionChecker):
     """
 
     judges_final_reads = True
+    unseen_writes = PARTLY_SEEN
     name: ClassVar[str] = "set-full"
     kinds: ClassVar[tuple[str, ...]] = KINDS
     measures: ClassVar[Mapping[str, Sequence[str]]] = {
@@ -87,15 +93,39 @@ class SetFull(CollectionChecker):
         Two latencies are measured from the time at which an element becomes known. `stable_latency_ms` ends at the last
         read that lacks the element, and `lost_latency_ms` ends at the last read that contains the element. Both
         latencies are given as quantiles, keyed by `"0"`, `"0.5"`, `"0.95"`, `"0.99"` and `"1"`. `worst_stale` lists up
-        to 8 of the stalest elements.
+        to 8 of the stalest elements. `partly_seen`, if present, counts the elements on which the final reads differ.
 
         An element is stable if it was read and was not lost. The result is inconclusive if no element is stable. Raises
         `HistoryError`.
         """
-        return _core.check_set_full(history.core, linearizable=self.linearizable)
+        history = without_former_members(history)
+        report = _core.check_set_full(history.core, linearizable=self.linearizable)
+        holes = Holes(history)
+        if holes.partly_seen:
+            report["counts"][PARTLY_SEEN] = holes.partly_seen
+        if lost := list(holes.proven()):
+            _count_as_lost(lost, report)
+        return report
 
     def passed(self, stats: Mapping[str, Any]) -> str:
         return f"{_stable(stats)}, none was lost"
+
+
+def _count_as_lost(holes: Sequence[Hole], report: _core.CollectionReport) -> None:
+    """Corrects a report in which the holes count as stale."""
+    counts, found = report["counts"], report["found"]
+    for name in ("stable", "stale"):
+        counts[name] -= len(holes)
+    found["lost"] = found.get("lost", 0) + len(holes)
+    if found.pop("stale-read", 0) and counts["stale"]:
+        found["stale-read"] = counts["stale"]
+    lacking = {hole.lacking[0].index for hole in holes}
+    report["findings"] = [
+        (kind, key, message, events)
+        for kind, key, message, events in report["findings"]
+        if kind != "stale-read" or lacking.isdisjoint(events)
+    ]
+    report["findings"] += [("lost", hole.key, hole.message, hole.events) for hole in holes[:ANOMALIES_MAX]]
 
 
 def _stable(stats: Mapping[str, Any]) -> str:

@@ -10,10 +10,10 @@ because each write and removal lists the values that its client had read (`over`
 
 The final state of a key is its last read on each node in the "final" phase.
 
-- `lost-write`: an acknowledged value is absent from every node's final state, and no effective write or removal
+- `lost-write`: an acknowledged value is absent from a node's final state, and no effective write or removal
   replaced it. An indeterminate write is effective if its value survived or was replaced in turn. An indeterminate
   removal is assumed to be effective.
-- `resurrected`: every node's final state has a value that an acknowledged write or removal replaced.
+- `resurrected`: a node's final state has a value that an acknowledged write or removal replaced.
 - `phantom`: a read returned a value that was never written, or whose write failed.
 
 Reads during the load may miss values, because these stores allow replicas to lag. `converges` checks that all nodes
@@ -33,6 +33,7 @@ from splitbrain.harness.contracts.errors import HistoryError
 from splitbrain.harness.contracts.faults import phases
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._pass_rule.members import without_former_members
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -78,7 +79,7 @@ class Siblings:
         if final is None:
             why = "the run has no 'final' phase: it ended before the final reads"
             return Result(Verdict.INCONCLUSIVE, "siblings", why=why)
-        keys = _collect(history, final.index)
+        keys = _collect(without_former_members(history), final.index)
         anomalies = [anomaly for name, key in keys.items() for anomaly in _judged(name, key)]
         changes = [change for key in keys.values() for change in key.changes if change.value is not None]
         acknowledged = sum(change.outcome is Type.OK for change in changes)
@@ -168,13 +169,17 @@ def _judged(name: str, key: _Key) -> Iterator[Anomaly]:
         return any(took_effect(change) for change in over[value])
 
     for value, change in written.items():
-        if change.outcome is Type.OK and value not in somewhere and not replaced(value):
-            text = f"key {name}: {value} was acknowledged and never replaced, but no node has it in the end"
+        if change.outcome is Type.OK and value not in everywhere and not replaced(value):
+            lacking = next(node for node, (_, values) in key.last.items() if value not in values)
+            state = f"{lacking} lacks it" if value in somewhere else "no node has it"
+            text = f"key {name}: {value} was acknowledged and never replaced, but {state} in the end"
             yield Anomaly("lost-write", text, (change.index, *finals), name)
         later = next((one for one in over[value] if one.outcome is Type.OK), None)
-        if later is not None and value in everywhere:
+        if later is not None and value in somewhere:
+            holding = next(node for node, (_, values) in key.last.items() if value in values)
+            holder = "every node" if value in everywhere else holding
             what = "removed" if later.value is None else f"replaced by {later.value}"
-            text = f"key {name}: {value} was {what}, which was acknowledged, but every node has it in the end"
+            text = f"key {name}: {value} was {what}, which was acknowledged, but {holder} has it in the end"
             yield Anomaly("resurrected", text, (change.index, later.index, *finals), name)
 
 

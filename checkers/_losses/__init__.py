@@ -1,6 +1,7 @@
 """Finds every lost write of a history, for each kind of data (see `harness.judging._impact.losses`).
 
 elements.py    sets, feeds and lists, whose final reads list what was written
+holes.py       sets whose final reads differ
 registers.py   registers, in which a later write can hide a loss
 consumed.py    queues and logs, which hand out what was written
 counters.py    counters, which show only a sum

@@ -15,6 +15,7 @@ from splitbrain.checkers.collection import count
 from splitbrain.checkers.findings import at
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.errors import HistoryError
+from splitbrain.harness.contracts.faults import phases
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.judging._impact.final_reads import Read, final_reads, reads_after
 from splitbrain.harness.judging._impact.losses import Loss
@@ -74,7 +75,8 @@ class Element(NamedTuple):
 class Elements:
     """The acknowledged elements of a history, except those that are `excused`. Raises `HistoryError`.
 
-    Without a final phase, the final reads are those that began after the last write.
+    `lost` are those that no final read has, and `lacking` those that some final read lacks. Without a final phase, the
+    final reads are those that began after the last write, and may still lag.
     """
 
     def __init__(self, history: History, dialect: Dialect, excused: Collection[Hashable] = ()) -> None:
@@ -88,32 +90,37 @@ class Elements:
             if _hashable(value) not in excused
         ]
         last_row = max((history.completion(one.write.row) or 0 for one in self.acknowledged), default=None)
-        self._last_reads: dict[str, Read] = {}
+        self._reads: dict[str, list[tuple[Read, set[Hashable]]]] = {}
         self._somewhere: dict[str, set[Hashable]] = {}
         self._everywhere: dict[str, set[Hashable]] = {}
         for read in final_reads(history, dialect.read, after=history[last_row].index) if last_row else ():
             self._take(read)
         self.keys = Counter(element.key for element in self.acknowledged)
-        self.unread = [key for key in self.keys if key not in self._last_reads]
+        self.unread = [key for key in self.keys if key not in self._reads]
         self.lost = self._missing_from(self._somewhere)
+        self.lacking = self._missing_from(self._everywhere) if "final" in phases(history) else self.lost
 
     def _take(self, read: Read) -> None:
         for key, values in self._dialect.shown(read[1]):
             found = _set_of(values)
-            self._last_reads[key] = read
+            self._reads.setdefault(key, []).append((read, found))
             self._somewhere.setdefault(key, set()).update(found)
-            self._everywhere.setdefault(key, found).intersection_update(found)
+            self._everywhere.setdefault(key, set(found)).intersection_update(found)
 
     def _missing_from(self, found: dict[str, set[Hashable]]) -> list[Element]:
         return [one for one in self.acknowledged if one.key in found and _hashable(one.value) not in found[one.key]]
 
     def anomaly(self, element: Element) -> Anomaly:
         completed = self._history[self._history.completion(element.write.row) or element.write.row]
+        value = _hashable(element.value)
+        read = next(read for read, found in reversed(self._reads[element.key]) if value not in found)
+        is_elsewhere = value in self._somewhere[element.key]
+        state = f"the final read on {read[0].node} lacks it" if is_elsewhere else "no final read contains it"
         message = (
             f"the {self._dialect.verb} of {json.dumps(element.value)} to key {element.key} was acknowledged at "
-            f"{at(completed.time)}, but no final read contains it"
+            f"{at(completed.time)}, but {state}"
         )
-        reads = (op.index for op in self._last_reads[element.key])
+        reads = (op.index for op in read)
         return Anomaly("lost-write", message, (element.write.event, completed.index, *reads), element.key)
 
     def loss(self) -> Loss:

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
-from splitbrain.harness.contracts.faults import Effect, FaultSpan, Status, nemesis_ops, spans
+from splitbrain.harness.contracts.faults import Effect, FaultSpan, Status, nemesis_ops, phases, spans
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -19,6 +20,15 @@ def removed_nodes(history: History) -> set[str]:
             removed.update(fault.resolved.get("nodes", fault.nodes))
             removed -= _rejoined(history, fault)
     return removed
+
+
+def without_former_members(history: History) -> History:
+    """Leaves out the final reads of the removed nodes, which need not receive any further write."""
+    final = phases(history).get("final")
+    if final is None or not (removed := removed_nodes(history)):
+        return history
+    first_row = bisect_left(history.column("index"), final.index)
+    return history.select(row for row in range(len(history)) if row < first_row or history[row].node not in removed)
 
 
 def _rejoined(history: History, fault: FaultSpan) -> set[str]:
