@@ -37,6 +37,7 @@ class Cart:
     """
 
     judges_final_reads = True
+    provisional_anomalies = ("lost", "came-back")
     figures: ClassVar[Mapping[str, str]] = {
         "items lost": "lost",
         "items that came back": "came_back",

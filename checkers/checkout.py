@@ -102,6 +102,7 @@ class NoLostOrder:
     """
 
     judges_final_reads = True
+    provisional_anomalies = ("lost-order",)
     figures: ClassVar[Mapping[str, str]] = {
         "acknowledged orders lost": "lost_order",
         "orders doubled": "doubled_order",

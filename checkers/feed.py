@@ -72,6 +72,10 @@ class NothingLost:
     figures: ClassVar[Mapping[str, str]]
     measures: ClassVar[Mapping[str, Sequence[str]]]
 
+    @property
+    def provisional_anomalies(self) -> Sequence[str]:
+        return (f"lost-{self.noun}",)
+
     def check(self, history: History, *, budget: Budget) -> Result:
         """Checks the feeds. `stats` has `entries`, `acknowledged`, `final_reads` and a count per anomaly kind.
 

@@ -74,6 +74,7 @@ class Log(CollectionChecker):
     name: ClassVar[str] = "log"
     kinds: ClassVar[tuple[str, ...]] = KINDS
     unseen_writes = "unseen"
+    provisional_anomalies = ("lost",)
 
     @declared("log")
     def __init__(self, *, caught_up: Annotated[bool, Takes(FLAG)] = False) -> None:

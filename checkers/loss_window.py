@@ -23,6 +23,7 @@ from splitbrain.harness.contracts.faults import FaultSpan, Status, spans
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.option_signatures import DURATION, Takes, declared, one_of
+from splitbrain.harness.contracts.optional_attributes import OfChecker
 from splitbrain.harness.contracts.units import duration_s, format_duration
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.contracts.workload import FINAL_CHECKERS, LOSS_WINDOW
@@ -54,6 +55,7 @@ class LossWindow:
         self._is_traceable = of not in _UNTRACEABLE
         options = {"redelivery": True} if of == "total-queue" else {}  # a fault may also undo a dequeue
         self._checker: Checker = plugins.load("checkers", of)(**options)
+        self.provisional_anomalies = OfChecker(self._checker).provisional_anomalies
 
     def check(self, history: History, *, budget: Budget) -> Result:
         """Checks the writes outside the windows. `stats` has `inside_window`, and those of the checker `of`."""

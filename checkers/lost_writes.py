@@ -72,6 +72,8 @@ class LostWrites:
         self.max = max
         self.discarded = discarded
         self.initial = json_text("lost_writes", initial)
+        # Without final reads, only a compare-and-set shows the loss of a register's write, which no event can undo.
+        self.provisional_anomalies = () if model == "register" and not discarded else None
 
     def _for_workload(self, workload: Workload) -> Checker:
         return self if LOST_WRITES in workload.expectations else LossBound(self.max, workload)

@@ -49,6 +49,7 @@ from splitbrain.harness.judging._failures.causes import causes_of
 from splitbrain.harness.judging._failures.crash_loops import LIFE_NS_MAX, steady_at_ns
 from splitbrain.harness.judging._failures.crashes import AFTERMATH_NS
 from splitbrain.harness.judging._failures.origins import origin_of
+from splitbrain.harness.judging._pass_rule import unfinished
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -104,7 +105,7 @@ class NoCrash:
 
         `stats` has `failures` (all) and `explained` (those that are acceptable). A crash loop is an outage.
         """
-        recorded = spans(history)
+        recorded = _with_outstanding_heals(history)
         faults = [fault for fault in recorded if fault.status is not Status.SKIPPED]
         failed = failures(history, faults)
         disturbed = _disturbed_reruns(failed, recorded)
@@ -191,6 +192,14 @@ class NoCrash:
                 if _may_isolate(fault, one.attempt_ns):
                     return f"{fault.id} may have kept {one.node} from starting"
         return ""
+
+
+def _with_outstanding_heals(history: History) -> Sequence[FaultSpan]:
+    """Returns the faults. If the run was cut off before its last attempts to heal them, those count as successes."""
+    if "settle" in phases(history) or not unfinished.is_cut_off(history):
+        return spans(history)
+    end_ns = history[len(history) - 1].time
+    return [replace(fault, healed_at_ns=end_ns) if fault.healed_at_ns is None else fault for fault in spans(history)]
 
 
 def _was_over(fault: FaultSpan, failure: Failure) -> bool:

@@ -23,6 +23,7 @@ from splitbrain.harness import _core
 from splitbrain.harness.contracts.checker import Budget, Result
 from splitbrain.harness.contracts.option_signatures import ANY, FLAG, Takes, declared
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._pass_rule import unfinished
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -86,7 +87,8 @@ class RwRegister:
             raise refusal(malformed) from None
         seconds = time.monotonic() - began
         result = answer(report, model="rw-register", level=self.level, seconds=seconds, unseen=UNSEEN_OF_REGISTERS)
-        if self.final_reads and result.verdict is Verdict.PASS and (found := dirty_writes(history)):
+        is_final = self.final_reads and not unfinished.is_cut_off(history)
+        if is_final and result.verdict is Verdict.PASS and (found := dirty_writes(history)):
             why = f"not {self.level}: dirty writes (G0), as the final reads show"
             return replace(result, verdict=Verdict.FAIL, anomalies=[found], why=why)
         return result

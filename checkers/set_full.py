@@ -66,6 +66,7 @@ class SetFull(CollectionChecker):
     ) -> None:
         self.linearizable = linearizable
         self.before_faults = before_faults
+        self.provisional_anomalies = () if linearizable else ("lost",)  # a late element would be a stale read
 
     def check(self, history: History, *, budget: Budget) -> Result:
         """Checks the history. Raises `HistoryError` if it is malformed. See `report` for `stats`."""

@@ -42,6 +42,7 @@ class Staleness:
         initial: value of every register before the first write.
     """
 
+    provisional_anomalies = ()
     measures: ClassVar[Mapping[str, Sequence[str]]] = {"staleness_ms": ("worst_ms",)}
 
     @declared("staleness")

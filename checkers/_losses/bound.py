@@ -25,6 +25,8 @@ class LossBound:
     max: int
     workload: Workload
 
+    judges_final_reads = True
+
     def check(self, history: History, *, budget: Budget) -> Result:
         """Counts lost writes as a run's impact does. `stats` has `lost`, `acknowledged` and `partly_seen`."""
         loss = loss_of(Checks(history, self.workload, budget))

@@ -152,6 +152,12 @@ class OfChecker(_View):
     unseen_writes: str = ""
     """The statistic that counts the acknowledged writes which no read has shown yet. The run waits for them too."""
 
+    provisional_anomalies: Sequence[str] | None = None
+    """The anomalies of such a checker, or of one about time, that more time could undo. None stands for all.
+
+    A run that was cut off reports only the others, and none of its reads is final until the wait is over.
+    """
+
     figures: Mapping[str, str] = _EMPTY
     """Maps the label of a count in `compare`, such as "units oversold", to a statistic of the checker's result."""
 

@@ -3,6 +3,7 @@
 
 - `harness.judging._pass_rule.rule` turns a checker's result into the verdict.
 - A claim `{not: X}` passes if a violation of X is found. Otherwise it is inconclusive, and it never fails.
+- A run that was cut off keeps only some violations (`harness.judging._pass_rule.unfinished`).
 - A checker that crashes causes an `error` only for its own claims.
 """
 
@@ -25,7 +26,7 @@ from splitbrain.harness.contracts.suggestions import did_you_mean
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.judging import flows
-from splitbrain.harness.judging._pass_rule import measuring, rule
+from splitbrain.harness.judging._pass_rule import measuring, rule, unfinished
 from splitbrain.harness.judging._pass_rule.coverage import Coverage
 from splitbrain.harness.judging._pass_rule.planned import Planned
 from splitbrain.harness.judging._pass_rule.tally import RunResult
@@ -148,12 +149,13 @@ def judge(
     ]
     selected = {flow: flows.select(history, flow) for flow in {flow for _, _, flow, _ in made}}
     tested = {flow: measuring.of_run(part, families, planned or Planned(), history) for flow, part in selected.items()}
-    waiting = {key: (flow, checker) for key, _, flow, checker in made}
+    waiting = {key: (claim.expect.name, flow, checker) for key, claim, flow, checker in made}
     deadline = time.monotonic() + budget.seconds
     checks: dict[str, _Check] = {}
-    for place, (key, (flow, checker)) in enumerate(waiting.items(), 1):
+    for place, (key, (name, flow, checker)) in enumerate(waiting.items(), 1):
         reserved = budget.seconds * min(0.5, RESERVED_SHARE * (len(waiting) - place))
-        checks[key] = _check(checker, selected[flow], budget, deadline - time.monotonic() - reserved)
+        judging = unfinished.CutOff(name, checker) if tested[flow].is_cut_short else checker
+        checks[key] = _check(judging, selected[flow], budget, deadline - time.monotonic() - reserved)
     return [_verdict(claim, checker, checks[key], tested[flow]) for key, claim, flow, checker in made]
 
 

@@ -13,6 +13,7 @@ from splitbrain.harness.contracts.errors import SplitbrainError
 from splitbrain.harness.contracts.optional_attributes import OfChecker
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging import flows
+from splitbrain.harness.judging._pass_rule import unfinished
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -26,11 +27,18 @@ class Checks:
     """`names` are the workload's installed checkers. A decided claim without options is not checked again."""
 
     def __init__(
-        self, history: History, workload: Workload, budget: Budget, claims: Sequence[ClaimVerdict] = ()
+        self,
+        history: History,
+        workload: Workload,
+        budget: Budget,
+        claims: Sequence[ClaimVerdict] = (),
+        *,
+        is_cut_off: bool = False,
     ) -> None:
         self.history = history
         self.workload = workload
         self.budget = budget
+        self.is_cut_off = is_cut_off
         installed = set(plugins.names("checkers"))
         self.names = [name for name in workload.expectations if name in installed]
         self.claimed = {
@@ -47,6 +55,8 @@ class Checks:
         known = repr((name, sorted((options or {}).items())))
         if known not in self._results:
             checker, history = self.prepared(name, options)
+            if self.is_cut_off:
+                checker = unfinished.CutOff(name, checker)
             budget = self.budget if seconds is None else replace(self.budget, seconds=seconds)
             try:
                 self._results[known] = checker.check(history, budget=budget)

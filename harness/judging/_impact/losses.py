@@ -18,6 +18,7 @@ from splitbrain.harness.contracts.faults import phases
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging import flows
 from splitbrain.harness.judging._impact.checks import Checks, statistic_of
+from splitbrain.harness.judging._pass_rule import unfinished
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -78,6 +79,8 @@ def loss_of(checks: Checks) -> Loss:
     names = loss_checkers(checks.workload)
     if not names:
         return Loss(None, f"no checker of the workload {checks.workload.name} measures it")
+    if checks.is_cut_off and not unfinished.has_final_reads(checks.history):
+        return Loss(None, unfinished.UNSETTLED)
     total = _total([_found_by(name, checks) for name in names])
     if total.count == 0 and "final" not in phases(checks.history):
         return Loss(None, "the run ended before its final reads")

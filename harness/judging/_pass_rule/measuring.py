@@ -17,6 +17,7 @@ from splitbrain.harness.judging._pass_rule import (
     outcomes,
     refusals,
     under_load,
+    unfinished,
 )
 from splitbrain.harness.judging._pass_rule.coverage import Coverage, coverage
 from splitbrain.harness.judging._pass_rule.planned import Planned
@@ -52,6 +53,7 @@ def of_run(history: History, families: Collection[str], planned: Planned, whole:
     since_ns: dict[str | None, int] = {kind: starts_ns[id] for kind, id in lapsed.items() if kind not in tested.vain}
     has_lapsed = "final" in marks and any(latest[kind].tried_ns >= marks["final"].time for kind in lapsed)
     losses = [str(loss) for loss in breadth.losses(whole or history) if not loss.has_ended]
+    is_cut_short = planned.marks_end and unfinished.is_cut_off(history)
     return replace(
         tested,
         errors={kind: most_common_error(history, kind, since_ns=since_ns.get(kind, 0)) for kind in unserved},
@@ -67,8 +69,8 @@ def of_run(history: History, families: Collection[str], planned: Planned, whole:
         few_successes=few_successes.description(history, planned),
         assumed_contention=few_successes.assumption(history, planned),
         assumed_answer=assumed_answers.assumption(whole or history),
-        is_outage=has_lapsed or bool(losses or stops or collapse),
-        is_cut_short=planned.marks_end and "load" in marks and "end" not in marks,
+        is_outage=bool(has_lapsed or losses or stops or collapse) and not is_cut_short,
+        is_cut_short=is_cut_short,
     )
 
 

@@ -18,7 +18,7 @@ from splitbrain.harness.judging._impact.checks import Checks
 from splitbrain.harness.judging._impact.measuring import Facts, has_waited, measured
 from splitbrain.harness.judging._isolation.measuring import isolation_of
 from splitbrain.harness.judging._isolation.reading import requested_by
-from splitbrain.harness.judging._pass_rule import measuring
+from splitbrain.harness.judging._pass_rule import measuring, unfinished
 from splitbrain.harness.running._launch import clock_flaws, default_claims, fatal_refusals
 from splitbrain.harness.running.execution._settling.patience import patience_s
 from splitbrain.harness.running.execution._settling.waited import with_time_waited
@@ -86,7 +86,8 @@ def assess(
 
 def _with_impact(outcome: Outcome, history: History) -> Outcome:
     experiment = outcome.experiment
-    checks = Checks(history, experiment.workload, experiment.budget, outcome.claims)
+    is_cut_off = unfinished.is_cut_off(history)
+    checks = Checks(history, experiment.workload, experiment.budget, outcome.claims, is_cut_off=is_cut_off)
     facts = Facts(checks, has_waited=has_waited(history, patience_s(experiment)))
     return replace(outcome, impact=measured(facts, with_models=experiment.measures_models))
 
@@ -131,14 +132,10 @@ def _with_refusals(outcome: Outcome) -> Outcome:
 
 
 def cut_short(outcome: Outcome) -> Outcome:
-    """Makes the claims inconclusive that a run which a quota ended cannot decide.
-
-    The run proves no claim, and refutes none about time, because its last requests had no chance to be answered.
-    """
-    timed = {claim.id for claim in outcome.experiment.claims if claim.expect.measures_time}
+    """Withdraws the passes of a run that exceeded a quota, which may have been noticed only after its last phase."""
     claims = [
         replace(claim, verdict=Verdict.INCONCLUSIVE, why="a quota ended the run", anomalies=())
-        if claim.verdict is Verdict.PASS or claim.id in timed
+        if claim.verdict is Verdict.PASS
         else claim
         for claim in outcome.claims
     ]

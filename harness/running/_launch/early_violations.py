@@ -7,9 +7,7 @@ from dataclasses import replace
 from itertools import takewhile
 from pathlib import Path
 
-from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.history import History
-from splitbrain.harness.contracts.observations import HEALTHY, WORKS_AGAIN
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running._launch import default_claims
@@ -19,9 +17,11 @@ from splitbrain.harness.running.planning._resolving.experiment import Experiment
 def proven_before(
     end_ns: int, claims: Sequence[ClaimVerdict], experiment: Experiment, history: History, logs: Path
 ) -> dict[str, ClaimVerdict]:
-    """Returns, by ID, the violated claims that the events before `end_ns` refute, with only those violations."""
-    # A part of a run refutes no claim about time, because its last requests had no chance to be answered.
-    violated = {claim.id: claim for claim in claims if is_violated(claim) and not _is_about_time(claim)}
+    """Returns, by ID, the violated claims that the events before `end_ns` refute, with only those violations.
+
+    Those events are judged like a run that was cut off there.
+    """
+    violated = {claim.id: claim for claim in claims if is_violated(claim)}
     if not violated:
         return {}
     times = history.column("time")
@@ -39,8 +39,3 @@ def proven_before(
 
 def is_violated(claim: ClaimVerdict) -> bool:
     return claim.verdict is Verdict.FAIL or bool(claim.anomalies)
-
-
-def _is_about_time(claim: ClaimVerdict) -> bool:
-    expect = Expectation.parse(claim.expect)
-    return expect.measures_time or expect.name in (HEALTHY, WORKS_AGAIN)

@@ -31,6 +31,7 @@ from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.judging._pass_rule import collapses, extra_reads, outcomes
 from splitbrain.harness.judging._pass_rule.breadth import Breadth, failed_last_probes, losses
 from splitbrain.harness.judging._pass_rule.coverage import coverage
+from splitbrain.harness.judging._pass_rule.unfinished import PROBES
 from splitbrain.harness.judging.answers import Answers, client_answers
 from splitbrain.harness.judging.flows import HasFlows
 from splitbrain.harness.running.execution._loads.commands.generators import Until
@@ -47,9 +48,6 @@ from splitbrain.harness.running.execution.journal import Journal
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 
 _Round = Callable[[], Coroutine[Any, Any, None]]
-
-_START = "probes"
-"""The name (`f`) of the operation that starts the probes."""
 
 _SUSPECTS_MAX = 3
 """The number of unanswered keys that are tried for each node and kind of operation."""
@@ -168,7 +166,7 @@ class Probes:
         ]
 
     def _if_needed(
-        self, thread: str, round_of: Callable[[], _Round | None], limit_s: float, start: str = _START
+        self, thread: str, round_of: Callable[[], _Round | None], limit_s: float, start: str = PROBES
     ) -> Generator:
         def phase(_: Context) -> Liftable:
             self._next_round = round_of()
@@ -184,9 +182,9 @@ class Probes:
 
     def follow(self, op: Operation) -> None:
         """Handles an operation of the harness's own thread, such as the start of a phase."""
-        if self._running and (op.f == _START or op.value == "end"):
+        if self._running and (op.f == PROBES or op.value == "end"):
             self._running.cancel()
-        if op.f in (_START, extra_reads.START) and self._next_round:
+        if op.f in (PROBES, extra_reads.START) and self._next_round:
             self._running = self._spawn(self._next_round())
 
     def _extra_reads(self) -> _Round | None:

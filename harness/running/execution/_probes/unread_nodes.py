@@ -61,7 +61,7 @@ class UnreadNodes:
     def _agree(self, history: History) -> bool:
         if is_patient(self._experiment.plan) and extra_reads.objection(history):
             return False
-        return all(claim.verdict is not Verdict.FAIL for claim in self._experiment.judge(history))
+        return all(claim.verdict is not Verdict.FAIL for claim in self._experiment.judge(history, is_running=True))
 
     def _record(self, event: Operation) -> None:
         if event.type is Type.INVOKE:

@@ -110,7 +110,8 @@ class FinalRounds:
         """Returns the claims that would fail, or lack a write, if the latest round were the last."""
         if not self._claims:
             return []
-        verdicts = replace(self._experiment, claims=list(map(awaited.without_bound, self._claims))).judge(history)
+        unbounded = replace(self._experiment, claims=list(map(awaited.without_bound, self._claims)))
+        verdicts = unbounded.judge(history, is_running=True)
         return [
             claim for claim, judged in zip(self._claims, verdicts, strict=True) if awaited.is_unsettled(claim, judged)
         ]

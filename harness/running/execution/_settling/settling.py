@@ -69,7 +69,8 @@ class _Rehearsals:
             return False
         if self.agreement.has_lasted(history, first_row):
             return True
-        return all(one.verdict is not Verdict.FAIL for one in self.experiment.judge(_as_final(history, first_row)))
+        claims = self.experiment.judge(_as_final(history, first_row), is_running=True)
+        return all(claim.verdict is not Verdict.FAIL for claim in claims)
 
 
 def _as_final(history: History, first_row: int) -> History:

@@ -135,8 +135,11 @@ class Experiment:
         """The secrets that must not be stored."""
         return secrets_of(self.plan)
 
-    def judge(self, history: Any, logs: Path | None = None) -> list[judge.ClaimVerdict]:
-        """Judges every claim of the experiment from the stored history and node logs, with their secrets restored."""
+    def judge(self, history: Any, logs: Path | None = None, *, is_running: bool = False) -> list[judge.ClaimVerdict]:
+        """Judges every claim of the experiment from the stored history and node logs, with their secrets restored.
+
+        The history of a run that `is_running` is judged as if its latest final reads were the last, not as cut off.
+        """
         masks = self.confidential.masks
         reads_logs = any(_may_read_logs(claim.expect.name) for claim in self.claims)
         own = self._own_families(history)
@@ -149,7 +152,7 @@ class Experiment:
                 checkers=checker_factory,
                 budget=self.budget,
                 logs=original_logs or logs,
-                planned=replace(self.planned, listed={*self.planned.listed, *own}),
+                planned=replace(self.planned, listed={*self.planned.listed, *own}, marks_end=not is_running),
             )
         return [unmasked.masked_again(verdict, masks) for verdict in verdicts]
 
