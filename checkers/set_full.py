@@ -17,7 +17,7 @@ In a history with a "final" phase, a known element is also lost if any final rea
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
@@ -25,6 +25,7 @@ from splitbrain.checkers._losses.bound import PARTLY_SEEN
 from splitbrain.checkers._losses.elements import Elements, collection
 from splitbrain.checkers._losses.holes import Hole, Holes
 from splitbrain.checkers.collection import ANOMALIES_MAX, CollectionChecker
+from splitbrain.checkers.prefixes import PrefixStream
 from splitbrain.harness import _core
 from splitbrain.harness.contracts.checker import Budget, Result
 from splitbrain.harness.contracts.faults import Status, spans
@@ -83,6 +84,10 @@ class SetFull(CollectionChecker):
             return Result(Verdict.INCONCLUSIVE, self.name, why=why)
         why = f"before the first fault, {_stable(result.stats)}; {unjudged}"
         return Result(Verdict.PASS, self.name, (), {}, why)  # the counts would be mistaken for those of the whole run
+
+    def stream(self, so_far: Callable[[], History]) -> PrefixStream | None:
+        """Returns an incremental checker for a live run, or None if a missing element may merely be late."""
+        return PrefixStream(self, KINDS, so_far) if self.linearizable else None
 
     def _losses(self, history: History, budget: Budget) -> Loss:
         return Elements(history, collection("add")).loss()
