@@ -17,13 +17,22 @@ import sys
 from collections import Counter, defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass
+from heapq import nlargest
 from typing import TYPE_CHECKING, NamedTuple
 
 from splitbrain.harness.contracts.faults import Status, phases, spans
 from splitbrain.harness.contracts.observations import PROBE, PROBES_MIN, markers
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.judging._pass_rule import attempts
-from splitbrain.harness.judging._pass_rule.attempts import ANSWERS, READS, Attempt, Reply, Scope, function_of
+from splitbrain.harness.judging._pass_rule.attempts import (
+    ANSWERS,
+    READING_TXN,
+    READS,
+    Attempt,
+    Reply,
+    Scope,
+    function_of,
+)
 from splitbrain.harness.judging._pass_rule.conditions import COMPARED, Trials
 from splitbrain.harness.judging._pass_rule.members import removed_nodes
 from splitbrain.harness.judging._pass_rule.rule import TRIED
@@ -42,6 +51,9 @@ RELAPSE = "relapse"
 
 TRIAL = "trial"
 """The field of a probe's marker which says that operations with a condition were compared. Stored runs may lack it."""
+
+_KEYS_DOUBTED = 3
+"""The keys that are probed after a node has declined a probe. One would do, but it may be retired or sold out."""
 
 
 @dataclass(slots=True)
@@ -103,11 +115,16 @@ def losses(history: History) -> list[Loss]:
     return [*(loss for scope in breadth.places if (loss := breadth.loss(scope))), *breadth.ended_losses.values()]
 
 
-def failed_last_probes(history: History) -> set[tuple[str, str]]:
-    """Returns the pairs of a node and a function whose latest probe ended with an error."""
+def failed_last_probes(history: History) -> dict[tuple[str, str], Reply]:
+    """Returns the pairs of a node and a function whose latest probe failed, or was declined without a condition."""
+    unconditional = attempts.unconditional(client_answers(history).fs)
     probes = map(attempts.of_probe, markers(history, PROBE))
     replies = {(probe.node, function_of(probe.kind)): probe.reply for probe in probes}
-    return {pair for pair, reply in replies.items() if reply is Reply.FAILED}
+    return {
+        (node, f): reply
+        for (node, f), reply in replies.items()
+        if reply is Reply.FAILED or (reply is Reply.DECLINED and f in unconditional)
+    }
 
 
 class Breadth:
@@ -169,10 +186,17 @@ class Breadth:
             elif reply is Reply.FAILED and key is not None:
                 place.failures += 1  # which raises a doubt about the key, but proves nothing
 
-    def doubt(self, node: str, f: str) -> list[Scope]:
-        """Demands new evidence that a node serves a function, and returns the scopes concerned."""
-        kinds = [scope for scope in self.places if scope.key is None and function_of(scope.kind) == f]
-        served = [scope for scope in kinds if self.serves(scope, node)]
+    def doubt(self, node: str, f: str, reply: Reply) -> list[Scope]:
+        """Demands new evidence that a node serves a function, after this reply, and returns the scopes concerned.
+
+        A witness can refute a refusal only on the same key, so the doubt covers the keys that the node served last.
+        """
+        scopes = [scope for scope in self.places if function_of(scope.kind) == f]
+        served = [scope for scope in scopes if scope.key is None and self.serves(scope, node)]
+        if reply is Reply.DECLINED:
+            keyed = [scope for scope in scopes if scope.key is not None and scope.kind != READING_TXN]
+            working = [scope for scope in keyed if self.place(scope, node).reply is Reply.SERVED]
+            served += nlargest(_KEYS_DOUBTED, working, key=lambda scope: self.place(scope, node).answered_ns)
         for scope in served:
             self.places[scope][node].failures += 1
         return served

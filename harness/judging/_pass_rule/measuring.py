@@ -10,6 +10,7 @@ from splitbrain.harness.contracts.faults import phases, spans
 from splitbrain.harness.contracts.observations import REQUESTS, command_requests, markers
 from splitbrain.harness.judging._pass_rule import (
     assumed_answers,
+    assumed_conflicts,
     breadth,
     collapses,
     extra_reads,
@@ -69,6 +70,7 @@ def of_run(history: History, families: Collection[str], planned: Planned, whole:
         few_successes=few_successes.description(history, planned),
         assumed_contention=few_successes.assumption(history, planned),
         assumed_answer=assumed_answers.assumption(whole or history),
+        assumed_conflicts=assumed_conflicts.assumption(history),
         is_outage=bool(has_lapsed or losses or stops or collapse) and not is_cut_short,
         is_cut_short=is_cut_short,
     )

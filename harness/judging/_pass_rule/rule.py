@@ -104,7 +104,7 @@ class Coverage:
     did not succeed again after a fault to that fault. `is_outage` is true if such work still failed after the
     system's time to settle. `is_cut_short` is true if the run did not reach its end. `losses` describes the nodes
     and keys that no longer serve, which is an outage too. The modules `under_load`, `extra_reads`, `collapses`,
-    `refusals`, `few_successes` and `assumed_answers` explain the remaining fields.
+    `refusals`, `few_successes`, `assumed_answers` and `assumed_conflicts` explain the remaining fields.
     """
 
     ops: int
@@ -129,6 +129,7 @@ class Coverage:
     few_successes: str = ""
     assumed_contention: str = ""
     assumed_answer: str = ""
+    assumed_conflicts: str = ""
 
     def missing(self, *, answered: bool = True) -> str:
         """Returns why the coverage is insufficient for a pass, or an empty string if the coverage is sufficient.
@@ -182,8 +183,7 @@ def decide(checked: Verdict, why: str, tested: Coverage, *, needs_service: bool)
 def assumptions(tested: Coverage, *, needs_service: bool) -> list[str]:
     """Returns the guesses without which a run would lack evidence."""
     assumed = [tested.assumed_contention] if needs_service and tested.assumed_contention else []
-    if tested.assumed_answer:
-        assumed.append(tested.assumed_answer)
+    assumed += filter(None, [tested.assumed_answer, tested.assumed_conflicts])
     for name, family in tested.families.items():
         if INFERRED in family.leaders:
             assumed.append(f"the {name} faults assumed that the node which sends the most messages is the leader")

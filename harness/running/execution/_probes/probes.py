@@ -236,11 +236,11 @@ class Probes:
     def _third_round(self) -> _Round | None:
         """Probes until a relapse ends. No bound applies to it, because the node had recovered."""
         history = self._history()
-        failing = failed_last_probes(history) if self._is_patient else set()
+        failing = failed_last_probes(history) if self._is_patient else {}
         if not failing or _may_stop_for_good(history) or _has_stopped(history) or losses(history):
             return None
         breadth = Breadth(history)
-        scopes = [scope for node, f in sorted(failing) for scope in breadth.doubt(node, f)]
+        scopes = [scope for node, f in sorted(failing) for scope in breadth.doubt(node, f, failing[node, f])]
         deadline_ns = self._journal.now() + round(patience_s(self._experiment) * 1e9)
         blocking = OfWorkload(self._experiment.workload).blocking
         doubts = Doubts(breadth, blocking, self._journal, deadline_ns, refusal_ns=0, relapsed=scopes)
