@@ -197,6 +197,13 @@ async def answer(caller: Caller, method: str, path: str, query: str, body: bytes
         return _refuse(caller, f"{method} {path}", problem, is_essential=route.is_essential)
 
 
+def reject(caller: Caller, method: str, path: str, why: str) -> None:
+    """Counts a request that is too large, or is not valid HTTP, like any other invalid call."""
+    path = "/" + path.strip("/")
+    of_routes = (route.is_essential for route in ROUTES if route.subject_in(path) is not None)
+    _refuse(caller, f"{method} {path}", UsageError(why), is_essential=next(of_routes, method != "GET"))
+
+
 def _as_lines(text: str) -> str:
     """Ends a result with a newline. Otherwise, what curl prints would spoil the next line of a test's report."""
     return text if not text or text.endswith("\n") else text + "\n"
