@@ -12,7 +12,7 @@ from splitbrain.harness.contracts._wire_protocol import ACCEPTED, PROBE
 from splitbrain.harness.contracts.errors import HarnessError, UsageError
 from splitbrain.harness.contracts.generators import Generator, lift
 from splitbrain.harness.contracts.history import History
-from splitbrain.harness.contracts.observations import NO_CRASH
+from splitbrain.harness.contracts.observations import EXIT, NO_CRASH, markers
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.running.execution._loads.load import SYSTEM_FIELDS, Rehearse
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
@@ -88,8 +88,7 @@ def _probe(experiment: Experiment, rehearse: Rehearse) -> Any:
     ):
         answer = _answer_in(folder)
         if ACCEPTED not in answer:
-            error = UsageError if answer.get("exit_code") == UsageError.exit_code else HarnessError
-            raise error(f"{answer['problem']}\nthe logs are in {folder.logs}")
+            raise _failure(answer, folder)
         recorded.keep()
     return json.loads(experiment.confidential.masks.decode(answer[ACCEPTED]))
 
@@ -101,6 +100,22 @@ def _answer_in(folder: RunFolder) -> Mapping[str, Any]:
         if op.f == _OPERATION and op.type is not Type.INVOKE:
             return {"problem": f"the servers could not be probed: {op.error}"}
     return {"problem": "the run ended before the servers were probed"}
+
+
+def _failure(answer: Mapping[str, Any], folder: RunFolder) -> UsageError | HarnessError:
+    """Returns the error of a probe. An exit comes first, because a protocol blames a broken connection on options."""
+    logs = f"the logs are in {folder.logs}"
+    exits = list(markers(History.read(folder.history), EXIT))
+    if crash := next((marker for marker in exits if not marker.value.get("expected")), None):
+        return HarnessError(f"{_described(crash)}\n{logs}")
+    error = UsageError if answer.get("exit_code") == UsageError.exit_code else HarnessError
+    return error("\n".join([*map(_described, exits[:1]), answer["problem"], logs]))
+
+
+def _described(exit: Operation) -> str:
+    status, cause = exit.value.get("status"), exit.value.get("cause")
+    ending = "exited" if status is None else f"exited with status {status}"
+    return f"{exit.node} {ending} while the servers were being probed" + (f": {cause}" if cause else "")
 
 
 def _with_accepted(target: PluginSpec, accepted: Any) -> PluginSpec:
