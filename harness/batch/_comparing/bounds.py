@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from splitbrain.harness.batch._comparing.figure import Certainty, Figure, as_fields
-from splitbrain.harness.batch._comparing.measure import MEASURES, Measure
+from splitbrain.harness.batch._comparing.measure import MEASURES, Measure, has_stale_read
 from splitbrain.harness.contracts._documents.comparison import SeedFigures
 from splitbrain.harness.contracts.faults import Status, load_end_ns, spans
 from splitbrain.harness.contracts.history import History
@@ -26,6 +26,8 @@ def fields(measure: Measure, history: History, impact: Impact, *, is_outage: boo
     figures["convergence_s"] = _convergence(figures["convergence_s"], measure, history, is_outage=is_outage)
     if figures["convergence_s"].certainty is Certainty.LOWER_BOUND:
         figures["staleness_ms"] = figures["staleness_ms"].at_least(figures["convergence_s"].why)
+    if figures["staleness_ms"].value == 0 and any(map(has_stale_read, measure.models().values())):
+        figures["staleness_ms"] = Figure(None, "a read was stale, but the history does not show by how much")
     if measure.converged() is False:
         for name in ("convergence_s", "staleness_ms"):
             figures[name] = figures[name].at_least("the nodes still disagreed at the end")

@@ -10,6 +10,8 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Sequence
+from dataclasses import replace
+from functools import cached_property
 from typing import TypedDict
 
 from splitbrain.harness.batch._comparing.figure import Figure, number_at
@@ -35,6 +37,9 @@ MEASURES = ("recovery_s", "convergence_s", "staleness_ms", "lost_writes")
 stopped missing earlier data. `staleness_ms` is the age of the stalest read. `lost_writes` is the number of acknowledged
 writes that were lost.
 """
+
+_OF_LAG = ("staleness", "stale_reads")
+"""The checkers of registers that cannot tell a lost write from a late one."""
 
 
 class _SideStatistics(TypedDict, total=False):
@@ -70,7 +75,14 @@ class Measure:
 
     def models(self) -> dict[str, Result]:
         """Returns the result of every model that applies, strongest first."""
-        return self.facts.ladder.results()
+        return {model: self._with_cause(result) for model, result in self.facts.ladder.results().items()}
+
+    def _with_cause(self, result: Result) -> Result:
+        """Names a loss as the violation if no read was late. A model's checker calls any read after a loss stale."""
+        loss = self.facts.loss.example
+        if loss and has_stale_read(result) and not self.figure("staleness_ms").value:
+            return replace(result, anomalies=[loss])
+        return result
 
     def stale_reads(self) -> StaleReads | None:
         """Counts the `reads` of the load and the `stale` ones. Returns None if the workload cannot tell them apart.
@@ -79,7 +91,7 @@ class Measure:
         """
         if "staleness" in self._expectations:
             load = Measure(self._experiment, _before_final_reads(self._history))
-            counts = load._check("stale_reads").stats
+            counts = load.facts.checks.result("stale_reads").stats
         else:
             counts = self._check("catches_up").stats.get("load", {}) if "catches_up" in self._expectations else {}
         if not counts:
@@ -162,7 +174,25 @@ class Measure:
         return {words: figure.value for words, figure in self.counts().items()}, next(violations, None)
 
     def _check(self, name: str, **options: object) -> Result:
-        return self.facts.checks.result(name, options)
+        checks = self._checks_of_lag if name in _OF_LAG else self.facts.checks
+        return checks.result(name, options)
+
+    @cached_property
+    def _checks_of_lag(self) -> Checks:
+        """Leaves out the final reads of the keys that lost a write. Their lag would be the length of the run's wait."""
+        checks, history = self.facts.checks, self._history
+        indices = history.column("index")
+        lossy = {history[bisect_left(indices, event)].key for event in self.facts.loss.events}
+        if not lossy:
+            return checks
+        load = range(len(_before_final_reads(history)))
+        rows = (row for row in range(len(history)) if row in load or history[row].key not in lossy)
+        return Checks(history.select(rows), checks.workload, checks.budget)
+
+
+def has_stale_read(result: Result) -> bool:
+    """Returns whether a comparison would name a stale read as the violation."""
+    return bool(result.anomalies) and result.anomalies[0].type == "stale-read"
 
 
 def _figure(result: Result, path: Sequence[str]) -> Figure:
