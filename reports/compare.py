@@ -250,7 +250,9 @@ def comparison(rows: Sequence[ComparisonRow]) -> str:
     """Renders the comparison page. The charts of all targets share their scales."""
     runs = [row.run for row in rows if row.run]
     back, panels = side_by_side(runs)
+    are_single = cells.are_single_servers(row.measured for row in rows)
     is_known = {
+        **dict.fromkeys(("stance", "majority", "minority"), not are_single),
         "stale": any("stale_reads" in row.measured for row in rows),
         "consistent": all(row.has_findings for row in rows),
         **dict.fromkeys(("failovers", "outage", "agreed"), all("outage_s" in row.measured for row in rows)),
@@ -275,6 +277,7 @@ def comparison(rows: Sequence[ComparisonRow]) -> str:
         panels=list(zip((row.target for row in rows if row.run), (drawn for _, drawn in panels), strict=True)),
         legend={words: key for _, drawn in panels for one in drawn for key, words in one.legend},
         link=link,
+        are_single=are_single,
         stances=_stances(rows),
         same_faults=len({(tuple(sorted(run.nemeses)), run.seed) for run in runs}) == 1,
         **_choice(rows),

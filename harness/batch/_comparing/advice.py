@@ -16,6 +16,8 @@ def advise(targets: Targets) -> list[Advice]:
     """Returns the advice. The results of earlier releases have no findings, and get none."""
     if not targets or not all("stance" in column for column in targets.values()):
         return []
+    if cells.are_single_servers(targets.values()):
+        return _for_own_faults(targets)
     choices = _for_other_faults(targets)
     scope = "under partitions" if choices else ""
     needs = {label: _need(column["rule"], scope) for label, column in targets.items()}
@@ -51,7 +53,11 @@ def _for_other_faults(targets: Targets) -> list[Advice]:
     """Returns the advice for the faults of targets that met no partition. It includes all that met the same faults."""
     faults = {label: cells.planned_faults(column) for label, column in targets.items()}
     others = {faults[label] for label, column in targets.items() if cells.has_only_other_faults(column)}
-    needs = {label: _need(targets[label]["rule"], faults[label]) for label in targets if faults[label] in others}
+    return _for_own_faults({label: column for label, column in targets.items() if faults[label] in others})
+
+
+def _for_own_faults(targets: Targets) -> list[Advice]:
+    needs = {label: _need(column["rule"], cells.planned_faults(column)) for label, column in targets.items()}
     return [_for_plan(need, judged) for need, judged in _by_need(needs, targets).items()]
 
 

@@ -13,6 +13,7 @@ from splitbrain.harness.batch._comparing.finding import Finding, Stance, Status
 from splitbrain.harness.batch._comparing.regions import ASKED_MIN
 from splitbrain.harness.batch._comparing.rules import NEEDING_AGREEMENT, STRICT_MODELS
 from splitbrain.harness.batch._comparing.visibility import NEVER_VISIBLE
+from splitbrain.harness.batch._comparing.wording import SINGLE_SERVER
 from splitbrain.harness.contracts._documents.comparison import RunFigures, TargetFigures
 from splitbrain.harness.contracts._documents.fields import VerdictName
 from splitbrain.harness.contracts.verdict import Verdict
@@ -38,12 +39,14 @@ class Assessment:
                 Status.UNTESTED, "both sides were served without a violation, so no client may have been cut off"
             )
         planned = AllRuns(self.runs.planned, ExtraRuns(omitted="they have other faults"))
+        in_plan = _PlanAssessment(self.figures, planned)
+        of_models = in_plan if self.figures.get("is_single_server") else self
         return {
             "stance": self._stance(consistent, available).value,
             "consistent": consistent.to_json(),
-            "consistent_in_plan": _PlanAssessment(self.figures, planned)._consistent().to_json(),
+            "consistent_in_plan": in_plan._consistent().to_json(),
             "available": available.to_json(),
-            "model_results": {rung.name: self._model(rung).to_json() for rung in LADDER},
+            "model_results": {rung.name: of_models._model(rung).to_json() for rung in LADDER},
             "outage": self._outage,
         }
 
@@ -174,6 +177,8 @@ class Assessment:
     def _gaps(self) -> Iterator[str]:
         """Yields a reason for each workload that was needed, and of which no run was a test."""
         recorded, omitted = self.runs.recorded, self.runs.extra.omitted
+        if self.figures.get("is_single_server"):
+            yield SINGLE_SERVER
         if omitted and not self.figures["is_partitioned"]:
             yield f"no run had a partition; {omitted}"
         for workload in dict.fromkeys(run["workload"] for run in recorded):
@@ -187,6 +192,8 @@ class Assessment:
         """Answers count only if they come from a store: one that keeps writes, and whose copies meet again."""
         if why := self._outage or self._emptiness:
             return Finding(Status.REFUTED, why)
+        if self.figures.get("is_single_server"):
+            return Finding(Status.UNTESTED, SINGLE_SERVER)
         finding = availability.judged(self.figures["sides"], self.figures["nouns"])
         if finding.is_refuted:
             run = next(run for run in self.runs.for_availability if any(run["sides"].values()))

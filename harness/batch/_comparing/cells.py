@@ -12,9 +12,9 @@ from splitbrain.harness.batch._comparing.figure import at as at
 from splitbrain.harness.batch._comparing.finding import Finding
 from splitbrain.harness.batch._comparing.regions import ASKED_MIN, operation_order
 from splitbrain.harness.batch._comparing.rules import STRICT_MODELS, name_of
+from splitbrain.harness.batch._comparing.wording import SINGLE_SERVER, listed, under
 from splitbrain.harness.batch._comparing.wording import digits as digits
 from splitbrain.harness.batch._comparing.wording import duration as duration
-from splitbrain.harness.batch._comparing.wording import listed, under
 from splitbrain.harness.contracts._documents.comparison import ExtraRun, Harm, Served, Share, TargetFigures, Targets
 from splitbrain.harness.contracts.verdict import Verdict
 
@@ -150,6 +150,11 @@ def planned_faults(figures: TargetFigures) -> str:
 def has_only_other_faults(figures: TargetFigures) -> bool:
     """Returns whether a target was judged under faults, of which none was a partition."""
     return bool(planned_faults(figures)) and not figures["is_partitioned"]
+
+
+def are_single_servers(targets: Iterable[TargetFigures]) -> bool:
+    """Returns whether a comparison has nothing to say about partitions."""
+    return {figures.get("is_single_server") for figures in targets} == {True}
 
 
 def consistency(figures: TargetFigures) -> str:
@@ -316,7 +321,9 @@ def _seeds_run(targets: Targets) -> int:
 def notes(targets: Targets) -> Iterator[str]:
     """Yields what a reader must know about the figures."""
     yield from _conditions_notes(targets)
-    yield from (f"{NOT_MEASURED}: {names} of {labels}: {why}." for names, labels, why in reasons(targets, "unmeasured"))
+    for names, labels, why in reasons(targets, "unmeasured"):
+        if why != SINGLE_SERVER or not are_single_servers(targets.values()):
+            yield f"{NOT_MEASURED}: {names} of {labels}: {why}."
     yield from (f"lower bound: {names} of {labels}: {why}." for names, labels, why in reasons(targets, "lower_bounds"))
     runs = _seeds_run(targets)
     if budget := budget_note(targets):

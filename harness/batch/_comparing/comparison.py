@@ -18,6 +18,7 @@ from splitbrain.harness.batch._comparing.measure import PERIODS, Measure
 from splitbrain.harness.batch._comparing.recovery_time import usual_recovery_s
 from splitbrain.harness.batch._comparing.regions import Requests
 from splitbrain.harness.batch._comparing.rules import Rule, needs_loss_workload, rule_of
+from splitbrain.harness.batch._comparing.wording import SINGLE_SERVER
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts._documents.comparison import RunFigures, TargetFigures
 from splitbrain.harness.contracts._no_claim import NO_CLAIM
@@ -154,6 +155,7 @@ def columns(outcome: Outcome) -> RunFigures:
         },
         "faults": [],
         "is_partitioned": False,
+        "is_single_server": len(plan.node_names) == 1,
         "writes_became_visible": None,
         "invariant": None,
         "gap": evidence.Gap.LEADER.value,
@@ -298,7 +300,9 @@ def _unmeasured(column: RunFigures) -> Iterator[tuple[str, str]]:
     if column["stale_reads"] is None:
         yield "stale_reads", f"no checker of the workload {column['workload']} measures it"
     for side in SIDES:
-        if column["availability"][side] is None:
+        if column["is_single_server"]:
+            yield f"availability.{side}", SINGLE_SERVER
+        elif column["availability"][side] is None:
             partition = "a partition whose effect was confirmed" if column["unconfirmed_faults"] else "a partition"
             yield f"availability.{side}", f"no operation was invoked on the {side} side of {partition}"
     for period in PERIODS:

@@ -39,6 +39,8 @@ def behaviour(column: TargetFigures) -> str:
         return f"{violation}had an outage: {column['outage']}"
     if column.get("writes_became_visible") is False:
         return f"stored nothing: {NEVER_VISIBLE}"
+    if column.get("is_single_server"):
+        return _under_other_faults(column)
     if cells.has_only_other_faults(column):
         obstacle = consistent.why if Finding.of(column["consistent_in_plan"]).holds else ""
         return cells.beside(f"{_under_other_faults(column)}; it was not tested under partitions", obstacle)
@@ -97,7 +99,7 @@ def brief_price(label: str, column: TargetFigures) -> str:
         costs.append(f"{listed(worst[:_BRIEF_DAMAGES], 'and')} {how}")
     if column["converged"] is False:
         costs.append(DIVERGED)
-    if cells.has_only_other_faults(column):
+    if cells.has_only_other_faults(column) or column.get("is_single_server"):
         if not (consistent.is_refuted and costs):
             costs.append(f"it {_under_other_faults(column)}")
     elif consistent.status is Status.UNTESTED or (consistent.is_refuted and not any(_damage(column))):

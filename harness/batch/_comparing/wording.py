@@ -9,6 +9,9 @@ from collections.abc import Set
 from splitbrain.harness.batch._comparing.figure import Certainty, Figure
 from splitbrain.harness.contracts._documents.comparison import Harm
 
+SINGLE_SERVER = "it is a single server"
+"""The reason why nothing that concerns partitions was tested."""
+
 _FIRST_PLURAL = re.compile(r"(?<=[a-z])s\b")
 
 

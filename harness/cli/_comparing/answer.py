@@ -48,7 +48,8 @@ class _Row:
 def across(targets: Targets) -> list[list[str]]:
     """Returns the headings and the rows of the table with a column for each target, grouped by conditions."""
     table = [["", *targets]]
-    table.append(["choice under partition", *(column["stance"] for column in targets.values())])
+    if not cells.are_single_servers(targets.values()):
+        table.append(["choice under partition", *(column["stance"] for column in targets.values())])
     table.append(["guarantee", *map(cells.consistency, targets.values())])
     models, workloads = list(map(cells.model, targets.values())), {column["workload"] for column in targets.values()}
     if len(set(models)) > 1 and len(workloads) == 1:  # the models of different data types are not comparable
@@ -65,7 +66,11 @@ def across(targets: Targets) -> list[list[str]]:
 def down(targets: Targets) -> tuple[list[list[str]], str]:
     """Returns the headings and the rows of the table with a row for each target, and a line with the conditions."""
     rows = [row for row in _separating(targets) if row.head]
-    columns = [["target", *targets], ["choice", *(column["stance"] for column in targets.values())]]
+    columns = [["target", *targets]]
+    if cells.are_single_servers(targets.values()):
+        columns.append(["guarantee", *map(cells.consistency, targets.values())])
+    else:
+        columns.append(["choice", *(column["stance"] for column in targets.values())])
     columns += isolation_rows(targets)[1:]
     columns += [[row.head, *row.texts(targets)] for row in rows]
     groups = _by_conditions(rows, targets).items()

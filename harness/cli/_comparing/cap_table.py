@@ -39,6 +39,7 @@ class Question:
     head: str
     part: str | None
     answer: Callable[[Column], str]
+    needs_partitions: bool = False
 
 
 PARTS = ("consistency", "availability")
@@ -48,7 +49,9 @@ _STALE_READS = Question(
 )
 
 _FINDINGS = (
-    Question("choice under partition", "CP or AP", "consistency", lambda column: column["stance"]),
+    Question(
+        "choice under partition", "CP or AP", "consistency", lambda column: column["stance"], needs_partitions=True
+    ),
     Question("consistency", "consistency", "consistency", cells.consistency),
 )
 
@@ -72,12 +75,14 @@ QUESTIONS = (
         "served on the majority side",
         "availability",
         lambda column: cells.side(column, "majority"),
+        needs_partitions=True,
     ),
     Question(
         "answered on the minority side",
         "served while cut off",
         "availability",
         lambda column: cells.side(column, "minority"),
+        needs_partitions=True,
     ),
     Question(
         "latency in ms without faults, p50 / p99",
@@ -148,11 +153,13 @@ def _questions(columns: Mapping[str, Column]) -> list[Question]:
     has_share = any("stale_reads" in column for column in columns.values())
     findings = _FINDINGS if all("stance" in column for column in columns.values()) else ()
     of_failovers = _OF_FAILOVERS if all("outage_s" in column for column in columns.values()) else ()
-    return [
+    known = [
         *findings,
         *of_failovers,
         *(question for question in QUESTIONS if has_share or question is not _STALE_READS),
     ]
+    are_single = cells.are_single_servers(columns.values())
+    return [question for question in known if not (are_single and question.needs_partitions)]
 
 
 def _by_region(columns: Mapping[str, Column]) -> list[list[str]]:

@@ -179,8 +179,11 @@ def _experiments(
         if has_default_faults and not experiment.plan.script:
             reason = own_plans.obstacle(experiment) or f"the load is shorter than {own_plans.TIME_S_MIN:g} s"
             uncut.setdefault(reason, []).append(label)
-    for reason, labels in uncut.items():
-        echo(f"note: no partitions for {', '.join(labels)}: {reason}", err=True)
+    if uncut and all(len(plan.node_names) == 1 for plan in plans):
+        echo("note: single servers get no faults by default: choose some, as with --nemesis power", err=True)
+    else:
+        for reason, labels in uncut.items():
+            echo(f"note: no partitions for {', '.join(labels)}: {reason}", err=True)
     if note := advice.before_run(experiments[0]):
         echo(f"note: {note}", err=True)
     return dict(zip(written, experiments, strict=True))

@@ -198,6 +198,8 @@ class RunFigures(SeedFigures, _Experiment, total=False):
     """The type of anomaly that refuted each model."""
     rule: RuleDocument
     is_partitioned: bool
+    is_single_server: bool
+    """Whether the system has only one node, so that there is nothing to partition."""
     served_writes: int
     """The number of writes that were acknowledged, at any time."""
     writes_became_visible: bool | None
