@@ -11,7 +11,8 @@ If that read was invoked after the element became known, the element is either *
 if it appears in a read that was invoked later, and lost otherwise, as in Jepsen. An element that was read and is not
 lost is *stable*. The remaining elements are *never read*.
 
-In a history with a "final" phase, a known element is also lost if any final read lacks it, whatever their order.
+A run waits for slow nodes, so a known element is also lost if any of its final reads lacks it, whatever their order.
+That rule needs the phases "settle" and "final", which the histories of other tools do not have.
 """
 
 from __future__ import annotations
@@ -109,12 +110,20 @@ class SetFull(CollectionChecker):
         holes = Holes(history)
         if holes.partly_seen:
             report["counts"][PARTLY_SEEN] = holes.partly_seen
+            _name_nodes(holes.last_nodes, report)
         if lost := list(holes.proven()):
             _count_as_lost(lost, report)
         return report
 
     def passed(self, stats: Mapping[str, Any]) -> str:
         return f"{_stable(stats)}, none was lost"
+
+
+def _name_nodes(last_nodes: Mapping[str | None, str | None], report: _core.CollectionReport) -> None:
+    """Says on which node an element was lost. The core names only the process of the last read."""
+    for place, (kind, key, message, events) in enumerate(report["findings"]):
+        if kind == "lost" and (node := last_nodes.get(key)):
+            report["findings"][place] = kind, key, f"{node} lacks an element. {message}", events
 
 
 def _count_as_lost(holes: Sequence[Hole], report: _core.CollectionReport) -> None:

@@ -56,17 +56,20 @@ class _Suspect(NamedTuple):
 
 
 class Holes:
-    """Compares the final reads of a well-formed history. One without a final phase has none.
+    """Compares the final reads of a well-formed history. It has no holes unless the system had time to settle.
 
     `partly_seen` counts all elements on which they differ. That includes an indeterminate add which no earlier read had
-    returned: only another round can show that a node lacks it for good.
+    returned: only another round can show that a node lacks it for good. `last_nodes` has the node that was read last,
+    for each key with such an element.
     """
 
     def __init__(self, history: History) -> None:
         self._history = history
         self._suspects: dict[str | None, dict[str, _Suspect]] = {}
         self.partly_seen = 0
-        final = phases(history).get("final")
+        self.last_nodes: dict[str | None, str | None] = {}
+        marks = phases(history)
+        final = marks.get("final") if "settle" in marks else None
         by_key: defaultdict[str | None, list[Read]] = defaultdict(list)
         for read in reads_after(history, "read", final.index) if final else ():
             by_key[_key(read[0])].append(read)
@@ -84,6 +87,8 @@ class Holes:
             for text in last.keys() - contents.keys():
                 self._suspects.setdefault(key, {})[text] = _Suspect(last[text], read)
         self.partly_seen += len(differing)
+        if differing:
+            self.last_nodes[key] = reads[-1][0].node
 
     def proven(self) -> Iterator[Hole]:
         """Yields the elements that were known before a final read that lacks them began."""
