@@ -148,7 +148,7 @@ class KeyLimit:
 
     def part(self, period: Period) -> float:
         """Returns the fraction of the keys that the nodes which are away may own."""
-        return min(1.0, self.times * len(period.away) / period.nodes)
+        return min(1.0, self.times * len(period.away) / period.nodes) if period.away else 0.0
 
     def allowed(self, period: Period, asked: int) -> int:
         """Returns how many of `asked` keys may be unavailable in a period."""
