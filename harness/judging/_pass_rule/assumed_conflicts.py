@@ -7,12 +7,12 @@ if the node had few successes before the faults, or if no other node is asked fo
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import compress
 from typing import TYPE_CHECKING
 
-from splitbrain.harness.contracts.faults import phases, spans
+from splitbrain.harness.contracts.faults import FaultSpan, Status, phases, spans
 from splitbrain.harness.contracts.observations import PROBE, markers
 from splitbrain.harness.judging._pass_rule import attempts
 from splitbrain.harness.judging._pass_rule.attempts import READS, Attempt, Reply, function_of
@@ -36,11 +36,16 @@ class _Ending:
     served_ns: int = -1
     declines: list[Attempt] = field(default_factory=list)
 
-    def is_doubtful(self, healed_ns: int, load_end_ns: int) -> bool:
-        if len(self.declines) < _DECLINES_MIN:
+    def is_doubtful(self, faults: Sequence[FaultSpan], load_end_ns: int) -> bool:
+        if len(self.declines) < _DECLINES_MIN or all(_has_met_fault(decline, faults) for decline in self.declines):
             return False
+        healed_ns = max((fault.end_ns for fault in faults), default=0)
         has_declined_probe = self.declines[-1].invoked_ns > load_end_ns
         return self.served_ns < healed_ns or has_declined_probe or len(self.declines) >= TRIED
+
+
+def _has_met_fault(attempt: Attempt, faults: Sequence[FaultSpan]) -> bool:
+    return any(fault.injected_at_ns <= attempt.invoked_ns <= (fault.healed_at_ns or fault.end_ns) for fault in faults)
 
 
 def assumption(history: History) -> str:
@@ -49,8 +54,8 @@ def assumption(history: History) -> str:
     if settle is None or len(answers.nodes) < 2:
         return ""
     endings = _endings(history)
-    healed_ns = max((fault.end_ns for fault in spans(history)), default=0)
-    doubtful = [pair for pair, ending in endings.items() if ending.is_doubtful(healed_ns, settle.time)]
+    faults = [fault for fault in spans(history) if fault.status is not Status.SKIPPED]
+    doubtful = [pair for pair, ending in endings.items() if ending.is_doubtful(faults, settle.time)]
     served = [pair for pair, ending in endings.items() if ending.served_ns >= 0]
     writers = {node for _, node in served} - removed_nodes(history)  # the others are read replicas
     still_served = {f for f, node in served if (f, node) not in doubtful}
