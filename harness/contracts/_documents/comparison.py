@@ -199,7 +199,7 @@ class RunFigures(SeedFigures, _Experiment, total=False):
     rule: RuleDocument
     is_partitioned: bool
     is_single_server: bool
-    """Whether the system has only one node, so that there is nothing to partition."""
+    """Whether the system has only one node, which no fault cut off from its clients."""
     served_writes: int
     """The number of writes that were acknowledged, at any time."""
     writes_became_visible: bool | None
