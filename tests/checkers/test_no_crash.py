@@ -128,3 +128,11 @@ def test_colour_codes_are_removed_from_the_excerpt() -> None:
 def test_the_cause_stays_in_the_excerpt_despite_a_long_stack_dump() -> None:
     lines, cause = excerpt("started\npanic: index out of range\n" + "".join(f"\tframe {n}\n" for n in range(300)))
     assert (cause, lines[0], lines[-1], len(lines)) == ("panic: index out of range",) * 2 + ("\tframe 299", 21)
+
+
+@pytest.mark.parametrize(("phases", "anomalies"), [(["load"], 0), (["load", "settle"], 1)])
+def test_a_restart_may_still_succeed_in_a_run_that_was_cut_off(phases: list[str], anomalies: int) -> None:
+    script = Script().fault("kill", 1, 2, errors=[CRASHED], heals=False).exit(2.1, expected=True)
+    for number, name in enumerate(phases):
+        script.mark(9 * number, "phase", name)
+    assert len(check(script).anomalies) == anomalies

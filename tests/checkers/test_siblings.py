@@ -50,14 +50,14 @@ def test_a_write_that_nobody_replaced_is_missed() -> None:
     )
 
 
-def test_one_node_that_has_it_is_enough_since_agreement_is_judged_elsewhere() -> None:
-    assert Story().write(1).ends([1], []).verdict is Verdict.PASS
+def test_one_node_that_has_it_is_not_enough() -> None:
+    assert kinds(Story().write(1).ends([1], [])) == ["lost-write"]
 
 
 def test_what_was_replaced_or_removed_must_stay_away() -> None:
     assert kinds(Story().write(1).write(2, 1).ends([1, 2], [1, 2])) == ["resurrected"]
     assert kinds(Story().write(1).remove(1).ends([1], [1])) == ["resurrected"]
-    assert kinds(Story().write(1).remove(1).ends([1], [])) == []
+    assert kinds(Story().write(1).remove(1).ends([1], [])) == ["resurrected"]
 
 
 @pytest.mark.parametrize("outcome", [INFO, FAIL])

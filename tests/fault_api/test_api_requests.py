@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
+from io import BytesIO
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import jsonschema
+import pytest
 import yaml
 
+from splitbrain.harness.running.execution._control.http import server
 from splitbrain.harness.running.execution._control.http.routes import DESCRIPTION, ROUTES
 from tests.fault_api import shop
 from tests.supervised import needs_supervisor
@@ -118,3 +123,33 @@ def test_fetch_of_node_is_a_client(tmp_path: Path) -> None:
     outcome = shop.run(tmp_path, f"node -e '{program}'")
     assert "200 200" in shop.why(outcome)
     assert shop.faults(outcome) == {"kill-1": "applied"}
+
+
+class Recorded:
+    """A connection on which one request arrives in pieces."""
+
+    def __init__(self, request: str) -> None:
+        self._unread = BytesIO(request.encode())
+
+    async def receive(self) -> bytes:
+        return self._unread.read(10 if self._unread.tell() < 100 else 4096)
+
+    async def send(self, data: bytes) -> None:
+        pass
+
+
+@pytest.mark.parametrize(
+    ("path", "rest", "is_mistake"),
+    [
+        pytest.param("nodes/db/kill", "Content-Length: 70000\r\n\r\n" + " " * 70_000, True, id="large body"),
+        pytest.param("nodes/db/kill", "Cookie: " + "x" * 80_000, True, id="large head"),
+        pytest.param("faults/kill?targets=a b", "\r\n", True, id="malformed"),
+        pytest.param("nodes/db/run?argv=a b", "\r\n", False, id="no fault"),
+        pytest.param("nodes/db/kill", "Content-Length: 9\r\n\r\n", False, id="killed client"),
+    ],
+)
+def test_a_request_for_a_fault_that_cannot_be_read_is_a_mistake(path: str, rest: str, is_mistake: bool) -> None:
+    caller: Any = SimpleNamespace(mistake=None, last_refusal=None)
+    line: Any = Recorded(f"POST /1/{path} HTTP/1.1\r\nHost: api\r\n{rest}")
+    asyncio.run(server.serve(line, {"1": caller}, asyncio.create_task))
+    assert (caller.mistake is not None) == is_mistake

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 import yaml
 
-from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.errors import HarnessError, UsageError
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running._launch.run import launch, record_and_judge
@@ -28,6 +28,13 @@ pytestmark = [needs_namespaces]
 PROXY = Path(__file__).with_name("redis_proxy.py")
 VALKEY_CLUSTER = Path(__file__).parents[2] / "examples/databases/valkey-cluster.yaml"
 SERVER = "redis-server {data}/redis.conf --bind {address} --port 6379 --dir {data} --protected-mode no"
+ABORTING = """
+import socket, sys
+listener = socket.create_server(("", 6379))
+while not listener.accept()[0].recv(1):
+    pass
+sys.exit("panic: no leader")
+"""
 
 
 def server(*settings: str, **options: Any) -> dict[str, Any]:
@@ -193,3 +200,12 @@ def test_valkey_cluster_serves_all_shards_after_a_failover(tmp_path: Path) -> No
     assert "Failover election won" in logs(outcome)
     assert any(op.type is Type.FAIL for op in outcome.history), "the killed primary held some of the keys"
     assert_mostly_served_during_the_fault(outcome)
+
+
+@needs("redis-server")
+def test_the_probe_names_a_server_that_exits(tmp_path: Path) -> None:
+    (tmp_path / "follower.py").write_text(ABORTING)
+    script = f"test {{name}} = n1 && exec {SERVER}; exec {sys.executable} -S {tmp_path}/follower.py"
+    with pytest.raises(HarnessError, match=r"n2 exited with status 1 while .*panic: no leader") as raised:
+        run(tmp_path, server() | {"command": ["sh", "-c", script], "count": 2, "ready_timeout": "4s"})
+    assert "`tls`" not in str(raised.value)

@@ -61,9 +61,6 @@ EXACT = ("register", "read-write", "append", "txn", "set")
 PARTITIONABLE = ("queue", "bank")
 """The workloads whose claim still holds if a node works on data of its own."""
 
-FEEDS = ("chat", "timeline", "orders")
-"""The workloads whose entries need not count as lost while one node has them. Divergence breaks `converges` instead."""
-
 WITHOUT_WITNESSES = ("lock", "checkout", "shop", "dns", "long-fork")
 """The workloads whose updates are for one client only, or whose items sell out. No node can refute a refusal."""
 
@@ -143,8 +140,6 @@ def test_a_broken_store_never_passes(
 ) -> None:
     store = {"effect": effect, "extent": extent, "beginning": beginning}
     expect = expectations(workload, has_bound and effect != "diverges")
-    if effect == "diverges" and workload in FEEDS:
-        expect = ["converges"]
     is_rare = beginning == "cut-off" or extent == "node-key"  # few requests meet the defect
     busier = {"concurrency": 9 if beginning == "cut-off" else 3, "options": {"rate": 100}} if is_rare else {}
     for claim in judged(tmp_path, workload, store, arrivals=arrivals, expect=expect, **busier):

@@ -1,0 +1,102 @@
+"""Every final read counts, whatever the order of the nodes."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from itertools import permutations
+from pathlib import Path
+from random import Random
+from typing import Any
+
+import pytest
+
+from splitbrain.checkers.chat import NoLostMessage
+from splitbrain.checkers.lost_writes import LostWrites
+from splitbrain.checkers.set_final import SetFinal
+from splitbrain.checkers.set_full import SetFull
+from splitbrain.checkers.siblings import Siblings
+from splitbrain.harness.contracts.checker import Budget, Result
+from splitbrain.harness.contracts.faults import phases
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running._launch.run import record_and_judge
+from splitbrain.harness.running.run_directory import RunFolder
+from tests.histories import INFO, Script
+from tests.verdicts.test_cut_off_runs import slow
+from tests.verdicts.test_generated import judged
+
+NODES = ("n1", "n2", "n3")
+
+SHAPES: dict[str, tuple[Any, ...]] = {
+    "set": (SetFull(), "add", 7, "read", list),
+    "linearizable set": (SetFull(linearizable=True), "add", 7, "read", list),
+    "feed": (NoLostMessage(), "send", 7, "read", list),
+    "siblings": (Siblings(), "write", {"value": 7, "over": []}, "read", lambda found: {"values": found}),
+    "list": (LostWrites(model="list-append"), "txn", [["append", 1, 7]], "txn", lambda found: [["r", 1, found]]),
+}
+"""A checker, the function and the value that write the element 7, the function that reads, and its result."""
+
+
+def with_hole_on_n2(shape: str, order: tuple[str, ...], script: Script) -> Result:
+    checker, write, value, read, result = SHAPES[shape]
+    script.op(1, f=write, value=value)
+    for at, node in enumerate(order, 6):
+        script.op(at, node, f=read, value=result([] if node == "n2" else [7]), took=5)
+    return checker.check(script.history(), budget=Budget())
+
+
+@pytest.mark.parametrize("shape", SHAPES)
+def test_an_element_is_lost_on_the_node_that_lacks_it(shape: str) -> None:
+    for order in permutations(NODES):
+        [anomaly] = with_hole_on_n2(shape, order, Script().phase("settle", 4).phase("final", 5)).anomalies
+        assert anomaly.type.startswith("lost")
+        assert "n2" in anomaly.message
+
+
+@pytest.mark.parametrize("shape", SHAPES)
+def test_a_removed_member_may_lack_elements(shape: str) -> None:
+    for order in permutations(NODES):
+        script = Script().fault("membership-1", 0.5, None, ["n2"]).phase("settle", 4).phase("final", 5)
+        assert with_hole_on_n2(shape, order, script).verdict is Verdict.PASS
+
+
+def test_an_imported_history_keeps_the_rule_of_jepsen() -> None:
+    for order in permutations(NODES):
+        assert with_hole_on_n2("set", order, Script()).stats["lost"] == (order[-1] == "n2")
+
+
+def test_set_full_loses_the_acknowledged_elements_that_set_final_loses() -> None:
+    random = Random(1)
+    for _ in range(100):
+        script = Script().phase("settle", 4).phase("final", 5)
+        for element in range(5):
+            script.op(1, f="add", value=element)
+        for node in NODES:
+            found = random.sample(range(6), random.randint(4, 6))  # nobody has added 5
+            script.op(random.uniform(6, 7), node, value=found, took=random.random())
+        full, final = (checker.check(script.history(), budget=Budget()).stats for checker in (SetFull(), SetFinal()))
+        assert (full["lost"], full.get("stable", 0), full.get("stale", 0)) == (final["lost"], 5 - final["lost"], 0)
+
+
+def test_an_unacknowledged_element_is_lost_only_in_the_round_after_it_was_seen() -> None:
+    script = Script().op(1, type=INFO, f="add", value=7).phase("settle", 4)
+    for at, lost in ((5, 0), (10, 1)):
+        script.phase("final", at).op(at + 1, "n2", value=[]).op(at + 2, "n1", value=[7])
+        stats = SetFull().check(script.history(), budget=Budget()).stats
+        assert (stats["lost"], stats[SetFull.unseen_writes]) == (lost, 1)
+
+
+@pytest.mark.parametrize(("lasts_s", "verdict"), [(40, Verdict.PASS), (1000, Verdict.FAIL)])
+@pytest.mark.parametrize(("workload", "expect"), [("set", "set-full"), ("chat", "no_lost_message")])
+def test_a_run_waits_for_one_node(tmp_path: Path, workload: str, expect: str, lasts_s: int, verdict: Verdict) -> None:
+    store = {"effect": "diverges", "extent": "node-reads", "beginning": "always", "lasts_s": lasts_s}
+    [claim] = judged(tmp_path, workload, store, expect=[expect])
+    assert claim.verdict is verdict, claim.why
+    assert verdict is Verdict.PASS or "splitbrain waited 90 s" in claim.why
+
+
+def test_a_linearizable_set_stops_the_load_at_a_missing_element(tmp_path: Path) -> None:
+    experiment = slow("set", "index", 1, 1, [{"set-full": {"linearizable": True}}])
+    plan = experiment.plan.model_copy(update={"time": 60, "stop_on_violation": True})
+    outcome = record_and_judge(replace(experiment, plan=plan), RunFolder.create(tmp_path, "slow", 1))
+    assert outcome.verdict is Verdict.FAIL
+    assert outcome.history and phases(outcome.history)["heal"].time < 30e9
