@@ -23,7 +23,6 @@ from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import ClusterError
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Operation, Type
-from splitbrain.harness.contracts.service import system_of
 from splitbrain.harness.judging.messages import MessageRecorder, Scene, Tap
 from splitbrain.harness.running._replay import cores
 from splitbrain.harness.running._replay.message_log import Repetition, hear, with_qualified_keys
@@ -34,7 +33,7 @@ from splitbrain.harness.running.execution.live_checks import Standings
 from splitbrain.harness.running.execution.streaming import ending
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning.inputs import Inputs
-from splitbrain.harness.running.run_directory import RunFolder
+from splitbrain.harness.running.run_directory import Epoch, RunFolder
 from splitbrain.harness.running.supervised.launcher import simulate
 
 AFTER_NS = 2_000_000_000
@@ -173,7 +172,7 @@ class Overhearing:
     def use_log(self, log: Path, run: RunFolder) -> None:
         """Takes the messages from the `log` that `run` has written."""
         if epoch := run.epoch():
-            self.logged = Repetition(log, begin_ns(epoch.utc_ns, _epoch_s(self._experiment)))
+            self.logged = Repetition(log, _load_start_ns(epoch))
 
     def follow(self, history: History, run_id: str) -> bool:
         """Replays the run and returns whether the replay matched `history`. Raises the errors of `repeat`.
@@ -212,7 +211,7 @@ def repeat_with_copies(
     if epoch is None:
         raise ClusterError(f"{run.path} does not record the start time of the run")
     copies = [[name, str(folder.resolve() / name)] for name in (*experiment.plan.node_names, LOGS)]
-    at_ms, dumps = (begin_ns(epoch.utc_ns, _epoch_s(experiment)) + at_ns) / 1e6, folder.resolve() / cores.DIRECTORY
+    at_ms, dumps = (_load_start_ns(epoch) + at_ns) / 1e6, folder.resolve() / cores.DIRECTORY
     settings: dict[str, Any] = {"copy": {"at_ms": at_ms, "folders": copies}}
     if core_nodes:
         dumps.mkdir()
@@ -253,12 +252,16 @@ def repeat(
     epoch = run.epoch()
     if epoch is None or not same(history, History.read(run.history), bisect_right(history.column("time"), end_ns)):
         return None
-    return Repetition(messages, begin_ns(epoch.utc_ns, _epoch_s(experiment)))
+    return Repetition(messages, _load_start_ns(epoch))
 
 
-def _epoch_s(experiment: Experiment) -> int:
-    start_s = system_of(experiment.target, experiment.plan.node_names).start_s
-    return EPOCH_S if start_s is None else start_s
+def _load_start_ns(epoch: Epoch) -> int:
+    """Returns the time from the start of a simulation to the start of its load.
+
+    The plan does not say at which second the simulation's wall clock starts, because reused disks move it. The run's
+    own record does: the cluster's clock starts with the harness, within the first moments of the simulation.
+    """
+    return begin_ns(epoch.utc_ns, (epoch.utc_ns - epoch.cluster_ns) // 1_000_000_000)
 
 
 def begin_ns(utc_ns: int, epoch_s: int = EPOCH_S) -> int:
