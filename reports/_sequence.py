@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
+from typing import TYPE_CHECKING
 
-from splitbrain.harness.running._timeline.story.steps import Story
 from splitbrain.reports.text import brief
+
+if TYPE_CHECKING:
+    from splitbrain.harness.running._timeline.story.steps import Story
 
 _NAME_CHARS_MAX = 14
 _CHAR_PX, _GAP_PX = 6, 12

@@ -19,9 +19,10 @@ from urllib.parse import quote
 
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging.witness import quoted_log
 from splitbrain.harness.running._timeline.assembly import assemble
 from splitbrain.harness.running._timeline.entries import EXCHANGE, KINDS, LOG, PROGRAM, VIOLATION, Entry
-from splitbrain.harness.running._timeline.search import looks_like_error, shape
+from splitbrain.harness.running._timeline.search import SOURCE_LINE, looks_like_error, shape
 from splitbrain.reports.data import RunData
 from splitbrain.reports.packing import pack
 from splitbrain.reports.text import clean, count
@@ -46,7 +47,7 @@ _VALUE = re.compile(r"(?<![\w./-])\w[\w/-]*\d[\w/-]*|(?<![\w./-])\d(?![\w.])")
 
 @dataclass(slots=True)
 class ErrorGroup:
-    """Errors of one node that differ only in numbers."""
+    """Errors of one node that differ only in numbers and IDs."""
 
     first: Entry
     last: Entry
@@ -130,8 +131,9 @@ def _groups(errors: Sequence[Entry]) -> list[ErrorGroup]:
         if more and one.kind == LOG:
             one = one._replace(text=f"{one.text[:130]} … {more[-1].text}")
         if one.kind in (LOG, EXCHANGE, PROGRAM) and one.time_ns is not None and one.time_ns >= 0:
-            text = one.text[:12] + one.outcome + one.reply[:24] if one.kind == EXCHANGE else one.text
-            group = groups.setdefault((one.node, one.peer, shape(text)), ErrorGroup(one, one))
+            text = f"{one.outcome} {one.reply[:24]}" if one.kind == EXCHANGE else one.text
+            request = shape(one.text)[:12] if one.kind == EXCHANGE else b""
+            group = groups.setdefault((one.node, one.peer, request, shape(text)), ErrorGroup(one, one))
             group.last, group.count = one, group.count + 1
     return list(groups.values())
 
@@ -153,8 +155,7 @@ def _packed(entries: Sequence[Entry], flags: Sequence[bool], nodes: Sequence[str
 
 def searches(anomaly: Anomaly) -> list[tuple[str, str]]:
     """Returns the values in a violation that are worth a search, each with the address of that search."""
-    log = anomaly.details.get("log")
-    quoted = " ".join(map(str, log[-3:])) if isinstance(log, list) else ""
+    quoted = SOURCE_LINE.sub("", " ".join(quoted_log(anomaly)[-3:])) if "log" in anomaly.details else ""
     is_command = "status" in anomaly.details or bool(quoted)
     values = _VALUE.findall(quoted[:2000]) if is_command else [] if anomaly.key is None else [anomaly.key[:80]]
     return [(value, f"#find={quote(value, safe='', errors='replace')}") for value in dict.fromkeys(values)][

@@ -23,6 +23,7 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._impact import wording
 from splitbrain.harness.judging.witness import witness
 from splitbrain.harness.running._timeline.diagnosis.selection import Diagnosis
+from splitbrain.harness.running._timeline.story.telling import Stories
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run_directory import RunFolder
@@ -62,9 +63,9 @@ Filter = Callable[[Anomaly], bool]
 def write_finding(folder: Path, *, versions: Mapping[str, str] | None = None, wanted: Filter = bool) -> Path:
     """Writes `finding.md` into a run directory and returns its path.
 
-    `versions` maps the software under test to its versions. The report shows the first violation that the filter
-    `wanted` accepts, or the run's first violation if the filter accepts none. Raises `UsageError` if the run violated
-    no claim, and `RecordingError` if writing fails.
+    `versions` maps the software under test to its versions. The report shows one of the violations that the filter
+    `wanted` accepts, or of all if it accepts none: that of the first claim with the most telling story. Raises
+    `UsageError` if the run violated no claim, and `RecordingError` if writing fails.
     """
     stored, run = RunFolder.find(folder), RunData.load(folder)
     text = "\n".join(_lines(run, plan_file.read(stored), stored.path, versions or {}, wanted))
@@ -77,7 +78,10 @@ def _lines(run: RunData, plan: Plan, folder: Path, versions: Mapping[str, str], 
     if not violated:
         raise UsageError(f"{folder} violated no claim: there is no finding to report")
     shown = [(claim, anomaly) for claim in violated for anomaly in claim.anomalies]
-    claim, anomaly = next((one for one in shown if wanted(one[1])), shown[0] if shown else (violated[0], None))
+    shown = [pair for pair in shown if wanted(pair[1])] or shown
+    stories = Stories(run.folder, run.history)
+    opening = stories.most_telling([anomaly for claim, anomaly in shown if claim is shown[0][0]])
+    claim, anomaly = (shown[0][0], opening or shown[0][1]) if shown else (violated[0], None)
     yield f"# {_escaped(run.subject)}: {_escaped(anomaly.type if anomaly else claim.id)}\n"
     yield f"{_escaped(sentence(run.history, anomaly) if anomaly else claim.why)}\n"
     yield f"This violates the claim {_code(claim.id)}, which expects {_code(_plain(claim.expect))}.\n"
@@ -85,6 +89,8 @@ def _lines(run: RunData, plan: Plan, folder: Path, versions: Mapping[str, str], 
         yield f"{_escaped(' '.join(run.explanation.sentences))}\n"
         if lines := [f"{line.source}: {line.text}" for line in run.explanation.lines]:
             yield from (*fenced(lines, "text"), "")
+    if anomaly and (story := stories.lines(anomaly)):
+        yield from (*fenced(story, "text"), "")
     yield "## Versions\n"
     for name, version in {**_releases(plan), **versions, "splitbrain": run.version}.items():
         yield f"- {_code(name)}: {_escaped(version)}"

@@ -21,7 +21,6 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._impact import wording
 from splitbrain.harness.judging.answers import client_answers
 from splitbrain.harness.running._timeline.diagnosis.selection import Diagnosis
-from splitbrain.harness.running._timeline.story.telling import Stories
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.reports import figures, lanes
 from splitbrain.reports._overload import overload_charts
@@ -92,17 +91,21 @@ def report(run: RunData, *, embed_ops_max: int = OPS_MAX, embed_lines_max: int |
     ]
     sentences = {_identity(one): sentence(run.history, one) for _, one in anomalies[:SENTENCES_MAX]}
     marks = [
-        Violation(one.id, one.anomaly.type, one.anomaly.key, one.sentence, one.events, _time_ns(one.anomaly))
+        Violation(one.id, one.anomaly.type, _key(one.anomaly), one.sentence, one.events, _time_ns(one.anomaly))
         for _, one in shown
     ]
     marks += [
-        Violation(None, one.type, one.key, sentences.get(_identity(one), one.message), one.ops, _time_ns(one))
+        Violation(None, one.type, _key(one), sentences.get(_identity(one), one.message), one.ops, _time_ns(one))
         for _, one in anomalies[len(shown) :]
     ]
     diagnosis = Diagnosis(run.folder, run.history)
-    teller = Stories(run.folder, run.history)
-    stories = {example.id: teller.of(example.anomaly) for _, example in shown}
-    told = (example for claim, example in shown if claim.verdict is Verdict.FAIL and stories[example.id])
+    stories, opening = {}, None
+    if shown:
+        from splitbrain.harness.running._timeline.story.telling import Stories  # slow to import
+
+        teller = Stories(run.folder, run.history)
+        stories = {example.id: teller.of(example.anomaly) for _, example in shown}
+        opening = teller.most_telling([example.anomaly for claim, example in shown if claim.verdict is Verdict.FAIL])
     is_undecided = run.verdict in (Verdict.INCONCLUSIVE, Verdict.ERROR)
     return render(
         "report.html.j2",
@@ -124,7 +127,7 @@ def report(run: RunData, *, embed_ops_max: int = OPS_MAX, embed_lines_max: int |
             for position, proof in enumerate(proofs, 1)
         ],
         stories=stories,
-        opening=next(told, None),
+        opening=next((example for _, example in shown if example.anomaly is opening), None),
         lifelines=lifelines,
         diagrams={example.id: diagram(run, example, back) for _, example in shown},
         facts={example.id: diagnosis.of_violation(example.anomaly, _FACTS_MAX) for _, example in shown},
@@ -185,6 +188,8 @@ def headline(run: RunData) -> str:
             return f"{subject} was only measured: this verdict says nothing about its data"
         case Verdict.PASS:
             return f"{subject} satisfied {'its claim' if len(run.claims) == 1 else f'all {claims}'}"
+        case Verdict.FAIL if failed := _failed_tests(run):
+            return failed
         case Verdict.FAIL:
             violated = "its claim" if len(run.claims) == 1 else f"{verdicts[Verdict.FAIL]} of {claims}"
             return f"{subject} violated {violated}"
@@ -192,6 +197,21 @@ def headline(run: RunData) -> str:
             return f"Inconclusive: {verdicts[Verdict.INCONCLUSIVE]} of {claims} of {subject} could not be judged"
         case _:
             return f"The harness failed before {subject} could be judged"
+
+
+def _failed_tests(run: RunData) -> str:
+    """Returns a headline if the only violations are failed tests or test commands."""
+    failures = [anomaly.details for claim, anomaly in run.anomalies if claim.verdict is Verdict.FAIL]
+    if not failures or not all("command" in details for details in failures):
+        return ""
+    tests = {details["test"] for details in failures if "test" in details}
+    names, noun = (tests, "test") if tests else ({details["command"] for details in failures}, "test command")
+    return f"The {noun} “{show(min(names), 120)}” failed" if len(names) == 1 else f"{count(len(names), noun)} failed"
+
+
+def _key(anomaly: Anomaly) -> str | None:
+    """Returns the key of the data that an anomaly concerns. A failed test has its name in that place."""
+    return None if "test" in anomaly.details else anomaly.key
 
 
 @dataclass(frozen=True, slots=True)

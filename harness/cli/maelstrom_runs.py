@@ -12,6 +12,7 @@ from pathlib import Path
 from splitbrain.harness.batch._gate.judged_run import JudgedRun, Keep, run_and_judge
 from splitbrain.harness.batch._workers.parallel import Lost, Task, perform, processors
 from splitbrain.harness.cli import show
+from splitbrain.harness.cli._stories import show_story
 from splitbrain.harness.cli.live import Live, replay_for_messages
 from splitbrain.harness.cli.output import echo, saving
 from splitbrain.harness.clusters.maelstrom.exchange import FOLDER, RECORD
@@ -85,6 +86,8 @@ def one(plan: Plan, root: Path, logs: Logs, as_json: bool, store: Store | None =
     else:
         show.outcome(outcome)
     replay_for_messages(outcome)
+    if not as_json:
+        show_story(outcome)
     return outcome.verdict.exit_code
 
 

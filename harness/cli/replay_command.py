@@ -138,15 +138,17 @@ def _replay(folder: RunFolder, runs_root: Path, message_log: Path, as_json: bool
     from splitbrain.harness.contracts.verdict import Verdict
     from splitbrain.harness.running._launch.run import execute
     from splitbrain.harness.running._replay import differences
+    from splitbrain.harness.running._replay.traced_files import is_worth_tracing
     from splitbrain.harness.running.planning import plan_file
     from splitbrain.harness.running.planning._resolving.experiment import resolve
 
     warn_of_missing_files(folder.plan)
     plan = plan_file.to_repeat(folder)
     experiment = resolve(plan)
+    history = History.read(folder.history)  # refuses a damaged history before anything starts
     if _has_failed(folder):
-        experiment = replace(experiment, message_log=message_log)
-    History.read(folder.history)  # refuses a damaged history before anything starts
+        trace = message_log.with_name(folder.trace.name) if is_worth_tracing(folder, history) else None
+        experiment = replace(experiment, message_log=message_log, trace=trace)
     with Live(plan) as live:
         outcome = execute(experiment, runs_root, live, with_replay=False)
     difference = differences.explain(folder, outcome.folder)

@@ -146,7 +146,7 @@ def _load(result: Outcome) -> str:
 
 
 def _facts(result: Outcome) -> dict[str, list[str]]:
-    """Returns the sentences about waits and lost data, by the claim under which to print them. None is repeated."""
+    """Returns the sentences about waits, by the claim under which to print them. None is repeated."""
     from splitbrain.harness.running._timeline.diagnosis.selection import PRINTED_MAX, Diagnosis
 
     if result.history is None or result.verdict is Verdict.PASS:

@@ -14,6 +14,7 @@ from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.foreign_text import printable
 from splitbrain.harness.contracts.observations import COMMAND
 from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.judging._test_results.printed import as_printed, is_bookkeeping
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -38,7 +39,10 @@ def witness(history: History, anomaly: Anomaly) -> tuple[str, ...]:
 def quoted_log(anomaly: Anomaly) -> list[str]:
     """Returns the log lines or HTTP requests in an anomaly's details, if any, with control characters escaped."""
     log = anomaly.details.get("log", anomaly.details.get("requests"))
-    return [printable(str(line).expandtabs(4)) for line in log] if isinstance(log, list) else []
+    lines = list(map(str, log)) if isinstance(log, list) else []
+    if "command" in anomaly.details:
+        lines = [as_printed(line) for line in lines if not is_bookkeeping(line)]
+    return [printable(line.expandtabs(4)) for line in lines]
 
 
 def invocations_of(history: History, anomaly: Anomaly) -> set[int]:

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from cli.conftest import Splitbrain
 
+from splitbrain.reports.finding import write_finding
 from tests.reports.markup import parse
 from tests.supervised import needs_supervisor
 
@@ -112,8 +113,11 @@ def test_a_lost_write_is_explained_and_its_messages_are_drawn(splitbrain: Splitb
     loss = re.search(r"the file `log` on n1 lost all its [\d,]+ bytes.*; it was never synced", done.stdout)
     assert loss, done.stdout
     assert loss[0] in splitbrain("logs", str(run), "--errors").stdout
-    violation = parse((run / "report.html").read_text()).one("article", id="violation-1")
-    assert loss[0].replace("`", "") in violation.text
+    conclusion = "Likely cause: n1 had not synced `log` since it received the value."
+    assert conclusion in done.stdout and conclusion in write_finding(run).read_text()
+    page = parse((run / "report.html").read_text())
+    assert loss[0].replace("`", "") in page.one("section", id="verdict").text
+    violation = page.one("article", id="violation-1")
     labels = [arrow.all("text", class_="said")[0].text for arrow in violation.all("a", class_="proof")]
     assert [label.partition(" /kv/")[0] for label in labels] == [
         "1 · PUT",

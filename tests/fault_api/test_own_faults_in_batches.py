@@ -19,6 +19,7 @@ from splitbrain.harness.batch._verify.verification import Verification
 from splitbrain.harness.batch.campaign._search.effects import EffectsObserver
 from splitbrain.harness.cli import show
 from splitbrain.harness.cli._linting import lint
+from splitbrain.harness.cli._stories import show_story
 from splitbrain.harness.contracts._load.own_faults import of_plan
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
@@ -127,8 +128,8 @@ def test_a_gate_has_the_diagnosis_that_a_run_prints(tmp_path: Path, capsys: pyte
         call "/faults/power?targets=db"; call /faults/power/heal; exit 1
     """
     outcome = shop.run(tmp_path, script, entry={"prepare": ["power"]})
-    show.outcome(outcome)
+    show_story(outcome)
     losses = {line.strip() for line in capsys.readouterr().out.splitlines() if "In power-1" in line}
     [judged] = run_and_judge(outcome.experiment.plan, ["exit-codes"], tmp_path, Keep.FAILURES).judged
     assert losses
-    assert losses <= set(judged.sightings[0].witness)
+    assert losses <= {line.strip() for line in judged.sightings[0].witness}

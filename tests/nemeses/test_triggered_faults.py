@@ -15,7 +15,7 @@ from splitbrain.harness.contracts._draws import points
 from splitbrain.harness.contracts._draws.requests import cause_of
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running._timeline.diagnosis.selection import Diagnosis
+from splitbrain.harness.running._timeline.story.telling import Stories
 from splitbrain.harness.running.planning._nemeses.retiming import retimed
 from splitbrain.harness.running.planning._script.single_hits import with_single_hits
 from splitbrain.harness.running.planning.variations import timed
@@ -117,8 +117,8 @@ def test_a_script_kills_between_two_calls(tmp_path: Path, point: str, verdict: V
     assert outcome.verdict is verdict
     assert cause_of(outcome.faults[0]) == f"the kill fault hit n1 {points.in_words(point)}"
     if verdict is Verdict.FAIL:
-        [fact] = Diagnosis(None, outcome.history).of_violation(outcome.claims[0].anomalies[0], 3)
-        assert fact.endswith("hit n1 just before a rename to `snapshot`.")
+        lines = Stories(outcome.folder, outcome.history).lines(outcome.claims[0].anomalies[0])
+        assert any("kill-1: Kill n1 just before a rename to `snapshot`" in line for line in lines), lines
 
 
 @needs_supervisor

@@ -13,10 +13,12 @@ from splitbrain.harness.contracts.checker import Budget
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.running._timeline import exchanges
 from splitbrain.harness.running._timeline.entries import Entry
-from splitbrain.harness.running._timeline.story.telling import STEPS_MAX, Stories
+from splitbrain.harness.running._timeline.story.requests import STEPS_MAX
+from splitbrain.harness.running._timeline.story.telling import Stories
 from splitbrain.harness.running.run_directory import Epoch, RunFolder
 from splitbrain.reports.data import ClaimRecord, RunData
 from splitbrain.reports.html import report
+from tests import histories
 from tests.observations import Script
 from tests.reports.axe import judge
 from tests.reports.chromium import Chromium
@@ -51,7 +53,12 @@ def failed(path: Path, text: str, calls: list[Entry], script: Script | None = No
 
 
 def told(run: RunData) -> list[str]:
-    return [" ".join(line.split()) for line in Stories(run.folder, run.history).lines(run.anomalies[0][1])]
+    """Returns the lines that follow the conclusion."""
+    return [" ".join(line.split()) for line in Stories(run.folder, run.history).lines(run.anomalies[0][1])[1:]]
+
+
+def conclusion(run: RunData) -> str:
+    return Stories(run.folder, run.history).lines(run.anomalies[0][1])[0]
 
 
 @pytest.mark.parametrize("text", ["FAILED tickets add up: 1, e.g. [7]", "ticket 7 was paid 2 times", "twice: [7]"])
@@ -126,14 +133,15 @@ def test_an_id_and_an_error_are_followed_through_a_service(tmp_path: Path) -> No
     assert [step.split()[0] for step in steps] == ["1.000", "1.500", "1.510", "1.520"]
 
 
-def test_a_fault_on_its_nodes_and_an_error_that_lasts_are_steps(tmp_path: Path) -> None:
+def test_an_error_that_lasts_is_a_step_and_a_fault_that_disturbed_no_call_is_only_near(tmp_path: Path) -> None:
     script = Script().fault("kill", 2.5, 3, ["db"]).fault("kill", 2.5, 3, ["mail"]).fault("kill", 15, 16, ["db"])
     folder = RunFolder(tmp_path)
     folder.write_epoch(Epoch(0, 0))
     folder.output.write_text("".join(f"{at_s * SECOND}\tweb\tweb.log\tERROR closed\n" for at_s in range(3, 21)))
     lines = told(failed(tmp_path, "ticket 7", BOOKINGS, script))
     [fault] = [line for line in lines if "kill-" in line]
-    assert fault.startswith("2.500 s ✗ kill-1: Kill db")
+    assert fault.startswith("At 2.500 s, kill-1: Kill db")
+    assert lines[-2:] == ["Near in time, but not known to be connected:", fault]
     assert "3.000 s web logs: ERROR closed ↻ 18 times, until 20.000 s" in lines
 
 
@@ -142,7 +150,7 @@ def test_a_service_that_answers_with_an_error_shows_its_last_steps_and_its_log(t
     folder.write_epoch(Epoch(0, 0))
     folder.output.write_text(f"{3 * SECOND}\tweb\tweb.log\tERROR cannot resolve bank\n")
     calls = [call(1, "user web", "DELETE /trips/7", "500 Error", answered_ns=4 * SECOND), call(2, "web db", "COMMIT")]
-    *_, commit, fault, error = told(failed(tmp_path, "trip 7", calls, Script().fault("kill", 2.5, 5, ["bank"])))
+    *_, commit, error, _, fault = told(failed(tmp_path, "trip 7", calls, Script().fault("kill", 2.5, 5, ["bank"])))
     assert "COMMIT" in commit and "Kill bank" in fault
     assert error == "3.000 s web logs: ERROR cannot resolve bank"
 
@@ -186,6 +194,46 @@ def test_a_request_that_other_ids_got_is_missed_unless_the_recording_has_gaps(tm
     assert told(run)[-1].endswith("never sent for ticket 7, unlike for ticket 5: web → bank POST /credit?ticket=5")
     exchanges.write(RunFolder(tmp_path), calls, ["9 messages exceed the limit."])
     assert "never sent" not in told(run)[-1]
+
+
+@pytest.mark.parametrize("id", ["5MKZQNGI", "LLQMDOUM"])
+@pytest.mark.parametrize("field", ["(Idempotency-Key: {})", '{{"request_id": "{}"}}'])
+def test_a_repeat_shows_what_differs_and_other_ids_are_left_out(tmp_path: Path, id: str, field: str) -> None:
+    calls = [
+        call(0.98, "job bank", f"POST /charges/OTHER123 {field.format('a0')}"),
+        call(1.00, "job bank", f"POST /charges/{id} {field.format('a1')}", **LOST),
+        call(3.98, "job bank", f"POST /charges/OTHER456 {field.format('a3')}"),
+        call(4.00, "job bank", f"POST /charges/{id} {field.format('a2')}"),
+    ]
+    script = Script().fault("kill", 1.01, 2, ["job"]).fault("kill", 3, 3.5, ["job"])
+    run = failed(tmp_path, f"books_test.go:32: order {id} was charged 2 times", calls, script)
+    _, first, fault, second = told(run)
+    assert "a1" in first and "kill-1" in fault
+    assert "↻ repeats 1.000 s, with" in second and second.endswith(" a2 instead of a1")
+    assert conclusion(run).endswith("a2 instead of a1, after kill-1 had disturbed the first attempt.")
+
+
+def test_every_change_is_shown_although_there_are_more_than_fit_a_screen(tmp_path: Path) -> None:
+    changes = [call(at_s, "web db", f"UPDATE orders SET step = {at_s} WHERE id = a3f2") for at_s in range(1, 19)]
+    run = failed(tmp_path, "a3f2 is wrong", changes)
+    assert len(told(run)[1:]) == len(changes) > STEPS_MAX
+    assert conclusion(run).startswith("The cause is unknown")
+
+
+def test_a_test_without_an_id_has_the_story_of_the_request_that_it_intercepted(tmp_path: Path) -> None:
+    hit = {"request": "POST charges HTTP", "caller": "shop", "callee": "bank", "behaviour": "lose-reply"}
+    fault = {"fault": "sweep-1", "draw": {"in_test": True}, "resolved": hit, "nodes": {"bank": histories.applied()}}
+    script = histories.Script().nemesis(1.1, "start-sweep", fault, done=1.1)
+    error = {"status": 1, "text": "'2' !== '1'"}
+    history = script.op(0, "tests", Type.FAIL, f="command", error=error, took=3).history()
+    calls = [
+        call(1, "shop bank", "POST /charges", "200 OK 1", **LOST),
+        call(2, "shop bank", "POST /charges", "200 OK 2"),
+    ]
+    exchanges.write(RunFolder(tmp_path), calls, [])
+    story = Stories(RunFolder(tmp_path), history).of(ExitCodes().check(history, budget=Budget()).anomalies[0])
+    assert story.subject == "the requests of the test"
+    assert [(step.trouble[:7], step.repeat) for step in story.steps] == [("sweep-1", ""), ("", "repeats 1.000 s")]
 
 
 def test_an_older_run_has_a_story_too(tmp_path: Path) -> None:

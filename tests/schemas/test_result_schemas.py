@@ -20,6 +20,7 @@ STORED = ROOT / "tests" / "stored"
 
 SCHEMA_OF_FILE = {
     "campaign.jsonl": "campaign-line",
+    "disk-calls.jsonl": "disk-calls-line",
     "epoch.json": "epoch",
     "exchanges.jsonl": "exchanges-line",
     "export.json": "export-manifest",

@@ -95,6 +95,24 @@ class ExchangeLine(_EntryFields):
     time_ns: int
 
 
+DiskAction = Literal["open", "create", "write", "sync", "truncate", "rename", "remove"]
+
+
+class DiskCallLine(TypedDict):
+    """A call that a node made on a file, in disk-calls.jsonl."""
+
+    time_ns: int
+    node: str
+    action: DiskAction
+    """`create` also empties a file that exists."""
+    file: str
+    """The path with which the file was opened. Empty if it is unknown."""
+    size: int | None
+    """The length of a write, or the size after a truncation, if it is known."""
+    error: str
+    """The error that a disk fault caused, such as `EIO`. Empty if there was none."""
+
+
 class CoreLine(TypedDict):
     """A line of a snapshot's cores.jsonl. `paths` are the files that the process has mapped."""
 

@@ -19,6 +19,7 @@ from splitbrain.harness.judging._impact.measuring import Facts, has_waited, meas
 from splitbrain.harness.judging._isolation.measuring import isolation_of
 from splitbrain.harness.judging._isolation.reading import requested_by
 from splitbrain.harness.judging._pass_rule import measuring, unfinished
+from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running._launch import clock_flaws, default_claims, fatal_refusals
 from splitbrain.harness.running.execution._settling.patience import patience_s
 from splitbrain.harness.running.execution._settling.waited import with_time_waited
@@ -73,6 +74,7 @@ def assess(
         run_stats["crash_points"] = points.counted(passed, spans)
     with explaining("likely causes could not be determined", notes.append):
         claims = node_errors.explained(claims, folder.logs)
+        claims = [_with_test_times(claim, folder, history) for claim in claims]
         notes += likely_mistakes.notes(experiment.plan.workload.name, claims, spans, folder.logs)
     outcome = Outcome(experiment, folder, claims, spans, run_stats, history, problem, notes)
     if experiment.load.has_clients and not (unfaithful or flaws):
@@ -82,6 +84,14 @@ def assess(
             outcome = _with_isolation(outcome)
         outcome = _with_earned_models(outcome, history)
     return _with_refusals(outcome)
+
+
+def _with_test_times(claim: ClaimVerdict, folder: RunFolder, history: History) -> ClaimVerdict:
+    if not any("test" in anomaly.details for anomaly in claim.anomalies):
+        return claim
+    from splitbrain.harness.running._timeline.timed_tests import with_test_times  # a passing run needs no timeline
+
+    return with_test_times(claim, folder, history)
 
 
 def _with_impact(outcome: Outcome, history: History) -> Outcome:

@@ -45,6 +45,7 @@ RUN_FILES = (
     "messages.jsonl",
     "output.tsv",
     "exchanges.jsonl",
+    "disk-calls.jsonl",
     "traffic.pcapng",
     "explanation.json",
     "failure-rate.json",

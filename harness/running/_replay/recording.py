@@ -5,13 +5,14 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from functools import cache
 from typing import Any
 
 from splitbrain.harness.contracts.errors import RecordingError
 from splitbrain.harness.judging.messages import BODY_CHARS_MAX, Fate, Message, Scene, Tap
 from splitbrain.harness.judging.messages._tls import ENCRYPTED
 from splitbrain.harness.running._replay.replayers import Listener, Overhearing
-from splitbrain.harness.running._timeline import exchanges, pcapng
+from splitbrain.harness.running._timeline import disk_calls, exchanges, pcapng
 from splitbrain.harness.running._timeline.entries import EXCHANGE, Entry, duration, seconds
 from splitbrain.harness.running._timeline.packets import CLIENT, Traffic
 from splitbrain.harness.running._timeline.retention import Retention
@@ -76,19 +77,23 @@ class KeepingTap(Tap):
                 outcome += f" after {duration(one.ended_ns - one.sent_ns)}"
             source = "" if one.process is None else f"process {one.process}"
             is_error = one.fate not in (Fate.ARRIVED, Fate.UNDER_WAY)
-            yield Entry(one.sent_ns, EXCHANGE, node, source, one.body + " …" * one.cut, peer, "", outcome, is_error)
+            entry = Entry(one.sent_ns, EXCHANGE, node, source, one.body + " …" * one.cut, peer, "", outcome, is_error)
+            yield entry._replace(arrived_ns=one.ended_ns) if one.fate is Fate.ARRIVED else entry
 
 
 def save_traffic(
     run: RunFolder, replay: Overhearing | Listener[KeepingTap], experiment: Experiment, last_ns: int
 ) -> None:
-    """Writes exchanges.jsonl and, for real programs, the capture. The run ends at `last_ns`."""
+    """Writes exchanges.jsonl and, for real programs, the capture and the disk calls. The run ends at `last_ns`."""
     recorded = replay.traffic if isinstance(replay, Overhearing) else replay.tap
     if isinstance(recorded, KeepingTap):
         entries, omitted = list(recorded.entries(experiment.plan.node_names)), recorded.count - len(recorded.last)
     else:
         entries, omitted = list(exchanges.paired(recorded)), recorded.omitted
         _write_capture(run, recorded)
+    if isinstance(replay, Overhearing) and replay.disk_calls:
+        hide = cache(experiment.confidential.hide)
+        disk_calls.write(run, (call._replace(file=hide(call.file)) for call in replay.disk_calls))
     notes = []
     if omitted:
         notes.append(f"{omitted:,} {exchanges.OMITTED}. The latest are kept, and those before each violation.")

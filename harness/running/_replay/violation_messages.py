@@ -27,6 +27,7 @@ from splitbrain.harness.judging.messages import SCENES_MAX, Scene, Tap, Tapped, 
 from splitbrain.harness.judging.witness import invocations_of
 from splitbrain.harness.running._replay.recording import KeepingTap, save_traffic
 from splitbrain.harness.running._replay.replayers import Listener, Overhearing
+from splitbrain.harness.running._replay.traced_files import is_worth_tracing
 from splitbrain.harness.running._timeline import exchanges
 from splitbrain.harness.running._timeline.history_entries import moment_ns
 from splitbrain.harness.running._timeline.stored_violations import stored_violations
@@ -79,8 +80,10 @@ def retrace(
     end_ns = min(last_ns, max(moments_ns, default=last_ns) + _AFTER_NS)
     try:
         follower = _follower(scenes, resolve(experiment.plan), limit_s, end_ns if folder else 0, moments_ns)
-        if isinstance(follower, Overhearing) and experiment.message_log and folder:
-            follower.use_log(experiment.message_log, folder)
+        if isinstance(follower, Overhearing) and folder:
+            follower.traces_files = is_worth_tracing(folder, history)
+            if experiment.message_log:
+                follower.use_log(experiment.message_log, folder, experiment.trace)
         why = "" if follower.follow(history, run_id) else _DIVERGED
     except TimeoutError:
         why = f"the replay timed out after {limit_s:.0f} s"
@@ -109,6 +112,8 @@ def record_exchanges(run: RunFolder) -> None:
     last_ns = history.column("time")[-1]
     moments_ns = [moment_ns(history, anomaly) for _, anomaly in stored_violations(run)]
     follower = _follower((), experiment, math.inf, last_ns, moments_ns)
+    if isinstance(follower, Overhearing):
+        follower.traces_files = is_worth_tracing(run, history)
     if not follower.follow(history, run.path.name):
         raise ClusterError(f"{_DIVERGED}; `splitbrain replay` shows where and why")
     save_traffic(run, follower, experiment, last_ns)

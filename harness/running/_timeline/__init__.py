@@ -9,6 +9,8 @@ packets.py          reads the traffic of a replay, and masks its secrets
 exchanges.py        pairs requests with replies, and stores them
 unframing/          what a message says, without the framing of its protocol
 pcapng.py           writes the traffic as a capture
+disk_calls.py       stores the calls that the nodes made on their files
+timed_tests.py      the time of each failed test
 diagnosis/          lost data and long waits, in sentences
-story/              the few exchanges that concern the ID in a failure
+story/              what happened to the value, ID or node of a failure, and its likely cause
 """

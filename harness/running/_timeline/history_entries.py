@@ -11,6 +11,7 @@ from splitbrain.harness.contracts import faults, observations, operation
 from splitbrain.harness.contracts._draws.requests import SUMMARY
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.judging._test_results.printed import as_printed
 from splitbrain.harness.judging.witness import invocations_of
 from splitbrain.harness.running._timeline import entries
 from splitbrain.harness.running._timeline.affected_nodes import affected, describe
@@ -18,6 +19,9 @@ from splitbrain.harness.running._timeline.entries import Entry, duration, second
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
+
+BEGAN = "began_s"
+"""The detail of a failed test that has the time from which it may have run."""
 
 _PHASES = {
     "load": "the load begins",
@@ -94,6 +98,8 @@ def _operation(history: History, op: Operation) -> Entry:
         end = history[row]
         is_error = end.type is not Type.OK
         answer = end.error if is_error else end.value
+        if op.f == observations.COMMAND and isinstance(answer, Mapping) and "status" in answer:
+            answer = f"exit status {answer['status']} {as_printed(str(answer.get('text', '')))}".rstrip()
         reply = "" if answer is None or answer == op.value else _plain(answer)
         outcome = f"{_OUTCOMES[end.type]} after {duration(end.time - op.time)}"
     return Entry(op.time, entries.OPERATION, op.node or "", f"process {op.process}", text, "", reply, outcome, is_error)
@@ -106,6 +112,13 @@ def moment_ns(history: History, anomaly: Anomaly) -> int:
     times = history.column("time")
     ends = (history.completion(row) or row for row in invocations_of(history, anomaly))
     return int(max((times[row] for row in ends), default=times[-1] if len(history) else 0))
+
+
+def beginning_ns(history: History, anomaly: Anomaly) -> int:
+    """Returns the time at which a violation's test or first operation began, or else its moment."""
+    if isinstance(began_s := anomaly.details.get(BEGAN), int | float) and abs(began_s) < 1e9:
+        return round(began_s * 1e9)
+    return min((history[row].time for row in invocations_of(history, anomaly)), default=moment_ns(history, anomaly))
 
 
 def violation_entry(history: History, claim: str, anomaly: Anomaly) -> Entry:

@@ -18,6 +18,7 @@ from pathlib import Path
 from splitbrain.harness.clusters.linux import logs
 from splitbrain.harness.clusters.maelstrom.exchange import FOLDER
 from splitbrain.harness.judging._failures.log_text import without_colours
+from splitbrain.harness.judging._test_results.printed import as_printed
 from splitbrain.harness.running._timeline.entries import LOG, PROGRAM, Entry, seconds
 from splitbrain.harness.running.run_directory import Epoch, RunFolder
 
@@ -75,7 +76,8 @@ class LogLines:
                 continue
             node = names.setdefault(node, node)
             if source:
-                self.entries.append(Entry(time_ns, LOG, node, names.setdefault(source, source), text))
+                if text := as_printed(text):
+                    self.entries.append(Entry(time_ns, LOG, node, names.setdefault(source, source), text))
             elif node:
                 is_error = not text.endswith((" started", " status 0"))
                 self.entries.append(Entry(time_ns, PROGRAM, node, "", text, is_error=is_error))
@@ -92,7 +94,7 @@ class LogLines:
                 log.readline()
                 self._unread += log.tell()
             for line in log:
-                if text := line.decode("utf-8", "replace").rstrip("\r\n"):
+                if text := as_printed(line.decode("utf-8", "replace").rstrip("\r\n")):
                     yield without_colours(text)
 
 

@@ -11,6 +11,12 @@ from splitbrain.harness.running._timeline.entries import EXCHANGE, LOG, Entry
 
 _TERM = re.compile(r'(-?)(?:"([^"]+)"|(\S+))')
 
+SOURCE_LINE = re.compile(r"\.(?:go|py|[cm]?[jt]sx?|rs|java|kt|rb|cs?|cc|cpp|php|exs?|sh)(?::\d+)+|\bline \d+")
+"""Matches the number of a line in a source file, which is not a value of the system."""
+
+RANDOM_WORD = re.compile(r"(?:(?<=[a-z] )|(?<=[/=]))[A-Z]{8,}\b")
+"""Matches a random ID that happens to have no digit, after a noun or in a path."""
+
 
 def matcher(query: str) -> Callable[[Entry], bool]:
     """Returns a test for the entries that contain every term of a query, in any case.
@@ -47,7 +53,7 @@ def _pattern(term: str) -> str:
 
 def shape(text: str) -> bytes:
     """Returns a key that is equal for texts that differ only in numbers, identifiers and dates."""
-    return generalized(text[:300]).encode(errors="replace")[:160]
+    return generalized(RANDOM_WORD.sub("0", text[:300])).encode(errors="replace")[:160]
 
 
 def looks_like_error(entry: Entry) -> bool:

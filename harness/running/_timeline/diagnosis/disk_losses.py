@@ -29,6 +29,30 @@ class DiskLoss:
     fault: str
     node: str
     what: str
+    evidence: Mapping[str, Any]
+
+    @property
+    def file(self) -> str:
+        return str(self.evidence.get("file", ""))
+
+    @property
+    def names(self) -> tuple[str, str]:
+        """The file's name, and its earlier one if a rename was undone."""
+        return self.file, str(self.evidence.get("old_name", ""))
+
+    @property
+    def is_name_lost(self) -> bool:
+        return any(change in ("creation", "rename") for change in _items(self.evidence, "undone"))
+
+    @property
+    def is_emptied(self) -> bool:
+        return _number(self.evidence, "lost_bytes") >= _number(self.evidence, "size_before") > 0
+
+    @property
+    def is_torn(self) -> bool:
+        """Whether the file now ends with a part of what was appended since its last sync, or with zeros instead."""
+        has_grown = _number(self.evidence, "size") > _number(self.evidence, "synced_size")
+        return has_grown and _number(self.evidence, "lost_bytes") > 0 and not self.is_name_lost
 
     def sentence(self) -> str:
         return f"In {self.fault} at {seconds(self.time_ns)}, {self.what}."
@@ -40,31 +64,32 @@ class DiskLoss:
 def disk_losses(history: History) -> list[DiskLoss]:
     """Returns the losses in the order of their faults. Within a fault, a node's worst loss comes first."""
     return [
-        DiskLoss(span.start_ns, span.id, node, what)
+        DiskLoss(span.start_ns, span.id, node, what, file)
         for span in faults.spans(history)
         for node, evidence in span.nodes.items()
         if isinstance(evidence.measured, Mapping)
-        for what in _losses(node, evidence.measured)
+        for what, file in _losses(node, evidence.measured)
     ]
 
 
-def _losses(node: str, measured: Mapping[str, Any]) -> Iterator[str]:
+def _losses(node: str, measured: Mapping[str, Any]) -> Iterator[tuple[str, Mapping[str, Any]]]:
+    """Yields each description with the evidence on its file."""
     files = [file for file in _items(measured, "files") if isinstance(file, Mapping) and "file" in file]
     for file in files:
         if changes := list(_changes(file)):
             noun = "directory" if file.get("directory") else "file"
-            yield f"the {noun} `{file['file']}` on {node} {' and '.join(changes)}{_syncing(file)}{_remedy(file)}"
+            yield f"the {noun} `{file['file']}` on {node} {' and '.join(changes)}{_syncing(file)}{_remedy(file)}", file
     if more := _number(measured, "more_files"):
-        yield f"{_counted(more, 'more file')} on {node} lost unsynced changes"
+        yield f"{_counted(more, 'more file')} on {node} lost unsynced changes", {}
     if not any("undone" in file for file in files):
         for change in _items(measured, "reverted"):
-            yield f"the unsynced change `{change}` on {node} was undone"
+            yield f"the unsynced change `{change}` on {node} was undone", {}
     for name in _items(measured, "files_cut_short"):
-        yield f"the file `{name}` on {node} lost its end"
+        yield f"the file `{name}` on {node} lost its end", {"file": name}
     for name in _items(measured, "files_lost"):
-        yield f"the file `{name}` on {node} vanished"
+        yield f"the file `{name}` on {node} vanished", {"file": name}
     if not files and (writes := _number(measured, "lost_writes")):
-        yield f"{node} lost {_counted(writes, 'unsynced write')}"
+        yield f"{node} lost {_counted(writes, 'unsynced write')}", {}
 
 
 def _changes(file: Mapping[str, Any]) -> Iterator[str]:

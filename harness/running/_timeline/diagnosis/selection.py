@@ -1,24 +1,22 @@
-"""Chooses the disk losses and the waits that concern a violation, and puts the most telling ones first."""
+"""Chooses the waits that concern a violation, and puts the most telling ones first."""
 
 from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 
-from splitbrain.harness.contracts import faults, observations
-from splitbrain.harness.contracts._draws.requests import SUMMARY
+from splitbrain.harness.contracts import observations
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Operation, Type
-from splitbrain.harness.judging.witness import invocations_of
-from splitbrain.harness.running._timeline.diagnosis.disk_losses import DiskLoss, disk_losses
+from splitbrain.harness.running._timeline.diagnosis.disk_losses import disk_losses
 from splitbrain.harness.running._timeline.diagnosis.waits import Wait, Waits
-from splitbrain.harness.running._timeline.entries import Entry, seconds
-from splitbrain.harness.running._timeline.history_entries import moment_ns
+from splitbrain.harness.running._timeline.entries import Entry
+from splitbrain.harness.running._timeline.history_entries import beginning_ns, moment_ns
 from splitbrain.harness.running.run_directory import RunFolder
 
 PRINTED_MAX = 3
-"""The number of waits, and of disk losses, that are printed with a violation. The report has more."""
+"""The number of waits that are printed with a violation. The report has more."""
 
 _NO_WAIT = "No program had waited for more than a second for a reply from another node."
 
@@ -28,13 +26,12 @@ _POLL_SHARE_MAX = 0.9
 
 
 class Diagnosis:
-    """The disk losses and the long waits of one run. Each method returns at most `limit` sentences of each kind."""
+    """The disk losses and the long waits of one run. Each method returns at most `limit` sentences."""
 
     def __init__(self, run: RunFolder | None, history: History) -> None:
         self._history = history
         self._end_ns = history.column("time")[-1] if len(history) else 0
         self._losses = disk_losses(history)
-        self._hits = [span for span in faults.spans(history) if span.applied and "trigger_node" in span.draw]
         self._waits = Waits.read(run, self._end_ns) if run else Waits()
 
     def entries(self) -> Iterator[Entry]:
@@ -43,45 +40,23 @@ class Diagnosis:
         yield from (wait.entry() for wait in self._waits.found)
 
     def of_violation(self, anomaly: Anomaly, limit: int) -> list[str]:
-        """Describes the waits during a violation, and the nearest fault at a trigger and the losses before it."""
+        """Describes the waits during a violation."""
         moment, ends = moment_ns(self._history, anomaly), _last_events(self._history, anomaly)
-        start_ns = min((self._history[row].time for row in invocations_of(self._history, anomaly)), default=moment)
-        losses = self._losses_before(moment, start_ns, anomaly.details.get("node"))
+        start_ns = beginning_ns(self._history, anomaly)
         if not (ends and _is_served(ends[-1])):
             waits = self._waits_during(moment, ends)
-        elif any(loss.time_ns >= start_ns for loss in losses):
+        elif any(start_ns <= loss.time_ns <= moment for loss in self._losses):
             waits = []
         else:  # a wrong answer involves a hang only if a replica or worker waits on a dead connection
             orphans = [wait for wait in self._waits.found if wait.is_caller and wait.peer_state(moment) == "gone"]
             waits = _described(orphans, [moment])
-        lost = [loss.sentence() for loss in losses]
-        hit = self._nearest_hit(moment, start_ns, anomaly.details.get("node"))
-        return _limited(waits, limit, "wait", "waits") + hit + _limited(lost, limit, "loss", "losses")
+        return _limited(waits, limit)
 
     def of_undecided_run(self, limit: int) -> list[str]:
         """Describes the waits when a test command was given up, and when the run ended."""
         ends = (completion for _, completion in observations.commands(self._history))
         instants = [end.time for end in ends if end and end.type is Type.INFO]
-        return _limited(_described(self._waits.found, [*instants, self._end_ns]), limit, "wait", "waits")
-
-    def _losses_before(self, end_ns: int, start_ns: int, node: object) -> list[DiskLoss]:
-        """Returns the losses until `end_ns`: first those on `node`, then those since `start_ns`, then the latest."""
-
-        def distance(loss: DiskLoss) -> tuple[bool, bool, int]:
-            return loss.node != node, loss.time_ns < start_ns, abs(loss.time_ns - start_ns)
-
-        return sorted((loss for loss in self._losses if loss.time_ns <= end_ns), key=distance)
-
-    def _nearest_hit(self, end_ns: int, start_ns: int, node: object) -> list[str]:
-        """Describes the fault at a trigger that comes first in the order of `_losses_before`, if there is one."""
-
-        def distance(hit: faults.FaultSpan) -> tuple[bool, bool, int]:
-            return str(node) not in hit.nodes, hit.start_ns < start_ns, abs(hit.start_ns - start_ns)
-
-        hit = min((hit for hit in self._hits if hit.start_ns <= end_ns), key=distance, default=None)
-        if hit is None:
-            return []
-        return [f"The nearest hit was {hit.id} at {seconds(hit.start_ns)}: {hit.resolved.get(SUMMARY)}."]
+        return _limited(_described(self._waits.found, [*instants, self._end_ns]), limit)
 
     def _waits_during(self, moment: int, ends: Sequence[Operation]) -> list[str]:
         instants = [moment, *(end.time for end in ends if not _is_served(end))]
@@ -140,8 +115,8 @@ def _harmlessness(wait: Wait, time_ns: int) -> tuple[bool, bool, bool, bool, int
     return wait.is_idle_server, is_connected, not wait.is_endless, not wait.is_unbounded, wait.since_ns
 
 
-def _limited(sentences: list[str], limit: int, singular: str, plural: str) -> list[str]:
+def _limited(sentences: list[str], limit: int) -> list[str]:
     omitted = len(sentences) - limit
     if omitted <= 0:
         return sentences
-    return [*sentences[:limit], f"`splitbrain logs` lists {omitted:,} more {singular if omitted == 1 else plural}."]
+    return [*sentences[:limit], f"`splitbrain logs` lists {omitted:,} more {'wait' if omitted == 1 else 'waits'}."]

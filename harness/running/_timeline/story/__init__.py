@@ -1,15 +1,25 @@
-"""The story of an application's failure: the few exchanges that concern the ID which the failure names.
+"""The story of a failure: what happened to the value, the ID, the test or the node that it concerns.
 
-A story is a selection of facts by heuristics. It never affects a verdict, and it does not prove a cause.
+A story is a selection of facts by heuristics, and never affects a verdict. It names a likely cause only if its subject
+connects that cause to the failure. Faults and losses that are merely near in time are listed apart.
 
-clues.py      the IDs, other values and words of a failure
+telling.py    `Stories`, which the terminal, the reports, gates and pytest use
+steps.py      a story, and its lines of text
+records.py    what a run has recorded
 calls.py      the exchanges, each with the faults that hit it
+restarts.py   what a node did just before it stopped, and just after it started again
+file_work.py  a series of disk calls in words
+crashes.py    the story of a node that crashed
+value/        the story of a value that a read has missed
+
+The story of a failed test or assertion:
+
+requests.py   puts it together
+clues.py      the IDs, other values and words of a failure
 mentions.py   the calls that mean an ID, and not just the same number
 tasks.py      the calls that a node made for one task
 patterns.py   the repeats and races among the mentions
 omissions.py  the request that other IDs got, and this one did not
 selection.py  the calls that are worth a line
 asides.py     the faults and logged errors between those calls
-steps.py      a story, and its lines of text
-telling.py    `Stories`, which the report, the terminal and pytest use
 """

@@ -5,25 +5,23 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
 
 from splitbrain.harness.contracts.faults import Effect, FaultSpan
-from splitbrain.harness.running._timeline.affected_nodes import affected
 from splitbrain.harness.running._timeline.entries import LOG, Entry, seconds
-from splitbrain.harness.running._timeline.history_entries import fault_words
 from splitbrain.harness.running._timeline.search import looks_like_error, shape
-from splitbrain.harness.running._timeline.story.calls import Call, between
-from splitbrain.harness.running._timeline.story.steps import Step, shortened
+from splitbrain.harness.running._timeline.story.calls import LATE_NS, Call, between
+from splitbrain.harness.running._timeline.story.records import cuts, nodes_of
+from splitbrain.harness.running._timeline.story.steps import Step, log_step
 
 _FAULTS_MAX = 2
 _LASTING_MAX = 2
-_CHARS_MAX = 130
-_TIMESTAMP = re.compile(r"^\[?\d{4}[-/]\d\d[-/]\d\d[ T][\d:.,+Z]+\]? ")
 
 _LASTING_TIMES_MIN, _LASTING_GAP_NS = 5, 5_000_000_000
 """An error has lasted if it was logged this often, and at most this long before the failure."""
 
 _REACH_NS = 2_000_000_000
-"""A fault is shown if a step on one of its nodes is at most this far from it."""
+"""A fault is near if a step on one of its nodes is at most this far from it."""
 
 
 def lasting_errors(lines: Iterable[Entry], since_ns: int, moment_ns: int) -> Iterator[Step]:
@@ -31,7 +29,7 @@ def lasting_errors(lines: Iterable[Entry], since_ns: int, moment_ns: int) -> Ite
     groups: defaultdict[tuple[str, bytes], list[Step]] = defaultdict(list)
     for line in lines:
         if line.kind == LOG and line.time_ns is not None and line.time_ns <= moment_ns and looks_like_error(line):
-            groups[line.node, shape(line.text)].append(Step(line.time_ns, line.node, text=line.text))
+            groups[line.node, shape(line.text)].append(log_step(line))
     lasting = [
         group
         for group in groups.values()
@@ -39,10 +37,8 @@ def lasting_errors(lines: Iterable[Entry], since_ns: int, moment_ns: int) -> Ite
     ]
     frequent = (group for group in lasting if len(group) >= _LASTING_TIMES_MIN)
     for group in sorted(frequent, key=len, reverse=True)[:_LASTING_MAX]:
-        first = group[0]
-        text = _logged(first.text)
         repeat = f"{len(group):,} times, until {seconds(group[-1].time_ns)}"
-        yield Step(first.time_ns, first.node, text=text, repeat=repeat)
+        yield replace(group[0], repeat=repeat)
 
 
 def hits_before(errors: Iterable[Step], calls: Sequence[Call]) -> Iterator[Call]:
@@ -62,27 +58,31 @@ def logged_reason(lines: Iterable[Entry], call: Call | None) -> Iterator[Step]:
     for line in lines:
         is_callees = line.kind == LOG and line.node == call.entry.peer
         if is_callees and line.time_ns and call.time_ns <= line.time_ns <= call.end_ns and looks_like_error(line):
-            yield Step(line.time_ns, line.node, text=_logged(line.text))
+            yield log_step(line)
             return
 
 
-def _logged(line: str) -> str:
-    return f"logs: {shortened(_TIMESTAMP.sub('', line), _CHARS_MAX)}"
+def has_disturbed(fault: FaultSpan, call: Call) -> bool:
+    """Returns whether a call went wrong while a fault affected its link, or one of its ends."""
+    if call.hit or "request" in fault.resolved:
+        return call.hit is fault
+    node, peer = call.entry.node, call.entry.peer
+    is_between = cuts(fault, node, peer) or cuts(fault, peer, node)
+    is_in_way = is_between if fault.has(Effect.CUTS) else not {node, peer}.isdisjoint(nodes_of(fault))
+    is_during = fault.injected_at_ns <= call.end_ns + LATE_NS and call.time_ns <= fault.end_ns
+    return call.is_disturbed and is_in_way and is_during and not fault.has(Effect.SKEWS)
 
 
-def nearest_faults(faults: Iterable[FaultSpan], steps: Sequence[Step]) -> Iterator[Step]:
-    """Yields the faults that are nearest to the steps on their nodes, above all to steps with trouble."""
+def nearest_faults(faults: Iterable[FaultSpan], steps: Sequence[Step]) -> list[FaultSpan]:
+    """Returns the faults that are nearest to the steps on their nodes, above all to steps with trouble."""
     near = [(distance, fault) for fault in faults if (distance := _distance(fault, steps)) is not None]
-    for _, fault in sorted(near, key=lambda pair: pair[0])[:_FAULTS_MAX]:
-        words = fault_words(fault.resolved, fault.nodes, fault.family, fault.description.action)
-        undo = f"; {fault.description.undo} at {seconds(fault.end_ns)}" if fault.description.undo else ""
-        yield Step(fault.start_ns, trouble=f"{fault.id}: {shortened(words, _CHARS_MAX)}{undo}")
+    return [fault for _, fault in sorted(near, key=lambda pair: pair[0])[:_FAULTS_MAX]]
 
 
 def _distance(fault: FaultSpan, steps: Iterable[Step]) -> tuple[bool, int] | None:
     if "request" in fault.resolved and not fault.has(Effect.RESTARTS):  # it affects only the call that it hits
         return None
-    nodes = set(affected(fault.resolved, fault.nodes))
+    nodes = set(nodes_of(fault))
     distances = [
         (not step.trouble, max(fault.start_ns - step.time_ns, step.time_ns - fault.end_ns, 0))
         for step in steps

@@ -31,6 +31,9 @@ _TABLE = re.compile(r'\b(?:FROM|INTO|UPDATE) ["`]?(\w+)', re.IGNORECASE)
 _RESOURCE = re.compile(r"^\w+ (?:/api)?(?:/v\d+)?\W*([A-Za-z_]+)")
 _READ = re.compile(r"(?:[HM]?GET|HGETALL|EXISTS|HEAD|SELECT|XREAD\w*) ", re.IGNORECASE)
 _ERROR = re.compile(r"5\d\d [A-Z]|ERR")
+_ATTEMPT = re.compile(r"""((?:idempotency[\w-]*|request[-_]?id|nonce|attempt)["']?[:=] ?["']?)([\w.:-]+)""", re.I)
+"""Matches a field that may differ between two attempts at one request."""
+
 _TIME = attrgetter("time_ns")
 
 
@@ -55,12 +58,18 @@ class Call:
     @cached_property
     def request(self) -> tuple[str, str]:
         """A key that is equal for a request and its repeats, even those to another replica."""
-        return self.entry.peer.rstrip("0123456789"), self.text
+        return self.entry.peer.rstrip("0123456789"), _ATTEMPT.sub(r"\1", self.text)
+
+    def difference_from(self, repeated: Call) -> str:
+        """Describes what differs from the call that this one repeats, if anything."""
+        fields = zip(_ATTEMPT.findall(self.text), _ATTEMPT.findall(repeated.text), strict=False)
+        changed = [(name.strip("\"':= "), new, old) for (name, new), (_, old) in fields if new != old]
+        return ", ".join(f"{name} {new} instead of {old}" for name, new, old in changed)
 
     @cached_property
     def kind(self) -> tuple[str, str]:
         """A key that is equal for requests that differ only in their values."""
-        return self.request[0], generalized(self.text[:120])
+        return self.request[0], generalized(self.request[1][:120])
 
     @cached_property
     def subject(self) -> str:
@@ -106,6 +115,11 @@ class Call:
     def is_rejected(self) -> bool:
         """Whether the callee itself answered with an error."""
         return not self.hit and bool(_ERROR.match(self.reply))
+
+    @property
+    def is_handled(self) -> bool:
+        """Whether the request arrived and was not rejected, even if the caller never learned that."""
+        return self.entry.arrived_ns is not None and not _ERROR.match(self.reply)
 
     @cached_property
     def is_disturbed(self) -> bool:

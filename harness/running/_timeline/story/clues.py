@@ -9,6 +9,8 @@ from functools import lru_cache
 
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.judging._failures.causes import failed_checks
+from splitbrain.harness.judging._test_results.results import SEPARATOR
+from splitbrain.harness.running._timeline.search import RANDOM_WORD, SOURCE_LINE
 
 _CHARS_MAX = 1000
 _IDS_MAX = 4
@@ -52,20 +54,26 @@ class Clue:
 def clues_of(anomaly: Anomaly) -> list[Clue]:
     """Returns the possible IDs, the most likely first. Other kinds of anomaly are proven by operations instead."""
     details = anomaly.details
-    if "command" in details:
+    if "test" in details:  # the log may be that of the whole command, with the failures of other tests
+        title = str(details["test"]).rpartition(SEPARATOR)[2]
+        own = (line for line in failed_checks(map(str, details.get("log") or ())) if title in line)
+        lines = [anomaly.message.partition(" s: ")[2], *own]
+    elif "command" in details:
         lines = [anomaly.message.partition(" s: ")[2], *failed_checks(map(str, details.get("log") or ()))]
     elif "message" in details:
         lines = [f"{details['message']} {details.get('details', '')}"]
     else:
         return []
-    return [clue for line in dict.fromkeys(lines) for clue in _clues_in(line[:_CHARS_MAX])][:_IDS_MAX]
+    texts = (SOURCE_LINE.sub("", line[:_CHARS_MAX]) for line in dict.fromkeys(lines))
+    return [clue for text in texts for clue in _clues_in(text)][:_IDS_MAX]
 
 
 def _clues_in(line: str) -> Iterator[Clue]:
     for token in _TOKEN.finditer(line):
         before, after = line[: token.start()], line[token.end() :]
         is_quoted = before.endswith(("'", '"')) and after.startswith(before[-1]) and after[1:2] != ":"
-        if not (is_quoted or values_in(token[0])) or _MEASURE.match(line, token.start()):
+        is_id = is_quoted or values_in(token[0]) or RANDOM_WORD.match(line, token.start())
+        if not is_id or _MEASURE.match(line, token.start()):
             continue
         record = re.split(r"[)}]", after)[0]  # the rest of a list concerns other things
         values = frozenset(value for value in values_in(record) if len(value) > 2 and value != token[0])

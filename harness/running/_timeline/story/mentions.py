@@ -12,6 +12,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
+from splitbrain.harness.judging._failures.log_text import generalized
 from splitbrain.harness.running._timeline.story.calls import Call, nested_in
 from splitbrain.harness.running._timeline.story.clues import Clue, stem
 
@@ -20,6 +21,7 @@ _CONSTANT_SHARE, _CONSTANT_CALLS_MIN = 0.8, 5
 
 _FIELD = re.compile(r"""([A-Za-z_]+)["'`]? ?[-=:/ ] ?["']?$""")
 _COLUMNS = re.compile(r"\(([^()]*)\) VALUES \(([^()]*)$", re.IGNORECASE)
+_STATUS = re.compile(r"\d{3} [A-Z][A-Za-z]+ ")
 _FIRST_ROW = re.compile(r"(?:^|, )(\w+)=")
 
 
@@ -49,6 +51,22 @@ def mentions(calls: Sequence[Call], clue: Clue) -> Mentions:
     return Mentions(replace(clue, noun=best), kept)
 
 
+def of_other_ids(candidates: Sequence[Call], own: Sequence[Call], clue: Clue) -> list[Call]:
+    """Returns the candidates that have something else in a place where one of the mentions has the ID."""
+    places = set()
+    for call in own:
+        text = f"{call.text} {call.reply}"
+        if occurrence := clue.pattern.search(text):
+            places.add((call.place, generalized(text[: occurrence.start()])))
+    known = set(own)
+
+    def is_foreign(call: Call) -> bool:
+        text = generalized(f"{call.text} {call.reply}")
+        return call not in known and any(call.place == place and text.startswith(head) for place, head in places)
+
+    return list(filter(is_foreign, candidates))
+
+
 def _contains(call: Call, id: str, pattern: re.Pattern[str]) -> bool:
     return (id in call.text or id in call.reply) and bool(pattern.search(f"{call.text} {call.reply}"))
 
@@ -75,6 +93,8 @@ def _field_after(text: str) -> str:
         first, *_, row = text.split("; ")
         columns, position = _FIRST_ROW.findall(first), row.count(", ")
         return columns[position] if position < len(columns) else ""
+    if _STATUS.fullmatch(text):
+        return ""
     field = _FIELD.search(text[-60:])
     return field[1] if field else ""
 

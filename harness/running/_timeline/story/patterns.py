@@ -28,12 +28,12 @@ def repeats(mentions: Sequence[Call], tasks: Tasks, handles: Set[str]) -> dict[C
     """
     texts: defaultdict[tuple[str, str], Counter[str]] = defaultdict(Counter)
     for call in mentions:
-        texts[call.kind][call.text] += 1
+        texts[call.kind][call.request[1]] += 1
 
     def is_same_work(earlier: Call, call: Call) -> bool:
-        if not earlier.entry.is_error and texts[call.kind][call.text] > _SENDS_MAX:
+        if not earlier.entry.is_error and texts[call.kind][call.request[1]] > _SENDS_MAX:
             return False
-        if earlier.values & call.values & handles:
+        if earlier.values & call.values & handles or (earlier.entry.is_error and call.difference_from(earlier)):
             return True
         contexts = [next((step.text for step in tasks.before(one) if step.is_change), "") for one in (earlier, call)]
         return contexts[0] == contexts[1] if all(contexts) else len(texts[call.kind]) == 1

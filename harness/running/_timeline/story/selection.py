@@ -41,7 +41,9 @@ class Selection:
         self._mentions = {call: self._weight(call) for call in mentions}
         stragglers = [call for call in mentions if call.is_straggler and call.values & clue.values]
         self.race = None if stragglers else self._race(mentions)
-        self._plot = stragglers[-1:] or list(self.race or self._second_effect())
+        self.straggler = stragglers[-1] if stragglers else None
+        self.second_effect = None if stragglers or self.race else self._second_effect()
+        self._plot = stragglers[-1:] or list(self.race or self._ways_to(self.second_effect))
         suspects = filter(self._is_unusual, _during(self._plot, calls))
         self._ties = {call: tie for call in suspects if (tie := self._tie(call))}
         self.incident = self._incident()
@@ -65,6 +67,13 @@ class Selection:
                 points[call] -= 3 * (call.text == best.text and not is_pair)
         rest = [call for call in self._mentions if call not in chosen and call not in relayed]
         return chosen + rest if len(chosen) + len(rest) <= limit else chosen
+
+    def changes(self) -> list[Call]:
+        """Returns the mentions that may have changed data. Of a series of failed attempts, only the first counts."""
+        changes = [call for call in self._mentions if call.is_change]
+        relayed = self._relayed(changes)
+        futile = {call for call, earlier in self.repeats.items() if not (call.is_handled or earlier.is_handled)}
+        return [call for call in changes if call not in relayed and call not in futile]
 
     def _relayed(self, candidates: Iterable[Call]) -> set[Call]:
         """Returns the calls that a proxy passed on unchanged. Their next hop says the same."""
@@ -113,14 +122,20 @@ class Selection:
         named = (race for race in races(mentions, self._tasks) if race.write.words & self._clue.words)
         return max(named, key=lambda race: (self._mentions[race.write], race.write.time_ns), default=None)
 
-    def _second_effect(self) -> Iterator[Call]:
-        """Yields a change that the failure names and that succeeded twice, with what led to it each time."""
+    def _second_effect(self) -> Call | None:
+        """Returns a repeat that the callee cannot recognize, or else one that the failure names and that succeeded."""
+        handled = {call: earlier for call, earlier in self.repeats.items() if call.is_handled and earlier.is_handled}
+        disguised = (call for call, earlier in handled.items() if call.difference_from(earlier))
         effective = (
             call
             for call, earlier in self.repeats.items()
             if not earlier.entry.is_error and generalized(call.reply) == generalized(earlier.reply)
         )
-        if repeat := next((call for call in effective if call.words & self._clue.words), None):
+        return next(disguised, None) or next((call for call in effective if call.words & self._clue.words), None)
+
+    def _ways_to(self, repeat: Call | None) -> Iterator[Call]:
+        """Yields a repeated change and its repeat, with what led to each."""
+        if repeat:
             first, second = self._tasks.before(self.repeats[repeat]), self._tasks.before(repeat)
             common = {step.text for step in first} & {step.text for step in second}
             yield from (self.repeats[repeat], repeat)

@@ -2,11 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import re
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
+from splitbrain.harness.contracts.faults import FaultSpan
 from splitbrain.harness.contracts.foreign_text import printable
-from splitbrain.harness.running._timeline.entries import seconds
+from splitbrain.harness.running._timeline.diagnosis.disk_losses import DiskLoss
+from splitbrain.harness.running._timeline.disk_calls import DiskCall
+from splitbrain.harness.running._timeline.entries import Entry, seconds
+from splitbrain.harness.running._timeline.history_entries import fault_words
+
+_NEAR_MAX = 3
+_CHARS_MAX = 130
+_TIMESTAMP = re.compile(r"^\[?\d{4}[-/]\d\d[-/]\d\d[ T][\d:.,+Z]+\]? ")
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,12 +36,40 @@ class Step:
 
 
 @dataclass(frozen=True, slots=True)
+class Cause:
+    """A likely cause. `faults` has the IDs of the faults that it blames, in order, and `loss` what one of them did."""
+
+    text: str
+    faults: Sequence[str] = ()
+    loss: DiskLoss | None = None
+    failed_call: DiskCall | None = None
+
+    @classmethod
+    def of_loss(cls, text: str, loss: DiskLoss) -> Cause:
+        return cls(text, (loss.fault,), loss)
+
+
+@dataclass(frozen=True, slots=True)
 class Story:
-    """The steps that concern `subject`, in order. `omitted` counts the calls that mention it but have no step."""
+    """The steps that concern `subject`, in order. `omitted` counts the calls that mention it but have no step.
+
+    `near` has sentences about the faults and losses that nothing connects to the subject. A failure that has no subject
+    has only those.
+    """
 
     subject: str
     steps: Sequence[Step]
-    omitted: int
+    omitted: int = 0
+    cause: Cause | None = None
+    near: Sequence[str] = ()
+
+    near_title = "Near in time, but not known to be connected"
+
+    @property
+    def conclusion(self) -> str:
+        if self.cause is None:
+            return "The cause is unknown; `splitbrain explain` tests which faults the failure needs."
+        return f"Likely cause: {self.cause.text}" + (f" {self.cause.loss.sentence()}" if self.cause.loss else "")
 
     @property
     def title(self) -> str:
@@ -41,14 +78,42 @@ class Story:
         )
 
     def lines(self) -> list[str]:
-        """Returns the title and a line for each step, without control characters."""
-        width = max(len(step.route) for step in self.steps)
-        lines = [f"{self.title}:"]
+        """Returns the conclusion, the title, the steps and what is near, without control characters."""
+        width = max((len(step.route) for step in self.steps), default=0)
+        lines = [self.conclusion, f"{self.title}:"] if self.steps else [self.conclusion]
         for step in self.steps:
             marked = (("", step.text), ("⇒ ", step.reply), ("✗ ", step.trouble), ("↻ ", step.repeat))
             words = "  ".join(mark + text for mark, text in marked if text)
             lines.append(f"{seconds(step.time_ns):>9}  {step.route:<{width}}  {words}")
+        if self.near:
+            lines += [f"{self.near_title}:", *(f"  {sentence}" for sentence in self.near)]
         return list(map(printable, lines))
+
+
+def in_order(steps: Iterable[Step]) -> list[Step]:
+    return sorted(dict.fromkeys(steps), key=lambda step: step.time_ns)
+
+
+def fault_step(fault: FaultSpan) -> Step:
+    words = fault_words(fault.resolved, fault.nodes, fault.family, fault.description.action)
+    undo = f"; {fault.description.undo} at {seconds(fault.end_ns)}" if fault.description.undo else ""
+    return Step(fault.start_ns, trouble=f"{fault.id}: {shortened(words, _CHARS_MAX)}{undo}")
+
+
+def log_step(line: Entry) -> Step:
+    return Step(line.time_ns or 0, line.node, text=f"logs: {shortened(_TIMESTAMP.sub('', line.text), _CHARS_MAX)}")
+
+
+def near(losses: Iterable[DiskLoss], faults: Iterable[FaultSpan], cause: Cause | None) -> list[str]:
+    """Describes the latest losses and faults. Once a loss is blamed, the others only distract."""
+    if cause and cause.loss:
+        return []
+    events = [(fault.start_ns, f"At {seconds(fault.start_ns)}, {fault_step(fault).trouble}.") for fault in faults]
+    events += [(loss.time_ns, loss.sentence()) for loss in losses]
+    sentences = [sentence for _, sentence in sorted(events, key=lambda event: -event[0])]
+    if (omitted := len(sentences) - _NEAR_MAX) > 0:
+        return [*sentences[:_NEAR_MAX], f"`splitbrain logs` lists {omitted:,} more."]
+    return sentences
 
 
 def shortened(text: str, chars_max: int, keep: str = "") -> str:

@@ -84,6 +84,8 @@ class Experiment:
     measures_models: bool = False
     """Whether the run's impact includes the workload's models. The plan should then state its `patience`, so that the
     run waits for slow replicas whatever it claims."""
+    trace: Path | None = None
+    """Like `message_log`, for the system calls."""
 
     @property
     def load(self) -> type[LoadTraits]:

@@ -12,6 +12,7 @@ from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.running._timeline.diagnosis.selection import Diagnosis
+from splitbrain.harness.running._timeline.story.telling import Stories
 from splitbrain.harness.running.run_directory import Epoch, RunFolder
 from tests.histories import Script, applied, ns
 
@@ -64,7 +65,7 @@ def stale_read(script: Script) -> History:
 def test_a_loss_is_described_as_far_as_its_evidence_goes(measured: dict[str, Any], expected: str) -> None:
     history = stale_read(Script().fault("power-1", 2, 3, {"n1": applied(**measured)}))
     diagnosis = Diagnosis(None, history)
-    assert diagnosis.of_violation(about_the_clients(history), 3) == [f"In power-1 at 2.010 s, {expected}."]
+    assert Stories(None, history).of(about_the_clients(history)).near == [f"In power-1 at 2.010 s, {expected}."]
     assert [entry.text for entry in diagnosis.entries()] == [expected]
 
 
@@ -76,14 +77,15 @@ def test_harmless_or_foreign_evidence_gives_no_sentence(files: Any) -> None:
     assert list(Diagnosis(None, history).entries()) == []
 
 
-def test_the_losses_between_the_operations_come_first_and_later_ones_never() -> None:
+def test_unconnected_losses_are_only_near_and_later_ones_are_not_listed() -> None:
     script = Script()
-    for number, at_s in enumerate((0.5, 4, 6, 12), 1):
+    for number, at_s in enumerate((0.5, 2, 4, 6, 12), 1):
         script.fault(f"power-{number}", at_s, at_s + 0.2, {"n1": applied(files=[LOG])})
     history = stale_read(script)
-    sentences = Diagnosis(None, history).of_violation(about_the_clients(history), 2)
-    assert [sentence[:10] for sentence in sentences[:2]] == ["In power-2", "In power-3"]
-    assert sentences[2:] == ["`splitbrain logs` lists 1 more loss."]
+    unknown, title, *losses, more = Stories(None, history).lines(about_the_clients(history))
+    assert unknown.startswith("The cause is unknown") and title.startswith("Near in time")
+    assert [loss.split()[1] for loss in losses] == ["power-4", "power-3", "power-2"]
+    assert more == "  `splitbrain logs` lists 1 more."
 
 
 def wait(since_s: float, until_s: float, peer_state: str = "silent", **fields: Any) -> dict[str, Any]:

@@ -1,0 +1,64 @@
+"""The steps around a restart: a node's last disk calls and reply, its losses, and its first calls and log lines."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from splitbrain.harness.contracts.faults import FaultSpan
+from splitbrain.harness.running._timeline.diagnosis.disk_losses import DiskLoss
+from splitbrain.harness.running._timeline.disk_calls import is_same_file
+from splitbrain.harness.running._timeline.search import looks_like_error
+from splitbrain.harness.running._timeline.story.calls import between
+from splitbrain.harness.running._timeline.story.file_work import first_work, last_work
+from splitbrain.harness.running._timeline.story.records import Records
+from splitbrain.harness.running._timeline.story.steps import Step, fault_step, log_step, shortened
+
+_LAST_WORK_NS = 1_000_000_000
+_LINES_MAX = 2
+_CHARS_MAX = 60
+
+
+class Restart(NamedTuple):
+    """A fault that stopped `node`."""
+
+    fault: FaultSpan
+    node: str
+
+    def losses(self, records: Records) -> list[DiskLoss]:
+        return [loss for loss in records.losses if (loss.fault, loss.node) == (self.fault.id, self.node)]
+
+
+def last_steps(records: Records, restart: Restart, since_ns: int) -> Iterator[Step]:
+    """Yields what a node did last, after `since_ns`, and then the fault."""
+    stop_ns = restart.fault.start_ns
+    since_ns = max(since_ns, stop_ns - _LAST_WORK_NS)
+    received = (call for call in between(records.calls, since_ns, stop_ns) if call.entry.peer == restart.node)
+    answered = [call for call in received if call.reply and call.is_change and not call.entry.is_error]
+    for call in answered[-1:]:
+        text, reply = shortened(call.text, _CHARS_MAX), shortened(call.reply, _CHARS_MAX)
+        yield Step(call.time_ns, call.entry.node, restart.node, text, f"{reply} (the last change that it answers)")
+    yield from last_work(records.disk_calls(restart.node, since_ns, stop_ns))
+    yield fault_step(restart.fault)
+
+
+def first_steps(records: Records, restart: Restart, until_ns: int) -> Iterator[Step]:
+    """Yields what a node did from its restart until its first reply. Errors are preferred to other log lines."""
+    node, start_ns = restart.node, restart.fault.start_ns + 1
+    received = (call.entry for call in between(records.calls, start_ns, until_ns) if call.entry.peer == node)
+    served_ns = next((entry.arrived_ns for entry in received if entry.reply and entry.arrived_ns), until_ns)
+    end_ns = min([until_ns, *(fault.start_ns for fault in records.stops(node, start_ns, until_ns))])
+    ready_ns = min(end_ns, max(served_ns, restart.fault.healed_at_ns or 0))
+    yield from first_work(records.disk_calls(node, start_ns, ready_ns))
+    lines = [line for line in records.logged(start_ns, ready_ns) if line.node == node]
+    errors = list(filter(looks_like_error, lines))
+    yield from map(log_step, (errors or lines)[-_LINES_MAX:])
+
+
+def is_still_torn(records: Records, loss: DiskLoss, time_ns: int) -> bool:
+    """Returns whether a loss tore the end of a file, and the node is known not to have cut or replaced it since."""
+    if not (loss.is_torn and records.has_disk_calls_since(loss.time_ns)):
+        return False
+    calls = records.disk_calls(loss.node, loss.time_ns + 1, time_ns)
+    repairs = (call for call in calls if call.action in ("truncate", "create", "rename"))
+    return not any(not call.file or is_same_file(call.file, loss.file) for call in repairs)
