@@ -9,6 +9,11 @@ from pathlib import Path
 import pytest
 from cli.conftest import Splitbrain, wait_until
 
+from splitbrain.harness.batch._known_failures.attempts import attempts
+from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+from splitbrain.harness.batch.explain.experiments import Experiments
+from splitbrain.harness.running.run_directory import RunFolder
+
 STORE = """\
 from splitbrain.harness.contracts import plugins
 
@@ -49,8 +54,8 @@ def test_explain_names_the_necessary_faults_and_the_reports_open_with_them(split
     assert (found["injected"], found["needed"]) == (["pause-1", "kill-1", "pause-2"], ["pause-1", "kill-1"])
     assert found["without_faults"] == {"failed": 0, "runs": 16}
     assert found["is_complete"] and found["continuations"][0]["at_s"] == 0
-    assert found["sentences"][0] == "Without faults, 0 of 16 runs failed."
-    assert found["sentences"][1].startswith("Of the 3 faults, pause-1 (n1, 0.20 to 0.90 s) and kill-1 (n2, 0.70 to")
+    assert found["sentences"][1] == "Without faults, 0 of 16 runs failed."
+    assert found["sentences"][0].startswith("Of the 3 faults, pause-1 (n1, 0.20 to 0.90 s) and kill-1 (n2, 0.70 to")
     assert found["without"]["kill-1"]["failed"] == 0 < found["with_needed"]["failed"]
     for report in (found["report"], found["finding"]):
         assert "are enough to cause the failure" in Path(splitbrain.folder, report).read_text(encoding="utf-8")
@@ -58,6 +63,16 @@ def test_explain_names_the_necessary_faults_and_the_reports_open_with_them(split
 
     build(splitbrain, "")
     assert splitbrain.json("verify", run, "--budget", "1h")["conclusion"] == "fixed", "explain stored the old rate"
+
+
+def test_a_small_budget_goes_to_the_necessary_faults(splitbrain: Splitbrain) -> None:
+    (splitbrain.folder / "plan.yaml").write_text(PLAN.replace("mine:make", "{name: outbox, bug: forgets-queue}"))
+    folder = RunFolder(splitbrain.folder / splitbrain.json("run", "--plan", "plan.yaml")["run"])
+    failure = KnownFailure.of(folder, None, "explain")
+    experiments = Experiments(folder, failure, budget_s=3600, runs_max=4, jobs=1)
+    with attempts(1, failure, lambda plan: None) as pool:
+        experiments.run(pool)
+    assert (experiments.found.needed, experiments.found.runs) == (["pause-1", "kill-1"], 4)
 
 
 def test_verify_tells_a_fix_from_another_change_and_the_gate_keeps_watching(splitbrain: Splitbrain, run: str) -> None:

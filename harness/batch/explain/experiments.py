@@ -14,6 +14,7 @@ from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._shrink.ddmin import fewest_of
 from splitbrain.harness.batch._verify.failure_rate import FailureRate
 from splitbrain.harness.batch._workers.spending import Spending
+from splitbrain.harness.batch.explain.contrast import Contrast
 from splitbrain.harness.batch.explain.sentences import sentences
 from splitbrain.harness.contracts._documents import reading
 from splitbrain.harness.contracts._documents.run import RunDocument
@@ -22,6 +23,8 @@ from splitbrain.harness.contracts.faults import spans
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._failures.log_text import severity
+from splitbrain.harness.running._timeline.stored_violations import stored_violations
+from splitbrain.harness.running._timeline.story.telling import Stories
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning._script.single_hits import grouped, with_single_hits
@@ -35,11 +38,14 @@ _SAMPLES = range(4, 17)
 
 _MEASUREMENTS = 16
 
-_SEARCH_SHARE, _FAULTS_SHARE = 0.45, 0.7
-"""The shares of the budget after which the search for the faults, and then their confirmation, end."""
+_ROUNDS = ((1, 0.8), (3, 0.45))
+"""For each round of the search for the faults: the loads for a subset, and the share of the budget at which it ends.
 
-_LOADS = (1, 3)
-"""The number of loads with which each round of the search tries a subset of the faults."""
+The first round gives the main result, so it may take most of a small budget.
+"""
+
+_FAULTS_SHARE = 0.7
+"""The share of the budget after which the confirmation of the faults ends."""
 
 _CONFIRMED_MAX = 4
 """Each remaining fault is omitted in turn only if at most this many remain."""
@@ -67,8 +73,7 @@ class Experiments:
         self._plan = with_single_hits(plan_file.to_repeat(folder), self._spans)
         self._lines = log_patterns.of_run(folder, self._history)
         self._hide = resolve(self._plan).confidential.hide
-        self._failing: list[frozenset[str]] = []
-        self._passing: list[frozenset[str]] = []
+        self._contrast = Contrast()
         self._spending = Spending(budget_s, cpu_budget_s, lambda: self._pool.cpu_s)
         run_s = reading.read(RunDocument, folder.verdict)["stats"].get("wall_s") or budget_s
         affordable = min(runs_max, min(budget_s * jobs, cpu_budget_s) / run_s)
@@ -89,10 +94,17 @@ class Experiments:
         best = Attempt(self._failure.checked_by(self._plan), Verdict.FAIL, failed=True, faults=of_plan(self._spans))
         found.injected = found.needed = best.injected
         if best.injected:
+            faultless = with_faults(best.plan, [])
             self.stage = "without faults"
-            found.without_faults, failing = self._measure(self._variations(with_faults(best.plan, [])), 1)
-            best = best if failing else self._fewest(best)
-            found.needed = [] if failing else best.injected
+            variations = self._variations(faultless)
+            first, failing = self._measure(islice(variations, 1), 1)
+            found.without_faults = first
+            fewest = best if failing else self._fewest(best)
+            self.stage = "without faults"
+            rest, _ = self._measure(variations, 1)
+            found.without_faults = Share(failed=first.failed + rest.failed, runs=first.runs + rest.runs)
+            best = best if found.without_faults.failed else fewest
+            found.needed = [] if found.without_faults.failed else best.injected
         plan = timed(best.plan, best.faults)
         self.stage = "with other seeds"
         found.with_needed = self._rate(plan)
@@ -104,19 +116,29 @@ class Experiments:
     def _fewest(self, best: Attempt) -> Attempt:
         self.stage = "searching for the necessary faults"
 
-        def first(loads: int, subsets: Sequence[Sequence[str]]) -> Sequence[str] | None:
+        def first(loads: int, share: float, subsets: Sequence[Sequence[str]]) -> Sequence[str] | None:
             nonlocal best
             seeds = (best.plan.load_seed, *range(loads - 1))
-            plans = (with_faults(best.plan, ids) for ids in subsets if ids)  # no fault at all was measured before
+            plans = (with_faults(best.plan, ids) for ids in subsets if ids)  # no fault at all is measured apart
             tried = (plan.model_copy(update={"load_seed": seed}) for plan in plans for seed in seeds)
-            failing = next((one for one in self._results(tried, _SEARCH_SHARE) if one.failed), None)
+            failing = next((one for one in self._results(tried, share) if one.failed), None)
             best = failing or best
             self.found.needed = best.injected
             return grouped(best.plan, best.injected) if failing else None
 
-        for loads in _LOADS:
-            fewest_of(grouped(best.plan, best.injected), partial(first, loads))
+        if len(blamed := self._blamed(best.injected)) < len(best.injected):
+            first(*_ROUNDS[0], [blamed])
+        for loads, share in _ROUNDS:
+            fewest_of(grouped(best.plan, best.injected), partial(first, loads, share))
         return best
+
+    def _blamed(self, injected: Sequence[str]) -> list[str]:
+        """Returns the faults that the failure's story blames. If it is right, one run replaces most of the search."""
+        stories = Stories(self._folder, self._history)
+        anomalies = [anomaly for claim, anomaly in stored_violations(self._folder) if claim == self._failure.claim]
+        anomaly = stories.most_telling(anomalies)
+        story = stories.of(anomaly) if anomaly else None
+        return [id for id in injected if story and story.cause and id in story.cause.faults]
 
     def _rate(self, plan: Plan) -> Share:
         """Measures how often the variations of a plan fail. `verify` needs this rate of the old build."""
@@ -167,15 +189,12 @@ class Experiments:
     def _note(self, one: Attempt) -> None:
         self.found.runs += 1
         if one.failed or one.verdict in (Verdict.PASS, Verdict.INCONCLUSIVE):
-            (self._failing if one.failed else self._passing).append(one.patterns.intersection(self._lines))
+            self._contrast.add(one.injected, one.patterns.intersection(self._lines), has_failed=one.failed)
 
     def _telling_lines(self) -> list[TellingLine]:
         """Returns the lines of the recorded run that most other failing runs have, and no run without a violation."""
-        if not self._failing or len(self._passing) < 2:
-            return []
-        usual = frozenset[str]().union(*self._passing)
-        counts = {key: sum(key in run for run in self._failing) for key in self._lines if key not in usual}
-        keys = [key for key, count in counts.items() if 2 * count > len(self._failing)]
+        counts = self._contrast.telling()
+        keys = [key for key in self._lines if key in counts]
         keys.sort(key=lambda key: (-severity(self._lines[key].text), -counts[key]))
         lines = ((self._lines[key], counts[key]) for key in keys[:_LINES_MAX])
         return [
@@ -186,6 +205,7 @@ class Experiments:
     def store(self) -> None:
         """Writes what was measured so far to the run directory."""
         found = self.found
-        found.lines, found.failing, found.passing = self._telling_lines(), len(self._failing), len(self._passing)
+        found.lines = self._telling_lines()
+        found.failing, found.passing = map(len, self._contrast.comparable())
         found.sentences = sentences(found, {span["id"]: span for span in self._spans})
         found.write(self._folder)

@@ -35,8 +35,6 @@ def _faults(found: Explanation, spans: Spans) -> Iterator[str]:
         if found.with_needed.runs:
             yield f"With the faults and other seeds, {found.with_needed} failed."
         return
-    if found.without_faults.runs:
-        yield f"Without {other}faults, {found.without_faults} failed."
     names = [_named(spans[id]) if id in spans else id for id in found.needed[:_NAMED_MAX]]
     names += [f"{more} more"] if (more := len(found.needed) - _NAMED_MAX) > 0 else []
     if len(found.needed) < len(found.injected):
@@ -44,6 +42,8 @@ def _faults(found: Explanation, spans: Spans) -> Iterator[str]:
         yield f"Of the {len(found.injected)} faults, {_joined(names)} {verb} enough to cause the failure."
         names = ["only that fault" if len(names) == 1 else "only those faults"]
     yield from _hits([spans[id] for id in found.needed if id in spans])
+    if found.without_faults.runs:
+        yield f"Without {other}faults, {found.without_faults} failed."
     if found.with_needed.runs:
         yield f"With {_joined(names)} and other seeds, {found.with_needed} failed."
     if measured := [f"without {id}, {share}" for id, share in found.without.items() if share.runs]:
@@ -102,5 +102,5 @@ def _lines(found: Explanation) -> Iterator[str]:
     if found.lines:
         yield (
             f"Lines like these occur in this run and in most of {found.failing} other failing runs, but in none of "
-            f"{found.passing} runs without a violation:"
+            f"{found.passing} runs with the same faults and no violation:"
         )
