@@ -29,6 +29,7 @@ from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.optional_attributes import OfTarget, OfWorkload
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.judging._pass_rule import collapses, extra_reads, outcomes
+from splitbrain.harness.judging._pass_rule.attempts import Reply
 from splitbrain.harness.judging._pass_rule.breadth import Breadth, failed_last_probes, losses
 from splitbrain.harness.judging._pass_rule.coverage import coverage
 from splitbrain.harness.judging._pass_rule.unfinished import PROBES
@@ -237,6 +238,8 @@ class Probes:
         """Probes until a relapse ends. No bound applies to it, because the node had recovered."""
         history = self._history()
         failing = failed_last_probes(history) if self._is_patient else {}
+        if not self._experiment.plan.extra_reads:  # the plan of an earlier release keeps its history
+            failing = {pair: reply for pair, reply in failing.items() if reply is Reply.FAILED}
         if not failing or _may_stop_for_good(history) or _has_stopped(history) or losses(history):
             return None
         breadth = Breadth(history)
