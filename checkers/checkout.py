@@ -18,6 +18,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from splitbrain.checkers._losses.elements import Dialect, Elements
+from splitbrain.checkers._losses.lag import JudgesEveryNode
 from splitbrain.checkers._refusals.quantities import of_item
 from splitbrain.checkers._refusals.results import with_refusals
 from splitbrain.checkers.collection import count
@@ -94,7 +95,7 @@ class NoOversell:
         return with_refusals(result, history, partial(of_item, stock=self.stock))
 
 
-class NoLostOrder:
+class NoLostOrder(JudgesEveryNode):
     """Shop checkout: every acknowledged order is eventually recorded, exactly once and unchanged.
 
     An acknowledged order is lost if a final read lacks it. An order is doubled if one read contains it twice. An order
@@ -126,8 +127,9 @@ class NoLostOrder:
             if read.final:
                 final[read.key].append((read, seen))
         acknowledged = {id: order for id, order in books.orders.items() if order.ok}
+        may_lag = self._may_lag(history)
         for id, order in acknowledged.items():
-            if lacking := vanished(id, final[order.key]):
+            if lacking := vanished(id, final[order.key], may_lag=may_lag):
                 message = (
                     f"order {id} of item {order.key} was acknowledged at {at(order.end_ns)}, but is missing from the "
                     f"books in the end (read on {lacking.node} at {at(lacking.end_ns)})"

@@ -8,7 +8,7 @@ returns the list of ids.
     {process 0, ok, send, key 3, 7}
     {process 1, ok, read, key 3, []}        a final read: 7 is lost
 
-An acknowledged entry is *lost* if it is missing from any final read, on whichever node. A *doubled* entry
+An acknowledged entry is *lost* if it is missing from a final read (see `checkers.vanished`). A *doubled* entry
 appears twice in one read. An *unwanted* entry appears in a read, although its `add` failed or had not been invoked yet.
 """
 
@@ -19,6 +19,7 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from splitbrain.checkers._losses.elements import Elements, collection
+from splitbrain.checkers._losses.lag import JudgesEveryNode
 from splitbrain.checkers.collection import count
 from splitbrain.checkers.findings import Findings, at
 from splitbrain.checkers.requests import Request, requests
@@ -59,7 +60,7 @@ class Feed:
                 self.reads.append((request, request.got))
 
 
-class NothingLost:
+class NothingLost(JudgesEveryNode):
     """The base class of checkers that find lost, duplicate and unwanted entries in a feed.
 
     Subclasses define the checker's `name`, the `noun` for an entry, and the name of the `add` operation.
@@ -91,8 +92,9 @@ class NothingLost:
             if read.final:
                 final[read.key].append((read, seen))
         acknowledged = {id: entry for id, entry in feed.entries.items() if entry.ok}
+        may_lag = self._may_lag(history)
         for id, entry in acknowledged.items():
-            if lacking := vanished(id, final[entry.key]):
+            if lacking := vanished(id, final[entry.key], may_lag=may_lag):
                 message = (
                     f"{self.noun} {id} in {entry.key} was acknowledged at {at(entry.end_ns)}, but is missing in the "
                     f"end (read on {lacking.node} at {at(lacking.end_ns)})"

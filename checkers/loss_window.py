@@ -10,11 +10,13 @@ fault does not excuse the writes that outlived it (`checkers._liveness.excused_w
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from copy import copy
 from dataclasses import replace
-from typing import Annotated
+from typing import Annotated, Self
 
 from splitbrain.checkers._liveness.excused_writes import excused_writes
 from splitbrain.checkers._liveness.interference import is_mild
+from splitbrain.checkers._losses.lag import JudgesEveryNode
 from splitbrain.checkers.collection import count
 from splitbrain.harness._core import Recorder
 from splitbrain.harness.contracts import plugins
@@ -56,6 +58,12 @@ class LossWindow:
         options = {"redelivery": True} if of == "total-queue" else {}  # a fault may also undo a dequeue
         self._checker: Checker = plugins.load("checkers", of)(**options)
         self.provisional_anomalies = OfChecker(self._checker).provisional_anomalies
+
+    def _excusing_lag(self) -> Self:
+        lenient = copy(self)
+        if isinstance(self._checker, JudgesEveryNode):
+            lenient._checker = self._checker._excusing_lag()
+        return lenient
 
     def check(self, history: History, *, budget: Budget) -> Result:
         """Checks the writes outside the windows. `stats` has `inside_window`, and those of the checker `of`."""

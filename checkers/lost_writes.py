@@ -17,6 +17,7 @@ from splitbrain.checkers import _discarded
 from splitbrain.checkers._losses import registers
 from splitbrain.checkers._losses.bound import PARTLY_SEEN, LossBound
 from splitbrain.checkers._losses.elements import LISTS, Elements
+from splitbrain.checkers._losses.lag import JudgesEveryNode
 from splitbrain.checkers.collection import count
 from splitbrain.checkers.core_results import refusal
 from splitbrain.checkers.findings import at
@@ -41,7 +42,7 @@ WITNESSES_MAX = 20
 _MODEL = Kind("register or list-append", lambda value: value in ("register", "list-append"))
 
 
-class LostWrites:
+class LostWrites(JudgesEveryNode):
     """Lost writes: no acknowledged write disappears, or at most a given number.
 
     It judges registers and lists, and in a run also every other workload whose lost writes are measured.
@@ -142,14 +143,15 @@ class LostWrites:
 
     def _of_lists(self, history: History) -> Result:
         found = Elements(history, LISTS)
+        missing = found.lost if self._may_lag(history) else found.lacking
         lost: Counter[str] = Counter()
         anomalies = []
-        for element in found.lacking:
+        for element in missing:
             lost[element.key] += 1
             if lost[element.key] <= WITNESSES_MAX:
                 anomalies.append(found.anomaly(element))
         stats = {
-            "lost": len(found.lacking),
+            "lost": len(missing),
             "acknowledged": len(found.acknowledged),
             "keys": len(found.keys),
             "keys_failed": len(lost),

@@ -12,7 +12,7 @@ if it appears in a read that was invoked later, and lost otherwise, as in Jepsen
 lost is *stable*. The remaining elements are *never read*.
 
 A run waits for slow nodes, so a known element is also lost if any of its final reads lacks it, whatever their order.
-That rule needs the phases "settle" and "final", which the histories of other tools do not have.
+That rule does not apply to a history without such a wait (see `checkers._losses.lag`).
 """
 
 from __future__ import annotations
@@ -25,6 +25,7 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 from splitbrain.checkers._losses.bound import PARTLY_SEEN
 from splitbrain.checkers._losses.elements import Elements, collection
 from splitbrain.checkers._losses.holes import Hole, Holes
+from splitbrain.checkers._losses.lag import JudgesEveryNode
 from splitbrain.checkers.collection import ANOMALIES_MAX, CollectionChecker
 from splitbrain.checkers.prefixes import PrefixStream
 from splitbrain.harness import _core
@@ -41,7 +42,7 @@ if TYPE_CHECKING:
 KINDS = ("lost", "duplicate", "unexpected", "stale-read")
 
 
-class SetFull(CollectionChecker):
+class SetFull(CollectionChecker, JudgesEveryNode):
     """A set with concurrent reads: every acknowledged element becomes visible, and none is lost.
 
     Duplicates within a read, and elements that were never added, are also violations. Elements are checked
@@ -107,6 +108,8 @@ class SetFull(CollectionChecker):
         """
         history = without_former_members(history)
         report = _core.check_set_full(history.core, linearizable=self.linearizable)
+        if self._may_lag(history):
+            return report
         holes = Holes(history)
         if holes.partly_seen:
             report["counts"][PARTLY_SEEN] = holes.partly_seen

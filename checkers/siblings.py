@@ -17,22 +17,25 @@ The final state of a key is its last read on each node in the "final" phase.
 - `phantom`: a read returned a value that was never written, or whose write failed.
 
 Reads during the load may miss values, because these stores allow replicas to lag. `converges` checks that all nodes
-finally agree.
+finally agree. If nobody waited for that (`checkers._losses.lag`), a value must be lost or resurrected on every node.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cache
 from typing import TYPE_CHECKING, Any, ClassVar
 
+from splitbrain.checkers._losses.lag import JudgesEveryNode
+from splitbrain.checkers.collection import count
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
 from splitbrain.harness.contracts.errors import HistoryError
 from splitbrain.harness.contracts.faults import phases
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._impact.losses import Loss, reported
 from splitbrain.harness.judging._pass_rule.members import without_former_members
 
 if TYPE_CHECKING:
@@ -63,10 +66,11 @@ class _Key:
     last: dict[str, tuple[int, frozenset[Value]]] = field(default_factory=dict)
 
 
-class Siblings:
+class Siblings(JudgesEveryNode):
     """Siblings: once a write is acknowledged, its value stays until a client reads the value and replaces it."""
 
     judges_final_reads = True
+    provisional_anomalies = ("lost-write", "resurrected")
     measures: ClassVar[Mapping[str, Sequence[str]]] = {"lost_writes": ("lost",)}
 
     def check(self, history: History, *, budget: Budget) -> Result:
@@ -76,11 +80,12 @@ class Siblings:
         result is inconclusive without final reads or acknowledged writes. Raises `HistoryError` for a malformed value.
         """
         final = phases(history).get("final")
-        if final is None:
+        keys = _collect(without_former_members(history), final)
+        may_lag = self._may_lag(history)
+        anomalies = [anomaly for name, key in keys.items() for anomaly in _judged(name, key, may_lag=may_lag)]
+        if final is None and not anomalies:
             why = "the run has no 'final' phase: it ended before the final reads"
             return Result(Verdict.INCONCLUSIVE, "siblings", why=why)
-        keys = _collect(without_former_members(history), final.index)
-        anomalies = [anomaly for name, key in keys.items() for anomaly in _judged(name, key)]
         changes = [change for key in keys.values() for change in key.changes if change.value is not None]
         acknowledged = sum(change.outcome is Type.OK for change in changes)
         kinds = [anomaly.type for anomaly in anomalies]
@@ -107,8 +112,17 @@ class Siblings:
         )
         return Result(Verdict.PASS, "siblings", (), stats, why)
 
+    def _losses(self, history: History, budget: Budget) -> Loss:
+        """Counts the values that no node has, because a run measures this even if it does not wait for slow nodes."""
+        loss = reported(history, self._excusing_lag().check(history, budget=budget), ("lost",))
+        if loss.count is None:
+            return loss
+        partly_seen = self.check(history, budget=budget).stats["lost"] - loss.count
+        why = f"{count(partly_seen, 'write')} reached only some of the copies" if partly_seen else loss.why
+        return replace(loss, why=why, partly_seen=partly_seen)
 
-def _collect(history: History, final: int) -> dict[str, _Key]:
+
+def _collect(history: History, final: Operation | None) -> dict[str, _Key]:
     keys: dict[str, _Key] = defaultdict(_Key)
     for invoked, completed in history.pairs():
         if invoked.process is None or invoked.process < 0:
@@ -120,7 +134,7 @@ def _collect(history: History, final: int) -> dict[str, _Key]:
         elif invoked.f == "read" and completed is not None and outcome is Type.OK:
             values = _values(completed, "values")
             key.reads.append((completed.index, values))
-            if invoked.index > final:
+            if final and invoked.index > final.index:
                 key.last[invoked.node or ""] = (completed.index, frozenset(values))
     return keys
 
@@ -146,7 +160,7 @@ def _is_value(value: Any) -> bool:
     return isinstance(value, int | str) and not isinstance(value, bool)
 
 
-def _judged(name: str, key: _Key) -> Iterator[Anomaly]:
+def _judged(name: str, key: _Key, *, may_lag: bool) -> Iterator[Anomaly]:
     written: dict[Value, _Change] = {change.value: change for change in key.changes if change.value is not None}
     over: dict[Value, list[_Change]] = defaultdict(list)
     for change in key.changes:
@@ -157,6 +171,7 @@ def _judged(name: str, key: _Key) -> Iterator[Anomaly]:
         return
     ends = [values for _, values in key.last.values()]
     somewhere, everywhere = frozenset().union(*ends), frozenset.intersection(*ends)
+    kept, lingering = (somewhere, everywhere) if may_lag else (everywhere, somewhere)
     finals = tuple(index for index, _ in key.last.values())
 
     @cache
@@ -169,13 +184,13 @@ def _judged(name: str, key: _Key) -> Iterator[Anomaly]:
         return any(took_effect(change) for change in over[value])
 
     for value, change in written.items():
-        if change.outcome is Type.OK and value not in everywhere and not replaced(value):
+        if change.outcome is Type.OK and value not in kept and not replaced(value):
             lacking = next(node for node, (_, values) in key.last.items() if value not in values)
             state = f"{lacking} lacks it" if value in somewhere else "no node has it"
             text = f"key {name}: {value} was acknowledged and never replaced, but {state} in the end"
             yield Anomaly("lost-write", text, (change.index, *finals), name)
         later = next((one for one in over[value] if one.outcome is Type.OK), None)
-        if later is not None and value in somewhere:
+        if later is not None and value in lingering:
             holding = next(node for node, (_, values) in key.last.items() if value in values)
             holder = "every node" if value in everywhere else holding
             what = "removed" if later.value is None else f"replaced by {later.value}"

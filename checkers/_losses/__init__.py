@@ -2,6 +2,7 @@
 
 elements.py    sets, feeds and lists, whose final reads list what was written
 holes.py       sets whose final reads differ
+lag.py         whether a node that lacks a write may only be slow
 registers.py   registers, in which a later write can hide a loss
 consumed.py    queues and logs, which hand out what was written
 counters.py    counters, which show only a sum

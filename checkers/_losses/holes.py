@@ -56,7 +56,7 @@ class _Suspect(NamedTuple):
 
 
 class Holes:
-    """Compares the final reads of a well-formed history. It has no holes unless the system had time to settle.
+    """Compares the final reads of a well-formed history.
 
     `partly_seen` counts all elements on which they differ. That includes an indeterminate add which no earlier read had
     returned: only another round can show that a node lacks it for good. `last_nodes` has the node that was read last,
@@ -68,8 +68,7 @@ class Holes:
         self._suspects: dict[str | None, dict[str, _Suspect]] = {}
         self.partly_seen = 0
         self.last_nodes: dict[str | None, str | None] = {}
-        marks = phases(history)
-        final = marks.get("final") if "settle" in marks else None
+        final = phases(history).get("final")
         by_key: defaultdict[str | None, list[Read]] = defaultdict(list)
         for read in reads_after(history, "read", final.index) if final else ():
             by_key[_key(read[0])].append(read)

@@ -144,17 +144,20 @@ def judge(
     logs. Claims with the same checker and options share one check, even if some of the claims are negated. Raises the
     same errors as `validate`. Also raises `HistoryError` if the faults in the history cannot be read.
     """
+    planned = planned or Planned()
     made = [
         (_key(claim.expect, workload), claim, *_checker(claim.expect, workload, checkers, logs)) for claim in claims
     ]
     selected = {flow: flows.select(history, flow) for flow in {flow for _, _, flow, _ in made}}
-    tested = {flow: measuring.of_run(part, families, planned or Planned(), history) for flow, part in selected.items()}
+    tested = {flow: measuring.of_run(part, families, planned, history) for flow, part in selected.items()}
     waiting = {key: (claim.expect.name, flow, checker) for key, claim, flow, checker in made}
     deadline = time.monotonic() + budget.seconds
     checks: dict[str, _Check] = {}
     for place, (key, (name, flow, checker)) in enumerate(waiting.items(), 1):
         reserved = budget.seconds * min(0.5, RESERVED_SHARE * (len(waiting) - place))
-        judging = unfinished.CutOff(name, checker) if tested[flow].is_cut_short else checker
+        judging = checker if planned.awaits_every_node else _excusing_lag(checker)
+        if tested[flow].is_cut_short:
+            judging = unfinished.CutOff(name, judging)
         checks[key] = _check(judging, selected[flow], budget, deadline - time.monotonic() - reserved)
     return [_verdict(claim, checker, checks[key], tested[flow]) for key, claim, flow, checker in made]
 
@@ -164,6 +167,17 @@ class _DependsOnWorkload(Protocol):
     """A checker that builds on the other checkers of a workload, for example to find its lost writes."""
 
     def _for_workload(self, workload: Workload) -> Checker: ...
+
+
+@runtime_checkable
+class _CanExcuseLag(Protocol):
+    """A checker that blames a single node for a missing write, unless it is told that nobody waited for that node."""
+
+    def _excusing_lag(self) -> Checker: ...
+
+
+def _excusing_lag(checker: Checker) -> Checker:
+    return checker._excusing_lag() if isinstance(checker, _CanExcuseLag) else checker
 
 
 @dataclass(frozen=True, slots=True)

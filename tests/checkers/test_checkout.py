@@ -77,9 +77,8 @@ def test_an_order_is_lost() -> None:
     assert only(result).key == "3"
 
 
-def test_one_that_came_late_is_not_unless_a_final_read_lacks_it() -> None:
-    assert only(lost(order(0, 7, 2), read(60), read(70, (7, 2)))).type == "lost-order"
-    result = lost(order(0, 7, 2), read(20), read(60, (7, 2)), read(70, (7, 2)))
+def test_one_that_came_late_is_not() -> None:
+    result = lost(order(0, 7, 2), read(20), read(60), read(70, (7, 2)))
     assert result.verdict is Verdict.PASS
     assert result.why == "2 final reads found each of 1 acknowledged order in the books once"
 
@@ -153,7 +152,9 @@ def test_lost_and_unwanted_is_what_the_definition_says(ops: list[Did]) -> None:
     lost_ids, doubled, unwanted = set(), 0, 0
     for op in (each for each in ops if each.f == "order" and each.outcome is Type.OK):
         of_item = [read for read in reads if read.key == op.key and read.start > 30]
-        if any(op.asked["id"] not in dict(read.got["orders"]) for read in of_item):
+        has = {id(read): op.asked["id"] in [one for one, _ in read.got["orders"]] for read in of_item}
+        lacking = [read for read in of_item if not has[id(read)]]
+        if lacking and not any(has[id(read)] and read.end > max(one.start for one in lacking) for read in of_item):
             lost_ids.add(op.asked["id"])
     placed = {op.asked["id"]: op for op in ops if op.f == "order"}
     for read in reads:

@@ -40,7 +40,7 @@ def test_a_message_is_lost() -> None:
 
 
 def test_one_that_comes_late_is_not_lost() -> None:
-    result = judged(NoLostPost(), add(0, 1, 7, "post"), read(40, 4), read(60, 4, 7), read(70, 2, 7), final_at=50)
+    result = judged(NoLostPost(), add(0, 1, 7, "post"), read(60, 4), read(70, 2, 7), final_at=50)
     assert result.verdict is Verdict.PASS
     assert result.why == "2 final reads found each of 1 acknowledged post exactly once"
 
@@ -118,7 +118,10 @@ def test_lost_doubled_and_unwanted_is_what_the_definition_says(ops: list[Did]) -
     sent = {op.asked: op for op in ops if op.f == "send"}
     for op in answered(ops, "send"):
         final = [read for read in answered(ops) if read.key == op.key and read.start > 55]
-        expected["lost_message"] += any(op.asked not in read.got for read in final)
+        lacking = max((read.start for read in final if op.asked not in read.got), default=None)
+        expected["lost_message"] += lacking is not None and not any(
+            op.asked in read.got and read.end > lacking for read in final
+        )
     for read in answered(ops):
         for id in set(read.got):
             expected["doubled_message"] += read.got.count(id) > 1

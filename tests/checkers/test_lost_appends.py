@@ -24,17 +24,12 @@ def checked(*final_reads: object, has_phases: bool = True):
 
 
 @pytest.mark.parametrize("has_phases", [True, False])
-@pytest.mark.parametrize(("reads", "lost"), [([[1, 2]], 0), ([[1, 2], [1, 2, 3]], 0), ([[1, 3]], 1), ([None], 2)])
+@pytest.mark.parametrize(("reads", "lost"), [([[1, 2]], 0), ([[1], [1, 2, 3]], 0), ([[1, 3]], 1), ([None], 2)])
 def test_an_acknowledged_append_must_be_in_a_final_read(reads: list, lost: int, has_phases: bool) -> None:
     result = checked(*reads, has_phases=has_phases)
     assert result.verdict is (Verdict.FAIL if lost else Verdict.PASS)
     assert (result.stats["lost"], result.stats["acknowledged"]) == (lost, 2)
     assert [(anomaly.type, len(anomaly.ops)) for anomaly in result.anomalies] == [("lost-write", 4)] * lost
-
-
-@pytest.mark.parametrize(("has_phases", "lost"), [(True, 1), (False, 0)])
-def test_a_read_may_lag_only_if_no_phase_makes_it_final(has_phases: bool, lost: int) -> None:
-    assert checked([1], [1, 2, 3], has_phases=has_phases).stats["lost"] == lost
 
 
 def test_a_key_without_a_final_read_is_undecided() -> None:

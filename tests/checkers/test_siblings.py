@@ -26,7 +26,7 @@ class Story(Script):
         return self
 
     def ends(self, *values: list[int]) -> Result:
-        self.phase("final", 60)
+        self.phase("settle", 59).phase("final", 60)
         for number, found in enumerate(values, 1):
             self.op(61, f"n{number}", value={"values": found})
         return Siblings().check(self.history(), budget=Budget())

@@ -133,7 +133,8 @@ def test_a_late_write_is_not_lost_however_the_run_ends(tmp_path: Path, ending: s
 
 
 def judged(script: Script, workload: str, expect: Any) -> ClaimVerdict:
-    experiment = resolve(Plan.build({"target": "raft", "workload": workload, "expect": [expect]}))
+    target = "dynamo" if workload == "siblings" else "raft"
+    experiment = resolve(Plan.build({"target": target, "workload": workload, "expect": [expect]}))
     return experiment.judge(script.phase("load", 0).phase("heal", 5).phase("settle", 5).phase("final", 6).history())[0]
 
 
@@ -151,6 +152,11 @@ def judged(script: Script, workload: str, expect: Any) -> ClaimVerdict:
 def test_a_lasting_violation_stands(workload: str, f: str, expect: Any, read: Any, anomaly: str) -> None:
     claim = judged(Script().op(1, f=f, value=1).op(7, value=read), workload, expect)
     assert (claim.verdict, [found.type for found in claim.anomalies]) == (Verdict.FAIL, [anomaly])
+
+
+def test_a_sibling_that_nobody_wrote_stands() -> None:
+    script = Script().op(1, f="write", value={"value": 1, "over": []}).op(7, value={"values": [9]})
+    assert [anomaly.type for anomaly in judged(script, "siblings", "siblings").anomalies] == ["phantom"]
 
 
 def test_a_compare_and_set_proves_a_loss_without_a_wait() -> None:

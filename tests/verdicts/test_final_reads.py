@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 
 from splitbrain.checkers.chat import NoLostMessage
+from splitbrain.checkers.checkout import NoLostOrder
 from splitbrain.checkers.lost_writes import LostWrites
 from splitbrain.checkers.set_final import SetFinal
 from splitbrain.checkers.set_full import SetFull
@@ -18,7 +19,11 @@ from splitbrain.checkers.siblings import Siblings
 from splitbrain.harness.contracts.checker import Budget, Result
 from splitbrain.harness.contracts.faults import phases
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._impact.checks import Checks
+from splitbrain.harness.judging._impact.losses import loss_of
 from splitbrain.harness.running._launch.run import record_and_judge
+from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run_directory import RunFolder
 from tests.histories import INFO, Script
 from tests.verdicts.test_cut_off_runs import slow
@@ -30,6 +35,13 @@ SHAPES: dict[str, tuple[Any, ...]] = {
     "set": (SetFull(), "add", 7, "read", list),
     "linearizable set": (SetFull(linearizable=True), "add", 7, "read", list),
     "feed": (NoLostMessage(), "send", 7, "read", list),
+    "orders": (
+        NoLostOrder(),
+        "order",
+        {"id": 7, "units": 1},
+        "read",
+        lambda found: {"stock": 1, "orders": [[id, 1] for id in found]},
+    ),
     "siblings": (Siblings(), "write", {"value": 7, "over": []}, "read", lambda found: {"values": found}),
     "list": (LostWrites(model="list-append"), "txn", [["append", 1, 7]], "txn", lambda found: [["r", 1, found]]),
 }
@@ -62,6 +74,43 @@ def test_a_removed_member_may_lack_elements(shape: str) -> None:
 def test_an_imported_history_keeps_the_rule_of_jepsen() -> None:
     for order in permutations(NODES):
         assert with_hole_on_n2("set", order, Script()).stats["lost"] == (order[-1] == "n2")
+
+
+@pytest.mark.parametrize("shape", ["set", "feed", "orders", "siblings", "list"])
+def test_a_node_may_lag_in_the_final_phase_of_an_imported_history(shape: str) -> None:
+    assert with_hole_on_n2(shape, NODES, Script().phase("final", 5)).verdict is Verdict.PASS
+
+
+@pytest.mark.parametrize("extra_reads", [True, False])
+@pytest.mark.parametrize(
+    ("shape", "workload", "expect"),
+    [
+        ("set", "set", "set-full"),
+        ("feed", "chat", "no_lost_message"),
+        ("feed", "chat", "loss-window"),
+        ("orders", "checkout", "no_lost_order"),
+        ("siblings", "siblings", "siblings"),
+        ("list", "append", "lost_writes"),
+    ],
+)
+def test_a_node_may_lag_under_an_earlier_plan(shape: str, workload: str, expect: str, extra_reads: bool) -> None:
+    """Without a violation or a partly seen write, a replay adds no round of final reads either."""
+    script = Script().phase("settle", 4).phase("final", 5)
+    with_hole_on_n2(shape, NODES, script)
+    target = "dynamo" if workload == "siblings" else "raft"
+    plan = Plan.build({"target": target, "workload": workload, "expect": [expect], "extra_reads": extra_reads})
+    [claim] = resolve(plan).judge(script.history())
+    assert claim.verdict is not Verdict.ERROR, claim.why
+    assert (claim.verdict is Verdict.FAIL) == extra_reads
+    assert extra_reads or "partly_seen" not in claim.stats
+
+
+def test_the_figure_of_lost_writes_leaves_out_a_sibling_that_some_node_has() -> None:
+    script = Script().phase("settle", 4).phase("final", 5)
+    with_hole_on_n2("siblings", NODES, script)
+    workload = resolve(Plan.build({"target": "dynamo", "workload": "siblings"})).workload
+    loss = loss_of(Checks(script.history(), workload, Budget()))
+    assert (loss.count, loss.partly_seen, loss.is_exact) == (0, 1, False)
 
 
 def test_set_full_loses_the_acknowledged_elements_that_set_final_loses() -> None:

@@ -127,6 +127,7 @@ class Experiment:
             list(self.system.roles.values()),
             listed,
             marks_end=True,
+            awaits_every_node=self.plan.extra_reads,
             scripted=scripted,
             served_min=self.plan.served_min,
             may_overload=self.plan.arrivals == "fixed" or bool(capacity.of_nodes(self.system)),
