@@ -265,3 +265,14 @@ def test_the_story_is_on_the_first_screen_and_accessible(tmp_path: Path) -> None
             assert markup.text in browser.evaluate("document.querySelector('.story').innerText")
             assert judge(browser) == []
         assert browser.messages == []
+
+
+@pytest.mark.parametrize(("first", "reply"), [({}, "200 OK"), (LOST, "409 Conflict")])
+def test_a_new_or_a_refused_request_is_not_blamed_as_a_repeat(
+    tmp_path: Path, first: dict[str, Any], reply: str
+) -> None:
+    calls = [
+        call(1, "web bank", "POST /deposits/a3f2 (Idempotency-Key: k1)", "200 OK", **first),
+        call(4, "web bank", "POST /deposits/a3f2 (Idempotency-Key: k2)", reply),
+    ]
+    assert conclusion(failed(tmp_path, "a3f2 has no owner", calls)).startswith("The cause is unknown")

@@ -49,6 +49,13 @@ class DiskLoss:
         return _number(self.evidence, "lost_bytes") >= _number(self.evidence, "size_before") > 0
 
     @property
+    def end_bytes(self) -> int:
+        """The number of bytes that were cut off the file's end if nothing else happened to it, or else 0."""
+        dropped = _number(self.evidence, "dropped_bytes")
+        is_all = dropped == _number(self.evidence, "lost_bytes") and not _items(self.evidence, "undone")
+        return dropped if is_all and not self.is_emptied else 0
+
+    @property
     def is_torn(self) -> bool:
         """Whether the file now ends with a part of what was appended since its last sync, or with zeros instead."""
         has_grown = _number(self.evidence, "size") > _number(self.evidence, "synced_size")

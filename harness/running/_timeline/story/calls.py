@@ -31,6 +31,7 @@ _TABLE = re.compile(r'\b(?:FROM|INTO|UPDATE) ["`]?(\w+)', re.IGNORECASE)
 _RESOURCE = re.compile(r"^\w+ (?:/api)?(?:/v\d+)?\W*([A-Za-z_]+)")
 _READ = re.compile(r"(?:[HM]?GET|HGETALL|EXISTS|HEAD|SELECT|XREAD\w*) ", re.IGNORECASE)
 _ERROR = re.compile(r"5\d\d [A-Z]|ERR")
+_REFUSAL = re.compile(r"4\d\d [A-Z]")
 _ATTEMPT = re.compile(r"""((?:idempotency[\w-]*|request[-_]?id|nonce|attempt)["']?[:=] ?["']?)([\w.:-]+)""", re.I)
 """Matches a field that may differ between two attempts at one request."""
 
@@ -119,7 +120,7 @@ class Call:
     @property
     def is_handled(self) -> bool:
         """Whether the request arrived and was not rejected, even if the caller never learned that."""
-        return self.entry.arrived_ns is not None and not _ERROR.match(self.reply)
+        return self.entry.arrived_ns is not None and not (_ERROR.match(self.reply) or _REFUSAL.match(self.reply))
 
     @cached_property
     def is_disturbed(self) -> bool:

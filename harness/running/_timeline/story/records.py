@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
+from collections import defaultdict
 from functools import cached_property
 from operator import attrgetter
 
@@ -11,7 +12,7 @@ from splitbrain.harness.contracts.history import History
 from splitbrain.harness.running._timeline import disk_calls, exchanges
 from splitbrain.harness.running._timeline.affected_nodes import affected
 from splitbrain.harness.running._timeline.diagnosis.disk_losses import DiskLoss, disk_losses
-from splitbrain.harness.running._timeline.disk_calls import DiskCall
+from splitbrain.harness.running._timeline.disk_calls import DiskCall, is_same_file
 from splitbrain.harness.running._timeline.entries import LOG, Entry
 from splitbrain.harness.running._timeline.log_lines import LogLines
 from splitbrain.harness.running._timeline.story.calls import Call, calls_of
@@ -58,10 +59,17 @@ class Records:
         stopping = (fault for fault in self.faults if fault.has(Effect.RESTARTS) and node in nodes_of(fault))
         return [fault for fault in stopping if start_ns <= fault.start_ns <= end_ns]
 
+    def has_restart(self, start_ns: int, end_ns: int) -> bool:
+        """Returns whether any node has such a stop."""
+        return any(start_ns <= fault.start_ns <= end_ns and fault.has(Effect.RESTARTS) for fault in self.faults)
+
     def disk_calls(self, node: str, start_ns: int, end_ns: int) -> list[DiskCall]:
-        calls = self._disk_calls
-        during = calls[bisect_left(calls, start_ns, key=_TIME) : bisect_right(calls, end_ns, key=_TIME)]
-        return [call for call in during if call.node == node]
+        return _during(self._calls_by_node[node], start_ns, end_ns)
+
+    def may_have_repaired(self, node: str, file: str, start_ns: int, end_ns: int) -> bool:
+        """Returns whether a node cut or replaced a file within a period, or did so to a file of unknown name."""
+        repairs = (call for call in _during(self._repairs, start_ns, end_ns) if call.node == node)
+        return any(not call.file or is_same_file(call.file, file) for call in repairs)
 
     def has_disk_calls_since(self, time_ns: int) -> bool:
         return bool(self._disk_calls) and self._disk_calls[0].time_ns <= time_ns
@@ -71,8 +79,23 @@ class Records:
         return disk_calls.read(self.run) if self.run else []
 
     @cached_property
+    def _calls_by_node(self) -> defaultdict[str, list[DiskCall]]:
+        calls = defaultdict(list)
+        for call in self._disk_calls:
+            calls[call.node].append(call)
+        return calls
+
+    @cached_property
+    def _repairs(self) -> list[DiskCall]:
+        return [call for call in self._disk_calls if call.action in ("truncate", "create", "rename") and not call.error]
+
+    @cached_property
     def _recording(self) -> tuple[list[Entry], list[str]]:
         return exchanges.read(self.run) if self.run else ([], [])
+
+
+def _during(calls: list[DiskCall], start_ns: int, end_ns: int) -> list[DiskCall]:
+    return calls[bisect_left(calls, start_ns, key=_TIME) : bisect_right(calls, end_ns, key=_TIME)]
 
 
 def nodes_of(fault: FaultSpan) -> list[str]:

@@ -7,7 +7,6 @@ from typing import NamedTuple
 
 from splitbrain.harness.contracts.faults import FaultSpan
 from splitbrain.harness.running._timeline.diagnosis.disk_losses import DiskLoss
-from splitbrain.harness.running._timeline.disk_calls import is_same_file
 from splitbrain.harness.running._timeline.search import looks_like_error
 from splitbrain.harness.running._timeline.story.calls import between
 from splitbrain.harness.running._timeline.story.file_work import first_work, last_work
@@ -59,6 +58,4 @@ def is_still_torn(records: Records, loss: DiskLoss, time_ns: int) -> bool:
     """Returns whether a loss tore the end of a file, and the node is known not to have cut or replaced it since."""
     if not (loss.is_torn and records.has_disk_calls_since(loss.time_ns)):
         return False
-    calls = records.disk_calls(loss.node, loss.time_ns + 1, time_ns)
-    repairs = (call for call in calls if call.action in ("truncate", "create", "rename"))
-    return not any(not call.file or is_same_file(call.file, loss.file) for call in repairs)
+    return not records.may_have_repaired(loss.node, loss.file, loss.time_ns + 1, time_ns)

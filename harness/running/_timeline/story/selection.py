@@ -125,7 +125,12 @@ class Selection:
     def _second_effect(self) -> Call | None:
         """Returns a repeat that the callee cannot recognize, or else one that the failure names and that succeeded."""
         handled = {call: earlier for call, earlier in self.repeats.items() if call.is_handled and earlier.is_handled}
-        disguised = (call for call, earlier in handled.items() if call.difference_from(earlier))
+        disturbed = [call for call in self._mentions if call.is_disturbed]
+        disguised = (  # if nothing went wrong in between, another key may well mean another piece of work
+            call
+            for call, earlier in handled.items()
+            if call.difference_from(earlier) and between(disturbed, earlier.time_ns, call.time_ns - 1)
+        )
         effective = (
             call
             for call, earlier in self.repeats.items()

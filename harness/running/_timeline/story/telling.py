@@ -58,7 +58,7 @@ class Stories:
         records = self._records
         if anomaly.type in (CRASH, FAILED_RESTART):
             return crash_story(records, anomaly)
-        if records.run and (value := missed_value(records.history, anomaly)):
+        if records.run and (value := missed_value(records, anomaly)):
             return value_story(records, value)
         return request_story(records, anomaly)
 

@@ -25,6 +25,7 @@ def disk(at_s: float, action: Any, file: str = "/data/log", error: str = "") -> 
 
 WRITTEN = [disk(0, "open"), disk(5.001, "write")]
 SYNCED = [*WRITTEN, disk(5.002, "sync")]
+SIDES = [["n1"], ["n2"]]
 
 
 def stale(reader: str = "n1") -> Script:
@@ -66,7 +67,7 @@ def test_the_last_read_that_had_the_value_clears_earlier_restarts(tmp_path: Path
 
 def test_a_register_is_followed_to_its_latest_value(tmp_path: Path) -> None:
     story = told(tmp_path, power(power(stale().op(8, f="write", key="4", value=58), 1, 6), 2, 12))
-    assert (story.subject, story.cause.faults) == ("the value 58 of key 4", ("power-2",))
+    assert (story.subject, story.cause.faults) == ("the value 58 of key 4, the latest write after 57", ("power-2",))
 
 
 @pytest.mark.parametrize(("repair", "blamed"), [([], ("power-1", "power-3")), ([disk(1.2, "truncate")], ("power-3",))])
@@ -117,3 +118,67 @@ def test_a_failed_restart_is_blamed_on_the_loss_of_the_file_that_its_error_names
     story = Stories(None, history).of(Anomaly("failed-restart", error, details={"node": "n1", "time_s": 3.2}))
     assert (story.cause and story.cause.faults) == blamed
     assert bool(story.near) == (blamed is None)
+
+
+def test_a_partition_is_not_blamed_for_a_value_that_was_missing_before_it(tmp_path: Path) -> None:
+    story = told(tmp_path, stale("n2").op(16, f="write", key="4", value=58).cut("partition-1", 15, 21, SIDES))
+    assert (story.subject, story.cause) == ("the value 57 of key 4", None)
+
+
+def test_a_healed_fault_is_not_blamed_if_the_node_may_have_lost_the_value_later(tmp_path: Path) -> None:
+    for script in (stale("n2").cut("partition-1", 4, 6, SIDES), stale("n2").fault("pause-1", 4, 6, ["n2"])):
+        assert told(tmp_path, script).cause is not None
+        assert told(tmp_path, power(script, 1, 15, "n2")).cause is None
+
+
+@pytest.mark.parametrize(("appended", "blamed"), [(8, "power-1"), (9, "power-2")])
+def test_a_lost_end_is_blamed_only_if_it_reaches_the_value(tmp_path: Path, appended: int, blamed: str) -> None:
+    script = power(power(stale(), 1, 9, dropped_bytes=9), 2, 12, dropped_bytes=9)
+    assert told(tmp_path, script, [*WRITTEN, disk(6, "write")._replace(size=appended)]).cause.faults == (blamed,)
+
+
+@pytest.mark.parametrize(
+    ("calls", "is_blamed"), [(SYNCED, True), (WRITTEN, False), ([*SYNCED, disk(3.1, "truncate")], False)]
+)
+def test_an_earlier_failed_write_is_cleared_by_a_repair_or_a_missing_sync(
+    tmp_path: Path, calls: list[DiskCall], is_blamed: bool
+) -> None:
+    story = told(tmp_path, power(stale(), 1, 9), [*calls, disk(3, "write", error="ENOSPC")])
+    assert ("ENOSPC" in story.conclusion) == is_blamed
+
+
+def test_files_without_names_are_not_one_file(tmp_path: Path) -> None:
+    calls = [disk(3, "write", "", "ENOSPC"), disk(5.001, "write", "")]
+    assert told(tmp_path, power(stale(), 1, 9), calls).cause.failed_call is None
+
+
+@pytest.mark.parametrize(
+    ("error", "calls", "is_blamed"),
+    [
+        ("cannot parse data/log", [], True),
+        ("cannot parse 'log'", [], True),
+        ("cannot log in", [], False),
+        ("cannot parse data/log", [disk(2, "create")], False),
+        ("the port is in use", [disk(3.15, "open")], False),
+    ],
+)
+def test_a_crash_is_not_blamed_on_a_mere_word_or_on_a_loss_that_was_overcome(
+    tmp_path: Path, error: str, calls: list[DiskCall], is_blamed: bool
+) -> None:
+    run, history = RunFolder(tmp_path), power(Script(), 1, 1).fault("kill-1", 3, 3.1, ["n1"]).history()
+    disk_calls.write(run, calls)
+    story = Stories(run, history).of(Anomaly("failed-restart", error, details={"node": "n1", "time_s": 3.2}))
+    assert (story.cause is not None) == is_blamed
+
+
+@pytest.mark.parametrize("steps", [[1], [["delete", 4]], [["cas", 4, 1, 2]], [[[], 4, 1]]])
+def test_a_transaction_of_another_form_is_skipped(tmp_path: Path, steps: list[Any]) -> None:
+    assert told(tmp_path, stale().op(8, f="txn", key="4", value=steps)).subject == "the value 57 of key 4"
+
+
+@pytest.mark.parametrize(("old", "new"), [(71, 75), (75, 71)])
+def test_of_two_concurrent_writes_the_story_follows_that_of_the_proof(tmp_path: Path, old: int, new: int) -> None:
+    history = Script().op(1, f="write", value=71).op(1, f="write", value=75).op(2, value=75).op(3, value=71).history()
+    message = f"Process 2 read {old} at 2 s although {new} had been written over it"
+    story = Stories(RunFolder(tmp_path), history).of(Anomaly("stale-read", message, tuple(range(len(history)))))
+    assert story.subject == f"the value {new} of key x"

@@ -7,6 +7,7 @@ the value and its acknowledgement, and each sentence says only what was observed
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
+from functools import cache
 
 from splitbrain.harness.contracts.faults import Effect, FaultSpan
 from splitbrain.harness.contracts.faults.description import STOPPING
@@ -30,6 +31,8 @@ class Inquiry:
         self._value = value
         self._journey = journey
         self._holders = journey.holders_at(value.write.end_ns)
+        self._failures = cache(self._find_failures)
+        self._tear = cache(self._find_tear)
         self.restarts = self._restarts()
         """The restarts of the nodes that had the value, between its last sighting and the read."""
 
@@ -75,15 +78,28 @@ class Inquiry:
         """Returns the first write to each of the value's files."""
         return {call.file: call for call in reversed(self.handling(node)) if call.action == "write"}
 
-    def _failed_call(self, restart: Restart) -> Iterator[Cause]:
-        node, acknowledged_ns = restart.node, self._value.write.end_ns
+    def _find_failures(self, node: str) -> list[DiskCall]:
+        """Returns the first failed call of each kind that may have harmed the value, before and during its handling."""
+        reached_ns, acknowledged_ns = self._journey.reached_ns[node], self._value.write.end_ns
         started_ns = max((fault.start_ns for fault in self._records.stops(node, 0, acknowledged_ns)), default=0)
-        files, handling = self._writes(node), self.handling(node)
+        files = self._writes(node)
+        failures: dict[tuple[str, str, bool], DiskCall] = {}
         for call in self._records.disk_calls(node, started_ns, acknowledged_ns):
             if not (call.error and call.file in files):
                 continue
+            is_own = call.time_ns >= reached_ns
+            if is_own or (call.file and not self._records.may_have_repaired(node, call.file, call.time_ns, reached_ns)):
+                failures.setdefault((call.action, call.file, is_own), call)
+        return list(failures.values())
+
+    def _failed_call(self, restart: Restart) -> Iterator[Cause]:
+        """An earlier failure does not count if the value was lost for want of a sync anyway."""
+        node = restart.node
+        for call in self._failures(node):
             loss = next(_of_files(restart.losses(self._records), [call.file]), None)
-            if loss or call.action == "write" or call in handling:
+            is_own = call.time_ns >= self._journey.reached_ns[node]
+            has_left_damage = loss or call.action == "write"
+            if is_own or (has_left_damage and not any(self._unsynced_write(restart))):
                 active = (fault for fault in self._records.faults if fault.may_hold_at(call.time_ns))
                 blamed = [fault.id for fault in active if fault.has(Effect.IMPAIRS) and node in nodes_of(fault)]
                 text = f"At {seconds(call.time_ns)}, {failure(call)}, but {node} went on and acknowledged the value."
@@ -91,12 +107,25 @@ class Inquiry:
 
     def _unsynced_write(self, restart: Restart) -> Iterator[Cause]:
         writes = self._writes(restart.node)
-        is_synced = any(self._is_synced(write, restart.fault.start_ns) for write in writes.values())
         for loss in _of_files(restart.losses(self._records), writes):
-            if not is_synced:
+            if self._has_spared(loss):
+                continue
+            if not any(self._is_synced(write, loss.time_ns) for write in writes.values()):
                 yield Cause.of_loss(f"{loss.node} had not synced {named(loss.file)} since it received the value.", loss)
             elif loss.is_name_lost:
                 yield Cause.of_loss(f"{loss.node} had written to {named(loss.file)}, whose name was not durable.", loss)
+
+    def _has_spared(self, loss: DiskLoss) -> bool:
+        """Returns whether a file lost only what was appended after the value, and after the node's latest start."""
+        if not loss.end_bytes:
+            return False
+        stops = self._records.stops(loss.node, self._value.write.end_ns, loss.time_ns - 1)
+        since_ns = (stops[-1].start_ns if stops else self._value.write.end_ns) + 1
+        if self._records.may_have_repaired(loss.node, loss.file, since_ns, loss.time_ns):
+            return False
+        calls = self._records.disk_calls(loss.node, since_ns, loss.time_ns)
+        writes = (call for call in calls if call.action == "write" and not call.error)
+        return sum(write.size or 0 for write in writes if is_same_file(write.file, loss.file)) >= loss.end_bytes
 
     def _is_synced(self, write: DiskCall, until_ns: int) -> bool:
         """Returns whether a sync may have covered a write."""
@@ -104,16 +133,19 @@ class Inquiry:
         syncs = (call for call in later if call.action == "sync" and not call.error)
         return any(not (sync.file and write.file) or is_same_file(sync.file, write.file) for sync in syncs)
 
-    def _torn_file(self, restart: Restart) -> Iterator[Cause]:
-        node, written_ns = restart.node, self._value.write.end_ns
+    def _find_tear(self, node: str) -> DiskLoss | None:
+        written_ns = self._value.write.end_ns
         earlier = (loss for loss in self._records.losses if loss.node == node and loss.time_ns < written_ns)
-        for loss in _of_files(earlier, self._writes(node)):
-            if is_still_torn(self._records, loss, written_ns):
-                text = (
-                    f"{node} went on writing to {named(loss.file)} without cutting off the torn end that "
-                    f"{loss.fault} had left, and the value was gone after a later restart."
-                )
-                yield Cause(text, (loss.fault, restart.fault.id), loss)
+        losses = _of_files(earlier, self._writes(node))
+        return next((loss for loss in losses if is_still_torn(self._records, loss, written_ns)), None)
+
+    def _torn_file(self, restart: Restart) -> Iterator[Cause]:
+        if loss := self._tear(restart.node):
+            text = (
+                f"{loss.node} went on writing to {named(loss.file)} without cutting off the torn end that "
+                f"{loss.fault} had left, and the value was gone after a later restart."
+            )
+            yield Cause(text, (loss.fault, restart.fault.id), loss)
 
     def _forgotten(self, restart: Restart) -> Cause:
         fault, node = restart
@@ -144,7 +176,12 @@ class Inquiry:
             return False
         if delivery := self._journey.deliveries.get(node):
             return fault.may_hold_at(delivery.sent_ns) and cuts(fault, delivery.sender, node)
-        return fault.may_hold_at(self._value.write.end_ns) and all(cuts(fault, other, node) for other in self._holders)
+        return all(cuts(fault, other, node) for other in self._holders) and self._explains_absence(fault, node)
+
+    def _explains_absence(self, fault: FaultSpan, node: str) -> bool:
+        """A node that restarted after the fault may instead have got the value unnoticed, and then lost it."""
+        write, read = self._value.write, self._value.read
+        return fault.may_hold_at(write.end_ns) and not self._records.stops(node, fault.end_ns + 1, read.end_ns)
 
     def _has_had(self, node: str) -> bool:
         return node in self._journey.reached_ns or any(read.node == node for read in self._value.sightings)
@@ -154,7 +191,7 @@ class Inquiry:
         if any(map(self._has_had, self._journey.asked)):
             return
         for fault in self._records.faults:
-            if fault.has(*STOPPING) and fault.may_hold_at(write.end_ns) and read.node in nodes_of(fault):
+            if fault.has(*STOPPING) and read.node in nodes_of(fault) and self._explains_absence(fault, read.node):
                 text = f"{fault.id} had stopped {read.node} when {write.node} acknowledged the value."
                 yield Cause(f"{text} {read.node} then answered the read without it.", (fault.id,))
         if delivery := self._journey.deliveries.get(read.node):

@@ -11,6 +11,7 @@ from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging.witness import invocations_of
+from splitbrain.harness.running._timeline.story.records import Records
 
 _TYPES = ("stale-read", "lost", "lost-write", "read-your-writes", "monotonic-reads", "unbounded-staleness")
 
@@ -44,17 +45,21 @@ class Access(NamedTuple):
 class MissedValue:
     """A `write`, the reads that returned its value, and the `read` that then did not.
 
-    `is_unique` is false if another operation wrote the same value to the key.
+    `is_unique` is false if another operation wrote the same value to the key. `cited` is the write in the proof,
+    which `write` may have replaced.
     """
 
     write: Access
     sightings: list[Access]
     read: Access
     is_unique: bool
+    cited: Access
 
     @property
     def label(self) -> str:
-        return f"the value {self.write.value}" + ("" if self.write.key is None else f" of key {self.write.key}")
+        key = "" if self.write.key is None else f" of key {self.write.key}"
+        reason = "" if self.write == self.cited else f", the latest write after {self.cited.value}"
+        return f"the value {self.write.value}{key}{reason}"
 
     @property
     def last_known_ns(self) -> int:
@@ -62,22 +67,31 @@ class MissedValue:
         return max(access.start_ns for access in (self.write, *self.sightings))
 
 
-def missed_value(history: History, anomaly: Anomaly) -> MissedValue | None:
-    """Returns None unless the anomaly cites an acknowledged write, and a later read that lacks its value."""
+def missed_value(records: Records, anomaly: Anomaly) -> MissedValue | None:
+    """Returns None unless the anomaly cites an acknowledged write, and a later read that lacks its value.
+
+    Across restarts, a register is followed to its latest value. A store may forget a value that has been replaced, so
+    a restart before the latest write explains nothing.
+    """
+    history = records.history
     if anomaly.type not in _TYPES or not history.has_times:
         return None
     cited = [access for row in sorted(invocations_of(history, anomaly)) for access in _accesses(history, row)]
-    pairs = ((write, read) for read in reversed(cited) for write in reversed(cited) if _misses(read, write))
+    # Of two reads that order concurrent writes differently, either may be called stale. Only the message says which.
+    accusation = anomaly.message.partition("although")[0]
+    reads = [access for access in cited if access.is_read]
+    accused = [read for read in reads if f" read {read.value} at " in accusation] or reads
+    pairs = ((write, read) for read in reversed(accused) for write in reversed(cited) if _misses(read, write))
     if (pair := next(pairs, None)) is None:
         return None
     write, read = pair
     accesses = [access for access in _before(history, read) if access.key == write.key]
-    if write.replaces:  # a proof may cite a value that was itself overwritten long before the read
+    if write.replaces and records.has_restart(write.start_ns, read.end_ns):
         write = max([write, *(other for other in accesses if _misses(read, other))], key=lambda other: other.start_ns)
     having = [access for access in accesses if access.has(write.value)]
     sightings = [access for access in having if access.is_read and access.end_ns > write.start_ns]
     is_unique = all(access.is_read or access == write for access in having)
-    return MissedValue(write, sightings, _first_miss(accesses, [write, *sightings], read), is_unique)
+    return MissedValue(write, sightings, _first_miss(accesses, [write, *sightings], read), is_unique, cited=pair[0])
 
 
 def _misses(read: Access, write: Access) -> bool:
@@ -121,6 +135,8 @@ def _parts(start: Operation, end: Operation) -> Iterator[tuple[str, object, obje
             yield "cas", start.key, new
         case "write" | "add" | "append" | "enqueue" | "broadcast", value:
             yield start.f, start.key, value
-        case "txn", list():
-            for f, key, value in end.value:
-                yield {"r": "read", "w": "write"}.get(f, f), key, value
+        case "txn", list() if isinstance(end.value, list):
+            for step in end.value:
+                match step:
+                    case ["r" | "w" | "append" as f, key, value]:
+                        yield {"r": "read", "w": "write"}.get(f, f), key, value

@@ -48,12 +48,7 @@ def value_story(records: Records, value: MissedValue) -> Story:
         Step(write.start_ns, CLIENT, write.node, _request(write)),
         *_deliveries(journey),
         *work[:_WRITERS_MAX],
-        Step(
-            write.end_ns,
-            write.node,
-            CLIENT,
-            f"acknowledges {write.value}" + ", the key's latest value" * write.replaces,
-        ),
+        Step(write.end_ns, write.node, CLIENT, f"acknowledges {write.value}"),
         *(_read(sighting, value) for sighting in value.sightings[-1:]),
         *(_around(records, restart, value, cause) if restart else ()),
         *(_blamed(records, cause) if cause else ()),
