@@ -1,6 +1,6 @@
 """Builds the violations of `exit-codes`: one for each failed test, and for each other way in which a command failed.
 
-Besides the evidence, the details have what a baseline needs (`harness.batch._gate.failed_tests`): the name of
+Besides the evidence, the details have what a baseline needs (`harness.batch._known_failures.failed_tests`): the name of
 the `test`, or the `checks` that a script names, or the `doubt` that keeps the failure from being identified.
 """
 

@@ -8,8 +8,9 @@ from typing import Any, TypeVar
 
 import pytest
 
-from splitbrain.harness.batch._gate import judged_run
-from splitbrain.harness.batch._gate.judged_run import JudgedRun, Keep
+from splitbrain.harness.batch._judged_runs import judged_run
+from splitbrain.harness.batch._judged_runs.judged_run import Keep
+from splitbrain.harness.batch._known_failures.run_results import JudgedRun
 from splitbrain.harness.batch._workers.worker_processes import WorkerPool
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.cluster import Cluster, SupervisedCluster

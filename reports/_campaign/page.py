@@ -9,7 +9,7 @@ from functools import partial
 from pathlib import Path
 from urllib.parse import quote
 
-from splitbrain.harness.batch._gate.confidence import percent
+from splitbrain.harness.batch._known_failures.confidence import percent
 from splitbrain.harness.batch.campaign._isolation import text as isolation_text
 from splitbrain.harness.batch.campaign._isolation.table import name_at
 from splitbrain.harness.batch.campaign._overview.crash_points import points_tried

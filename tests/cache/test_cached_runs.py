@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from splitbrain import UsageError, Verdict
-from splitbrain.harness.batch._gate.judged_run import Keep, measure_and_judge, run_and_judge
+from splitbrain.harness.batch._judged_runs.judged_run import Keep, measure_and_judge, run_and_judge
 from splitbrain.harness.clusters.supervised import folder as folders
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.running._launch.run import prepare

@@ -12,7 +12,7 @@ from typing import Any
 import click
 import pytest
 
-from splitbrain.harness.batch._gate.judged_run import JudgedRun
+from splitbrain.harness.batch._known_failures.run_results import JudgedRun
 from splitbrain.harness.cli import maelstrom_runs, serve_command
 from splitbrain.harness.cli.maelstrom_command import command
 from splitbrain.harness.contracts._documents.run_commands import SeriesDocument

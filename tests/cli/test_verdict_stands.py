@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch._gate import judged_run
+from splitbrain.harness.batch._judged_runs import judged_run
 from splitbrain.harness.cli import output
 from splitbrain.harness.cli.main import cli
 from splitbrain.harness.contracts import plugins

@@ -11,9 +11,10 @@ import pytest
 from splitbrain.harness.batch import _shrink
 from splitbrain.harness.batch._gate import claims_file
 from splitbrain.harness.batch._gate.case_status import CaseStatus
-from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun, Keep, run_and_judge
+from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
 from splitbrain.harness.batch._known_failures.attempts import attempts
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun
 from splitbrain.harness.batch._verify import regression
 from splitbrain.harness.batch._verify.verification import Verification
 from splitbrain.harness.batch.campaign._search.effects import EffectsObserver

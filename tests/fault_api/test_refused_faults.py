@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.harness.batch._gate.failed_tests import without_failures
+from splitbrain.harness.batch._known_failures.failed_tests import without_failures
 from splitbrain.harness.batch.explain.sentences import sentences
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.results.explanation import Explanation, Share

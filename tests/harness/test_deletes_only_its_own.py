@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.harness.batch._gate.judged_run import Keep
+from splitbrain.harness.batch._judged_runs.judged_run import Keep
 from splitbrain.harness.batch._workers import fingerprint, ray_worker
 from splitbrain.harness.batch._workers.worker_processes import WorkerDied, WorkerPool
 from splitbrain.harness.clusters.linux import ledger

@@ -14,7 +14,8 @@ from splitbrain.checkers.exit_codes import ExitCodes
 from splitbrain.harness._core import Recorder
 from splitbrain.harness.batch._gate import answer, baseline, claims_file
 from splitbrain.harness.batch._gate.case_status import CaseStatus
-from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun, _violation
+from splitbrain.harness.batch._judged_runs.judged_run import _violation
+from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun
 from splitbrain.harness.cli.gate import _update
 from splitbrain.harness.contracts._documents.gate import GateDocument
 from splitbrain.harness.contracts._load.command_suite import SuiteCommand

@@ -11,7 +11,7 @@ import pytest
 
 from splitbrain.harness.batch._gate import remembered
 from splitbrain.harness.batch._gate.baseline import Accepted
-from splitbrain.harness.batch._gate.judged_run import _violation
+from splitbrain.harness.batch._judged_runs.judged_run import _violation
 from splitbrain.harness.batch._known_failures.identity import Identity
 from splitbrain.harness.batch._known_failures.objections import missing_test
 from splitbrain.harness.contracts.system import Finished

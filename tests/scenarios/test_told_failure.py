@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import sys
 
-from splitbrain.harness.batch._gate.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
 from splitbrain.harness.running.planning.plan import Plan
 from tests.scenarios.project import Project
 from tests.supervised import needs_namespaces

@@ -12,7 +12,7 @@ import pytest
 from splitbrain.checkers.exit_codes import ExitCodes
 from splitbrain.checkers.log_files import LogFiles
 from splitbrain.checkers.total_queue import TotalQueue
-from splitbrain.harness.batch._gate import judged_run
+from splitbrain.harness.batch._judged_runs import judged_run
 from splitbrain.harness.contracts.checker import Budget
 from splitbrain.harness.contracts.observations import PROBE
 from splitbrain.harness.contracts.operation import NEMESIS, Operation, Type

@@ -7,7 +7,8 @@ from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any
 
-from splitbrain.harness.batch._gate.judged_run import Judged, Keep
+from splitbrain.harness.batch._judged_runs.judged_run import Keep
+from splitbrain.harness.batch._known_failures.run_results import Judged
 from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.batch.campaign._results.findings import verdict
 from splitbrain.harness.contracts.verdict import Verdict

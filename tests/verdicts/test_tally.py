@@ -17,9 +17,10 @@ from hypothesis import strategies as st
 from splitbrain.harness.batch._comparing.comparison import columns
 from splitbrain.harness.batch._comparing.pooling import pooled
 from splitbrain.harness.batch._gate.baseline import Accepted
-from splitbrain.harness.batch._gate.judged_run import JudgedRun, Keep, _judged, run_and_judge
+from splitbrain.harness.batch._judged_runs.judged_run import Keep, _judged, run_and_judge
 from splitbrain.harness.batch._known_failures.attempts import Attempt, try_plan
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+from splitbrain.harness.batch._known_failures.run_results import JudgedRun
 from splitbrain.harness.batch._selftest import selftest
 from splitbrain.harness.batch._selftest.scorecard import Scorecard
 from splitbrain.harness.batch._verify.failure_rate import FailureRate

@@ -6,9 +6,7 @@
 
 from __future__ import annotations
 
-import hashlib
-import json
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from datetime import date
 from pathlib import Path
@@ -16,9 +14,10 @@ from pathlib import Path
 from splitbrain.harness.batch._gate import follow_up
 from splitbrain.harness.batch._gate.baseline import Accepted
 from splitbrain.harness.batch._gate.case_status import CaseStatus, Counterexample
-from splitbrain.harness.batch._gate.confidence import percent
 from splitbrain.harness.batch._gate.progress import run_count
 from splitbrain.harness.batch._gate.recheck import State
+from splitbrain.harness.batch._known_failures.confidence import percent
+from splitbrain.harness.batch._known_failures.identity import fingerprint
 from splitbrain.harness.contracts._documents.gate import (
     CaseDocument,
     EarlierFailure,
@@ -29,7 +28,6 @@ from splitbrain.harness.contracts._documents.gate import (
     RememberedFailure,
     ViolationDocument,
 )
-from splitbrain.harness.contracts._load.traits import FORMER_NAMES
 from splitbrain.harness.contracts.observations import COMMAND, Properties, Property
 from splitbrain.harness.contracts.verdict import Verdict
 
@@ -97,12 +95,6 @@ def _never_hit(standings: Sequence[CaseStatus]) -> list[NeverHit]:
 def _accepted_commands(standing: CaseStatus) -> list[Property]:
     failing = (known for known in standing.properties if known.kind == COMMAND)
     return [replace(command, hit=True) for command in failing if command.message in standing.known_subjects]
-
-
-def fingerprint(target: str, claim: str, anomaly: str, workload: str, families: Iterable[str]) -> str:
-    """Returns a hash that identifies an anomaly across runs. The hash does not depend on the seed or the time."""
-    words = [target, claim, anomaly, FORMER_NAMES.get(workload, workload), sorted(families)]
-    return hashlib.sha256(json.dumps(words).encode()).hexdigest()[:32]
 
 
 def broken_seeds(answer: GateDocument) -> dict[str, int]:

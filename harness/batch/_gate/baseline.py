@@ -21,7 +21,7 @@ from pydantic import BaseModel, ConfigDict, Field, ValidationError, ValidatorFun
 
 from splitbrain.harness.batch._gate import baseline_edit
 from splitbrain.harness.batch._gate.claims_file import Case
-from splitbrain.harness.batch._gate.severity import Severity, names_for, worsened
+from splitbrain.harness.batch._judged_runs.severity import Severity, names_for, worsened
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts._spelling import is_same_name, spelled, with_spelled_keys
 from splitbrain.harness.contracts.errors import UsageError

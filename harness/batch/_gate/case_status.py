@@ -24,19 +24,21 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date
 
-from splitbrain.harness.batch._gate import remembered, severity
+from splitbrain.harness.batch._gate import remembered
 from splitbrain.harness.batch._gate.baseline import Accepted
 from splitbrain.harness.batch._gate.claims_file import Case
-from splitbrain.harness.batch._gate.confidence import bound, sentence
 from splitbrain.harness.batch._gate.experiments import Experiments
-from splitbrain.harness.batch._gate.failed_tests import Identification, TestTally
-from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun, Violation
 from splitbrain.harness.batch._gate.recheck import Recheck, State
+from splitbrain.harness.batch._gate.reported_tests import TestTally
 from splitbrain.harness.batch._gate.runs import PlannedRun, Purpose
-from splitbrain.harness.batch._gate.severity import Severity
 from splitbrain.harness.batch._gate.wording import run_name
+from splitbrain.harness.batch._judged_runs import severity
+from splitbrain.harness.batch._judged_runs.severity import Severity
+from splitbrain.harness.batch._known_failures.confidence import bound, sentence
+from splitbrain.harness.batch._known_failures.failed_tests import Identification
 from splitbrain.harness.batch._known_failures.identity import OUTAGES
 from splitbrain.harness.batch._known_failures.objections import missing_test
+from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun, Violation
 from splitbrain.harness.contracts._documents.gate import SearchChoice
 from splitbrain.harness.contracts._load.learning import tell_once
 from splitbrain.harness.contracts.observations import (

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 from pydantic import BeforeValidator, Field, create_model, field_validator, model_validator
 
-from splitbrain.harness.batch._gate.confidence import CONFIDENCE, RATE
+from splitbrain.harness.batch._known_failures.confidence import CONFIDENCE, RATE
 from splitbrain.harness.contracts._validation import Strict, as_list
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.errors import UsageError

@@ -9,7 +9,7 @@
 A claim has an `id`, an `expect` (see `harness.contracts.claims`) and the fields of a plan. Omitted fields come from
 `defaults`, or are left to the search. Several targets or several lists of nemeses produce one case per combination.
 `seeds` is the number of clean runs needed to pass. Alternatively, that number is computed from `confidence` and `rate`
-(`harness.batch._gate.confidence`). A claim with a `plan` is a regression test, which runs the variations of that file.
+(`_known_failures.confidence`). A claim with a `plan` is a regression test, which runs the variations of that file.
 Its `subject` names the test command or the assertion that failed, and `test` that command's test.
 
 All errors are reported with their line numbers before any run starts.
@@ -28,7 +28,7 @@ from pydantic import Field, ValidationError
 
 from splitbrain.harness.batch._gate import labels, older_regressions
 from splitbrain.harness.batch._gate.claim_fields import Entry, Settings, as_regimes
-from splitbrain.harness.batch._gate.confidence import runs_for
+from splitbrain.harness.batch._known_failures.confidence import runs_for
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts._validation import Strict, as_list
 from splitbrain.harness.contracts.claims import Expectation

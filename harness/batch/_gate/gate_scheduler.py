@@ -18,16 +18,18 @@ from datetime import date
 from functools import partial
 from pathlib import Path
 
-from splitbrain.harness.batch._gate import judged_run, remembered, stopping
+from splitbrain.harness.batch._gate import remembered, stopping
 from splitbrain.harness.batch._gate.baseline import Accepted
 from splitbrain.harness.batch._gate.case_status import CaseStatus
 from splitbrain.harness.batch._gate.claims_file import Case
-from splitbrain.harness.batch._gate.judged_run import JudgedRun, Keep, KeepFor, Observe
 from splitbrain.harness.batch._gate.memory import Memory
 from splitbrain.harness.batch._gate.recheck import Recheck
 from splitbrain.harness.batch._gate.runs import PlannedRun, Purpose
 from splitbrain.harness.batch._gate.series import Series, StartedRun, series_of
 from splitbrain.harness.batch._gate.varying import FaultsObserver
+from splitbrain.harness.batch._judged_runs import judged_run
+from splitbrain.harness.batch._judged_runs.judged_run import Keep, KeepFor, Observe
+from splitbrain.harness.batch._known_failures.run_results import JudgedRun
 from splitbrain.harness.batch._workers.worker_processes import Pool, WorkerPool
 from splitbrain.harness.batch.campaign._profiling.readings import Instruments
 from splitbrain.harness.batch.campaign._search.effects import EffectsObserver

@@ -18,12 +18,12 @@ from pathlib import Path
 
 from splitbrain.harness.batch._gate import choices, remembered
 from splitbrain.harness.batch._gate.claims_file import Case
-from splitbrain.harness.batch._gate.confidence import CONFIDENCE, RATE, bound, percent, runs_for
-from splitbrain.harness.batch._gate.failed_tests import Tests
-from splitbrain.harness.batch._gate.judged_run import Violation
 from splitbrain.harness.batch._gate.runs import PlannedRun, Purpose
 from splitbrain.harness.batch._gate.stated import stated_by
 from splitbrain.harness.batch._gate.varying import Variations
+from splitbrain.harness.batch._known_failures.confidence import CONFIDENCE, RATE, bound, percent, runs_for
+from splitbrain.harness.batch._known_failures.failed_tests import Tests
+from splitbrain.harness.batch._known_failures.run_results import Violation
 from splitbrain.harness.contracts._documents.gate import RememberedFailure
 from splitbrain.harness.contracts._documents.run import FaultDocument
 from splitbrain.harness.contracts.verdict import Verdict

@@ -8,9 +8,9 @@ import json
 from datetime import date
 
 from splitbrain.harness.batch._gate.claims_file import Case
-from splitbrain.harness.batch._gate.confidence import CONFIDENCE, runs_for
-from splitbrain.harness.batch._gate.failed_tests import Tests
-from splitbrain.harness.batch._gate.judged_run import Violation
+from splitbrain.harness.batch._known_failures.confidence import CONFIDENCE, runs_for
+from splitbrain.harness.batch._known_failures.failed_tests import Tests
+from splitbrain.harness.batch._known_failures.run_results import Violation
 from splitbrain.harness.contracts._documents.fields import Json
 from splitbrain.harness.contracts._documents.gate import (
     CaseDocument,

@@ -12,9 +12,9 @@ from pathlib import Path
 
 from splitbrain.harness.batch._gate import choices
 from splitbrain.harness.batch._gate.claim_fields import SEEDS
-from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun
 from splitbrain.harness.batch._gate.runs import PlannedRun, Purpose
 from splitbrain.harness.batch._gate.stated import Stated
+from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun
 from splitbrain.harness.batch._workers.worker_processes import Done
 from splitbrain.harness.batch.campaign._costs.sizing import cost_s
 from splitbrain.harness.batch.campaign._profiling.profile import Profile

@@ -26,10 +26,10 @@ from typing import Any
 from splitbrain.harness.batch._gate import choices, known_limits, search
 from splitbrain.harness.batch._gate.case_status import CaseStatus
 from splitbrain.harness.batch._gate.claim_fields import SEEDS
-from splitbrain.harness.batch._gate.judged_run import JudgedRun
 from splitbrain.harness.batch._gate.recheck import Recheck
 from splitbrain.harness.batch._gate.runs import PlannedRun, Purpose
 from splitbrain.harness.batch._gate.stated import Stated, stated_by
+from splitbrain.harness.batch._known_failures.run_results import JudgedRun
 from splitbrain.harness.batch.campaign._profiling.measuring import measuring_runs
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace

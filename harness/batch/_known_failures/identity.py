@@ -11,10 +11,13 @@ varies both, and so it has further rules (`harness.batch.campaign._results.findi
 
 from __future__ import annotations
 
+import hashlib
+import json
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
 from splitbrain.harness.contracts._documents.fields import JsonObject
+from splitbrain.harness.contracts._load.traits import FORMER_NAMES
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.judging._failures.causes import causes_of
 from splitbrain.harness.judging._test_results.names import spellings
@@ -71,3 +74,9 @@ def is_general_outage(anomalies: Iterable[tuple[str, tuple[str, ...]]]) -> bool:
 def subject_in(details: JsonObject) -> str:
     """Returns the subject that an anomaly's details name, or else the text of its assertion or its test command."""
     return str(details.get("subject") or details.get("message") or details.get("command") or "")
+
+
+def fingerprint(target: str, claim: str, anomaly: str, workload: str, families: Iterable[str]) -> str:
+    """Returns a hash that identifies an anomaly across runs. The hash does not depend on the seed or the time."""
+    words = [target, claim, anomaly, FORMER_NAMES.get(workload, workload), sorted(families)]
+    return hashlib.sha256(json.dumps(words).encode()).hexdigest()[:32]

@@ -1,6 +1,5 @@
 """Verification of a fix: how often variations of a failing plan fail before and after a change.
 
-evidence.py     how many passing runs are enough
 failure_rate.py the stored rate of the old build
 new_build.py    the target to test, with the options of the failed run
 older_rates.py  what a rate of an earlier release lacks

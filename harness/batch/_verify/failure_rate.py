@@ -9,8 +9,8 @@ from typing import Literal
 
 from pydantic import BaseModel, ValidationError
 
-from splitbrain.harness.batch._gate.confidence import runs_for
 from splitbrain.harness.batch._known_failures.attempts import Attempt, Attempts
+from splitbrain.harness.batch._known_failures.confidence import runs_for
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.contracts._documents import reading
 from splitbrain.harness.contracts._documents.failures import UNRECORDED_REVISION, VARIATIONS_MAX, FailureRateDocument

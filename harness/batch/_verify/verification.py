@@ -12,9 +12,9 @@ from itertools import islice, takewhile
 from splitbrain.harness.batch import _shrink as shrink
 from splitbrain.harness.batch._known_failures.attempts import Attempt, Attempts
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+from splitbrain.harness.batch._known_failures.rates import RARER, runs_needed
 from splitbrain.harness.batch._shrink.tries import first_failing, keep_shrunk, kept_shrunk
 from splitbrain.harness.batch._verify import older_rates
-from splitbrain.harness.batch._verify.evidence import RARER, runs_needed
 from splitbrain.harness.batch._verify.failure_rate import FAILURES_ENOUGH, FailureRate, is_futile
 from splitbrain.harness.batch._verify.new_build import identity
 from splitbrain.harness.batch._workers.spending import Spending

@@ -18,7 +18,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any, Self
 
-from splitbrain.harness.batch._gate.judged_run import JudgedRun
+from splitbrain.harness.batch._known_failures.run_results import JudgedRun
 from splitbrain.harness.batch._workers import ray_worker, run_archive
 from splitbrain.harness.batch._workers.fingerprint import Parts, parts_of
 from splitbrain.harness.batch._workers.ray_worker import VersionMismatch

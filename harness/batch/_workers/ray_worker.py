@@ -18,7 +18,8 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from splitbrain.harness.batch._gate.judged_run import JudgedRun, Keep, KeepFor, Observe, Study, run_and_judge
+from splitbrain.harness.batch._judged_runs.judged_run import Keep, KeepFor, Observe, Study, run_and_judge
+from splitbrain.harness.batch._known_failures.run_results import JudgedRun
 from splitbrain.harness.batch._workers import fingerprint, run_archive
 from splitbrain.harness.batch._workers.fingerprint import Parts
 from splitbrain.harness.batch._workers.worker_processes import Done, WorkerDied, WorkerPool

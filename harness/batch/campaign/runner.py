@@ -13,8 +13,8 @@ from functools import partial
 from pathlib import Path
 from typing import Protocol, TypeVar, cast
 
-from splitbrain.harness.batch._gate import judged_run
-from splitbrain.harness.batch._gate.judged_run import Keep, Observe
+from splitbrain.harness.batch._judged_runs import judged_run
+from splitbrain.harness.batch._judged_runs.judged_run import Keep, Observe
 from splitbrain.harness.batch._workers.parallel import processors
 from splitbrain.harness.batch._workers.worker_processes import Done, Pool, WorkerPool
 from splitbrain.harness.batch.campaign._costs.cpu_budget import CpuBudget

@@ -11,7 +11,8 @@ from dataclasses import dataclass, replace
 from itertools import chain, takewhile
 from pathlib import Path
 
-from splitbrain.harness.batch._gate.judged_run import Judged, Keep, run_and_judge
+from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch._known_failures.run_results import Judged
 from splitbrain.harness.batch._workers.spending import Spending
 from splitbrain.harness.batch._workers.worker_processes import WorkerPool
 from splitbrain.harness.batch.published.catalog import PublishedBug, Release

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import NotRequired, TypedDict, Unpack
 from zlib import crc32
 
-from splitbrain.harness.batch._gate.judged_run import Keep
+from splitbrain.harness.batch._judged_runs.judged_run import Keep
 from splitbrain.harness.batch._overload.subject import Subject
 from splitbrain.harness.batch._workers import machines
 from splitbrain.harness.batch._workers.spending import process_cpu_s

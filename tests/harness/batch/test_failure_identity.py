@@ -11,10 +11,11 @@ import pytest
 import yaml
 
 from splitbrain.harness.batch._gate import baseline
-from splitbrain.harness.batch._gate.answer import fingerprint
 from splitbrain.harness.batch._gate.baseline import Accepted
-from splitbrain.harness.batch._gate.judged_run import ANOMALIES_MAX, Judged, Violation, _retained
+from splitbrain.harness.batch._judged_runs.judged_run import ANOMALIES_MAX, _retained
+from splitbrain.harness.batch._known_failures.identity import fingerprint
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure, subject_of
+from splitbrain.harness.batch._known_failures.run_results import Judged, Violation
 from splitbrain.harness.batch.campaign._recording.record import Failure
 from splitbrain.harness.batch.campaign._results.findings import findings
 from splitbrain.harness.contracts.checker import Anomaly

@@ -10,7 +10,7 @@ import pytest
 import yaml
 
 from splitbrain.harness.batch._known_failures.log_patterns import Line, pattern
-from splitbrain.harness.batch._verify.evidence import RARER, lowest_rate, runs_needed
+from splitbrain.harness.batch._known_failures.rates import RARER, lowest_rate, runs_needed
 from splitbrain.harness.batch._verify.failure_rate import FAILURES_ENOUGH
 from splitbrain.harness.batch._verify.regression import _with_claim
 

@@ -9,7 +9,7 @@ import pytest
 
 from splitbrain.harness.batch._gate import answer, claims_file
 from splitbrain.harness.batch._gate.case_status import CaseStatus
-from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun
+from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun
 from splitbrain.harness.cli import gate_table
 from splitbrain.harness.contracts.observations import Property
 from splitbrain.harness.contracts.verdict import Verdict

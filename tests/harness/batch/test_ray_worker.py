@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch._gate.judged_run import Keep
+from splitbrain.harness.batch._judged_runs.judged_run import Keep
 from splitbrain.harness.batch._workers import fingerprint, machines, ray_pool, ray_worker
 from splitbrain.harness.batch._workers.ray_worker import VersionMismatch
 from splitbrain.harness.batch._workers.worker_processes import WorkerDied, WorkerPool

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import splitbrain
 from splitbrain import Verdict
-from splitbrain.harness.batch._gate.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
 from splitbrain.harness.cli.replay_command import command as replay
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.supervised import launcher

@@ -14,7 +14,8 @@ from splitbrain.harness.batch._comparing import comparison
 from splitbrain.harness.batch._gate import claims_file
 from splitbrain.harness.batch._gate.baseline import Accepted
 from splitbrain.harness.batch._gate.case_status import CaseStatus
-from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun, Keep, run_and_judge
+from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun
 from splitbrain.harness.cli._comparing import compare
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import NodeError

@@ -76,7 +76,7 @@ class Readings:
 
 
 class Instruments:
-    """An observer (`harness.batch._gate.judged_run.Observer`) that takes the readings of one run."""
+    """An observer (`harness.batch._judged_runs.judged_run.Observer`) that takes the readings of one run."""
 
     def __init__(self, experiment: Experiment) -> None:
         self.experiment = replace(experiment, inspect=self._inspect, cluster=self._counted_cluster)

@@ -8,7 +8,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from splitbrain.harness.batch._gate.judged_run import Judged, Keep
+from splitbrain.harness.batch._judged_runs.judged_run import Keep
+from splitbrain.harness.batch._known_failures.run_results import Judged
 from splitbrain.harness.batch.campaign._isolation.table import system_of
 from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.batch.campaign._situations.observation import Observation

@@ -9,9 +9,8 @@ from dataclasses import replace
 from itertools import islice
 from pathlib import Path
 
-from splitbrain.harness.batch._gate.answer import fingerprint
-from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun, Violation
-from splitbrain.harness.batch._known_failures.identity import OUTAGES, is_general_outage
+from splitbrain.harness.batch._known_failures.identity import OUTAGES, fingerprint, is_general_outage
+from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun, Violation
 from splitbrain.harness.batch._workers.worker_processes import Done
 from splitbrain.harness.batch.campaign._recording.record import CHARS_MAX, ITEMS_MAX, Failure, Run
 from splitbrain.harness.batch.campaign._results.log_notes import logged_errors

@@ -13,9 +13,8 @@ from collections.abc import Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cache
 
-from splitbrain.harness.batch._gate.answer import fingerprint
-from splitbrain.harness.batch._gate.confidence import bound, sentence
-from splitbrain.harness.batch._known_failures.identity import OUTAGES, Identity
+from splitbrain.harness.batch._known_failures.confidence import bound, sentence
+from splitbrain.harness.batch._known_failures.identity import OUTAGES, Identity, fingerprint
 from splitbrain.harness.batch.campaign._isolation.table import system_of, table
 from splitbrain.harness.batch.campaign._overview.document import experiments, untried_faults
 from splitbrain.harness.batch.campaign._overview.sentences import with_own_options

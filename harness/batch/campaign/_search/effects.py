@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 from itertools import islice
 from typing import NamedTuple
 
-from splitbrain.harness.batch._gate.judged_run import Observe
+from splitbrain.harness.batch._judged_runs.judged_run import Observe
 from splitbrain.harness.batch.campaign._recording.record import ITEMS_MAX
 from splitbrain.harness.batch.campaign._search import sweeping
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Place, PlaceKind

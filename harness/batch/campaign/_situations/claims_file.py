@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 import yaml
 
-from splitbrain.harness.batch._gate import severity
+from splitbrain.harness.batch._judged_runs import severity
 from splitbrain.harness.batch.campaign._isolation import table as isolation_table
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._recording.record import Record, Run

@@ -60,10 +60,10 @@ RENAMED: dict[str, dict[str, str]] = {
     "harness.batch._gate.case_status": {"Standing": "harness.batch._gate.case_status:CaseStatus"},
     "harness.batch._gate.claims_file": {"SEEDS": "harness.batch._gate.claim_fields:SEEDS"},
     "harness.batch._gate.gate_scheduler": {"conduct": "harness.batch._gate.gate_scheduler:run_cases"},
-    "harness.batch._gate.judged_run": {
-        "Sighting": "harness.batch._gate.judged_run:Violation",
-        "Trial": "harness.batch._gate.judged_run:JudgedRun",
-        "conduct": "harness.batch._gate.judged_run:run_and_judge",
+    "harness.batch._judged_runs.judged_run": {
+        "Sighting": "harness.batch._judged_runs.judged_run:Violation",
+        "Trial": "harness.batch._judged_runs.judged_run:JudgedRun",
+        "conduct": "harness.batch._judged_runs.judged_run:run_and_judge",
     },
     "harness.batch.published.reproduce": {
         "Reproduced": "harness.batch.published.reproduce:Reproduction",

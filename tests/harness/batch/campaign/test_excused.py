@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from splitbrain.harness.batch._gate.confidence import bound
-from splitbrain.harness.batch._gate.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch._known_failures.confidence import bound
 from splitbrain.harness.batch.campaign._recording.record import Recorder
 from splitbrain.harness.batch.campaign._results import findings
 from splitbrain.harness.contracts.verdict import Verdict

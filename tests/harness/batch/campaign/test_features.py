@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from splitbrain._compat.campaign.guided.features import Features
-from splitbrain.harness.batch._gate.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
 from splitbrain.harness.batch.campaign._recording.observations import Observations
 from splitbrain.harness.running.planning.plan import Plan
 

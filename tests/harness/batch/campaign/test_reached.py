@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun, Violation
+from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun, Violation
 from splitbrain.harness.batch._workers.worker_processes import Done
 from splitbrain.harness.batch.campaign._recording.record import Failure, Recorder
 from splitbrain.harness.batch.campaign._recording.run_summary import summary

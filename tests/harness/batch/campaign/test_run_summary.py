@@ -6,7 +6,7 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
-from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun, Violation
+from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun, Violation
 from splitbrain.harness.batch.campaign._recording.record import Failure
 from splitbrain.harness.batch.campaign._recording.run_summary import summary
 from splitbrain.harness.contracts.checker import Anomaly

@@ -11,7 +11,7 @@ from typing import Any, Self
 
 import pytest
 
-from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun, Violation
+from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun, Violation
 from splitbrain.harness.batch._workers.worker_processes import Done, Pool
 from splitbrain.harness.batch.campaign._costs.cpu_budget import CpuBudget
 from splitbrain.harness.batch.campaign._recording.record import Record, Recorder

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch._gate.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
 from splitbrain.harness.batch.campaign._costs.model import Costs
 from splitbrain.harness.batch.campaign._costs.sizing import MEASURING_MAX, RUN_MAX, cost_s, fitted
 from splitbrain.harness.batch.campaign._profiling.measuring import measure

@@ -8,8 +8,8 @@ from typing import Any
 from splitbrain.harness.batch._gate.baseline import Accepted
 from splitbrain.harness.batch._gate.case_status import ERRORS_MAX, CaseStatus
 from splitbrain.harness.batch._gate.claims_file import Case
-from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun, Violation
 from splitbrain.harness.batch._gate.runs import PlannedRun, Purpose
+from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun, Violation
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning.plan import Plan

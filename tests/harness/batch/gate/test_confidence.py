@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from splitbrain.harness.batch._gate.confidence import bound, percent, runs_for, sentence
+from splitbrain.harness.batch._known_failures.confidence import bound, percent, runs_for, sentence
 
 
 def test_fifty_nine_clean_runs_bound_violations_below_a_twentieth() -> None:

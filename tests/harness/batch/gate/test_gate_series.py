@@ -9,11 +9,11 @@ import pytest
 from splitbrain.harness.batch._gate.baseline import Accepted
 from splitbrain.harness.batch._gate.claims_file import load
 from splitbrain.harness.batch._gate.gate_scheduler import Settings, status_of
-from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun
 from splitbrain.harness.batch._gate.memory import Memory
 from splitbrain.harness.batch._gate.runs import Purpose
 from splitbrain.harness.batch._gate.series import ClaimSeries
 from splitbrain.harness.batch._gate.stopping import plan_to_execute
+from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 

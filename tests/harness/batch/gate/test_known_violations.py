@@ -6,7 +6,7 @@ import pytest
 
 from splitbrain.harness.batch._gate import baseline
 from splitbrain.harness.batch._gate.baseline import Accepted
-from splitbrain.harness.batch._gate.judged_run import Violation
+from splitbrain.harness.batch._known_failures.run_results import Violation
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule.tally import RunResult
 from tests.harness.batch.gate.test_case_status import CLEAN, LOST, TODAY, after, standing

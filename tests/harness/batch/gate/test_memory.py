@@ -8,10 +8,10 @@ from random import Random
 import pytest
 from click.testing import CliRunner
 
-from splitbrain.harness.batch._gate.failed_tests import Identification
-from splitbrain.harness.batch._gate.judged_run import Judged, JudgedRun, Violation
 from splitbrain.harness.batch._gate.remembered import VARIATIONS
 from splitbrain.harness.batch._gate.wording import earlier_failure
+from splitbrain.harness.batch._known_failures.failed_tests import Identification
+from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun, Violation
 from splitbrain.harness.batch._workers import machines
 from splitbrain.harness.batch._workers.worker_processes import Done, Pool
 from splitbrain.harness.cli.gate_command import command

@@ -51,7 +51,7 @@ _REAL_TIME = re.compile(r"seconds|_s$|_ms$|bytes")
 
 
 class Features:
-    """An observer (`harness.batch._gate.judged_run.Observer`) that extracts the features of one run."""
+    """An observer (`harness.batch._judged_runs.judged_run.Observer`) that extracts the features of one run."""
 
     def __init__(self, experiment: Experiment) -> None:
         self._message_counts = MessageCounts(experiment.plan.node_names)

@@ -16,7 +16,7 @@ from splitbrain._compat.campaign.guided.features import Features
 from splitbrain._compat.campaign.guided.mutate import Parent, again, made_of, vary
 from splitbrain._compat.campaign.random_plan import draw, draw_or_try, round_of_trials
 from splitbrain._compat.campaign.schedules import SCHEDULES
-from splitbrain.harness.batch._gate.judged_run import Observe
+from splitbrain.harness.batch._judged_runs.judged_run import Observe
 from splitbrain.harness.batch.campaign._recording.observations import REMEMBERED, Derivation, Observations
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.contracts.randomness import Streams

@@ -1,17 +1,15 @@
 # mypy: disallow-any-explicit
-"""What a gate does with failed test commands: which baseline entries name them, and what a run shows without them."""
+"""What identifies the failure of a test command, and what a run shows apart from that failure."""
 
 from __future__ import annotations
 
 import re
-from collections import Counter
-from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field, replace
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from splitbrain.harness._core import Recorder
 from splitbrain.harness.contracts._documents.fields import Json, JsonObject
-from splitbrain.harness.contracts._documents.gate import ReportedTest, TestResult
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.observations import COMMAND
 from splitbrain.harness.contracts.operation import Type
@@ -73,32 +71,6 @@ class Identification:
 
 def _texts(detail: Json) -> tuple[str, ...]:
     return tuple(map(str, detail)) if isinstance(detail, list | tuple) else ()
-
-
-@dataclass(slots=True)
-class TestTally:
-    """The results of each test over the runs of a case, and the message of its first failure."""
-
-    counts: dict[tuple[str, str], Counter[str]] = field(default_factory=dict)
-    messages: dict[tuple[str, str], str] = field(default_factory=dict)
-
-    def add(self, tests: Tests) -> None:
-        for command, own in tests.items():
-            for name, counts in own.items():
-                self.counts.setdefault((command, name), Counter()).update(counts)
-
-    def to_json(self, unaccepted: Iterable[tuple[str, str]]) -> list[ReportedTest]:
-        """Lists the tests. A failed one is `known` unless it is among the `unaccepted`."""
-        failed = set(unaccepted)
-        listed: list[ReportedTest] = []
-        for (command, name), counts in self.counts.items():
-            result: TestResult = "failed" if counts["failed"] else "passed" if counts["passed"] else "skipped"
-            if result == "failed" and (command, name) not in failed:
-                result = "known"
-            listed.append({"command": command, "name": name, "result": result})
-            if (command, name) in self.messages:
-                listed[-1]["message"] = self.messages[command, name]
-        return listed
 
 
 def without_failures(claim: ClaimVerdict, outcome: Outcome) -> ClaimVerdict:
