@@ -88,7 +88,10 @@ runs:
         export SPLITBRAIN_SIM_CACHE_SIZE=${SPLITBRAIN_SIM_CACHE_SIZE:-200MB}
         splitbrain gate "${words[@]}"
     - name: remember failures
-      if: always() && steps.gate.outcome != 'skipped'
+      # After a restore has failed, an empty cache would hide the one that has the failures.
+      if: >-
+        always() && steps.gate.outcome != 'skipped' &&
+        (steps.failures.outputs.cache-matched-key != '' || hashFiles('runs/gates/failures/*.json') != '')
       uses: actions/cache/save@v5
       with:
         path: runs/gates

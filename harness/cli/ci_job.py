@@ -23,6 +23,10 @@ name: {name}
 on: [push, pull_request]
 permissions:
   contents: read
+  actions: read # for the failures of a merged branch
+  pull-requests: read
+# The builds of a branch take turns. Otherwise, the last one to end would discard the failures of the others.
+concurrency: {name}-${{{{ github.ref }}}}
 jobs:
   gate:
     runs-on: ubuntu-latest
@@ -56,12 +60,33 @@ jobs:
           path: {gates}
           key: {name}-gates-${{{{ github.run_id }}}}-${{{{ github.run_attempt }}}}
           restore-keys: {name}-gates-
-      - run: splitbrain gate claims.yaml --budget 5m
+      # No other branch can read a branch's cache. Forks have no push builds here, so their files are never taken.
+      - name: take over the failures of a merged branch
+        if: github.event_name == 'push' && github.ref_name == github.event.repository.default_branch
+        continue-on-error: true
+        env:
+          GH_TOKEN: ${{{{ github.token }}}}
+        run: |
+          api=repos/$GITHUB_REPOSITORY
+          for commit in $(gh api "$api/commits/$GITHUB_SHA/pulls" --jq '.[] | select(.merged_at) | .head.sha'); do
+            for build in $(gh api "$api/actions/runs?event=push&head_sha=$commit" --jq '.workflow_runs[].id'); do
+              gh run download "$build" --name {name}-failures --dir "$RUNNER_TEMP/failures-$build" || continue
+              mkdir -p runs/gates/failures
+              cp -n "$RUNNER_TEMP/failures-$build"/*.json runs/gates/failures/
+            done
+          done
+      - run: splitbrain gate claims.yaml --budget 5m $(test -f known.yaml && echo --baseline known.yaml)
+      # After a restore has failed, an empty cache would hide the one that has the failures.
       - uses: actions/cache/save@v5
-        if: always() && steps.failures.outcome == 'success'
+        if: >-
+          always() && steps.failures.outcome == 'success' &&
+          (steps.failures.outputs.cache-matched-key != '' || hashFiles('{failures}/*.json') != '')
         with:
           path: {gates}
           key: ${{{{ steps.failures.outputs.cache-primary-key }}}}
+      - uses: actions/upload-artifact@v7
+        if: always()
+        with: {{name: {name}-failures, path: "{failures}/*.json", if-no-files-found: ignore}}
       - uses: actions/upload-artifact@v7
         if: always()
         with: {{name: {name}, path: {runs}, if-no-files-found: ignore}}
@@ -86,6 +111,7 @@ def write(folder: Path, builds: Sequence[str], needed: Path | None = None) -> li
         directory=_quoted(relative.as_posix()),
         runs=_quoted((relative / "runs").as_posix()),
         gates=_quoted((relative / "runs" / "gates").as_posix()),
+        failures=_pattern(relative / "runs" / "gates" / "failures"),
         setting=SETTING,
         default=f" || '{source}'" if source else "",
         builds="".join(f"      - run: {one}\n" for one in builds),
@@ -129,6 +155,11 @@ def _unused(directory: Path, project: str) -> Path:
     own = f"consistency-{re.sub(r'[^A-Za-z0-9_-]+', '-', project)}"
     names = ("consistency", own, *(f"{own}-{number}" for number in range(2, len(list(directory.glob("*"))) + 3)))
     return next(file for name in names if not os.path.lexists(file := directory / f"{name}.yml"))
+
+
+def _pattern(path: Path) -> str:
+    """Returns a glob for a path that is safe inside YAML and inside a GitHub expression."""
+    return re.sub(r"[^\w ./-]", "?", path.as_posix())
 
 
 def _quoted(text: str) -> str:

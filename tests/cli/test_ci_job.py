@@ -56,7 +56,11 @@ def test_the_job_installs_from_the_origin_or_a_setting(
 ) -> None:
     installed_from(monkeypatch, record)
     printed = "\n".join(ci_job.write(tmp_path, []))
-    [install] = [step for step in job_of(tmp_path / ".github/workflows/consistency.yml")["steps"] if "env" in step]
+    [install] = [
+        step
+        for step in job_of(tmp_path / ".github/workflows/consistency.yml")["steps"]
+        if "SOURCE" in step.get("env", {})
+    ]
     default = f" || '{source}'" if source else ""
     assert install["env"] == {"SOURCE": f"${{{{ secrets.SPLITBRAIN_SOURCE || vars.SPLITBRAIN_SOURCE{default} }}}}"}
     assert "SPLITBRAIN_SOURCE" in printed and "t0ken" not in printed
@@ -64,7 +68,11 @@ def test_the_job_installs_from_the_origin_or_a_setting(
 
 def test_the_job_stops_until_the_setting_is_filled_in(tmp_path: Path) -> None:
     ci_job.write(tmp_path, [])
-    [install] = [step for step in job_of(tmp_path / ".github/workflows/consistency.yml")["steps"] if "env" in step]
+    [install] = [
+        step
+        for step in job_of(tmp_path / ".github/workflows/consistency.yml")["steps"]
+        if "SOURCE" in step.get("env", {})
+    ]
     done = subprocess.run(["/bin/sh", "-c", install["run"]], env={"SOURCE": ""}, capture_output=True, check=False)
     assert done.returncode and b"SPLITBRAIN_SOURCE" in done.stderr
 
@@ -103,11 +111,45 @@ def test_the_job_keeps_the_gates_failures_even_if_it_fails(tmp_path: Path) -> No
     (tmp_path / ".git").mkdir()
     (tmp_path / "kv").mkdir()
     ci_job.write(tmp_path / "kv", [])
-    restore, gate, save, _upload = job_of(tmp_path / ".github/workflows/consistency.yml")["steps"][-4:]
+    restore, _take_over, gate, save, upload, _upload_runs = job_of(tmp_path / ".github/workflows/consistency.yml")[
+        "steps"
+    ][-6:]
     assert gate["run"].startswith("splitbrain gate")
     assert restore["with"]["path"] == save["with"]["path"] == "kv/runs/gates"
     assert restore["with"]["key"].startswith(restore["with"]["restore-keys"])
     assert save["if"].startswith("always()")
+    assert upload["with"]["path"] == "kv/runs/gates/failures/*.json"
+    assert f"hashFiles('{upload['with']['path']}')" in save["if"]
+
+
+def run_step(folder: Path, program: str, stand_in: str) -> str:
+    """Runs the generated step that calls a program, with a script in the program's place."""
+    ci_job.write(folder, [])
+    scripts = (step.get("run", "") for step in job_of(folder / ".github/workflows/consistency.yml")["steps"])
+    [script] = [script for script in scripts if f"{program} " in script]
+    (folder / program).write_text(f"#!/bin/sh\n{stand_in}\n")
+    (folder / program).chmod(0o755)
+    variables = {"PATH": f"{folder}:/usr/bin:/bin", "RUNNER_TEMP": str(folder), "GITHUB_SHA": "merge"}
+    return subprocess.check_output(["bash", "-ec", script], cwd=folder, env=variables, text=True)
+
+
+@pytest.mark.parametrize("has_baseline", [False, True])
+def test_the_job_uses_a_baseline_if_there_is_one(tmp_path: Path, has_baseline: bool) -> None:
+    if has_baseline:
+        (tmp_path / "known.yaml").touch()
+    option = " --baseline known.yaml" if has_baseline else ""
+    assert run_step(tmp_path, "splitbrain", 'echo "$@"') == f"gate claims.yaml --budget 5m{option}\n"
+
+
+def test_the_job_takes_over_the_failures_of_a_merged_branch(tmp_path: Path) -> None:
+    github = """case "$*" in
+        *commits/merge/pulls*) echo tip ;;
+        *event=push?head_sha=tip*) echo 7 8 ;;
+        "run download 8 --name consistency-failures --dir "*) mkdir "$7"; echo branch > "$7/new.json" ;;
+        *) exit 1 ;;
+    esac"""
+    run_step(tmp_path, "gh", github)
+    assert (tmp_path / "runs/gates/failures/new.json").read_text() == "branch\n"
 
 
 def test_the_job_and_the_action_keep_the_directory_of_the_simulation_cache(tmp_path: Path, monkeypatch) -> None:

@@ -4,6 +4,8 @@ permissions:
   contents: read
   actions: read            # for uploading SARIF from a private repository
   security-events: write   # for the alerts in the Security tab
+# The builds of a branch take turns. Otherwise, the last one to end would discard the failures of the others.
+concurrency: consistency-${{ github.ref }}
 jobs:
   gate:
     runs-on: ubuntu-latest
@@ -18,7 +20,10 @@ jobs:
           REPOSITORY: ${{ secrets.SPLITBRAIN_REPOSITORY || vars.SPLITBRAIN_REPOSITORY }}
         run: git clone --depth 1 -- "${REPOSITORY:?set the repository variable or secret SPLITBRAIN_REPOSITORY}" .splitbrain
       - uses: ./.splitbrain
-        with: {claims: claims.yaml, budget: 5m}
+        with:
+          claims: claims.yaml
+          budget: 5m
+          baseline: ${{ hashFiles('known.yaml') && 'known.yaml' || '' }}
       # A private repository accepts SARIF only with GitHub Code Security. If it has that, set the variable UPLOAD_SARIF.
       - uses: github/codeql-action/upload-sarif@v4
         if: always() && hashFiles('splitbrain.sarif') != '' && (!github.event.repository.private || vars.UPLOAD_SARIF)
