@@ -21,6 +21,7 @@ from splitbrain.harness.contracts.faults import FaultSpan, spans
 from splitbrain.harness.contracts.observations import COMMANDS, EXIT_CODES, command_requests, commands, markers
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._failures.start_errors import NEVER_STARTED
 from splitbrain.harness.judging._test_results import builds
 from splitbrain.harness.judging._test_results.recorded import (
     BAD_REPORT,
@@ -74,7 +75,8 @@ class ExitCodes:
             why = f"{total[FAILED]:,} of {count(total.total(), 'command')} failed"
             for one in failures(history, faults):
                 if not one.expected and never_started(one, history, faults):
-                    return Result(Verdict.ERROR, EXIT_CODES, (), stats, f"{why}, but {one.node} never started")
+                    why = f"{NEVER_STARTED}: {one.node} exited, and {why}"
+                    return Result(Verdict.ERROR, EXIT_CODES, (), stats, why)
             return Result(Verdict.FAIL, EXIT_CODES, anomalies, stats, why)
         for name, line in unbuilt.items():
             why = f"the test command {name} could not build its tests: {builds.ADVICE}. It printed: {line}"

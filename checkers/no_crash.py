@@ -49,6 +49,7 @@ from splitbrain.harness.judging._failures.causes import causes_of
 from splitbrain.harness.judging._failures.crash_loops import LIFE_NS_MAX, steady_at_ns
 from splitbrain.harness.judging._failures.crashes import AFTERMATH_NS
 from splitbrain.harness.judging._failures.origins import origin_of
+from splitbrain.harness.judging._failures.start_errors import NEVER_STARTED
 from splitbrain.harness.judging._pass_rule import unfinished
 
 if TYPE_CHECKING:
@@ -115,7 +116,7 @@ class NoCrash:
         unexplained = [one for one, reason in found if not reason]
         for one in unexplained:
             if never_started(one, history, faults):
-                return Result(Verdict.ERROR, NO_CRASH, (), stats, f"the system never started: {_describe(one)}")
+                return Result(Verdict.ERROR, NO_CRASH, (), stats, f"{NEVER_STARTED}: {_describe(one)}")
         distinct: dict[tuple[str, str, str, tuple[str, ...]], Anomaly] = {}
         for one in _without_retries(unexplained):
             anomaly = _anomaly(one)

@@ -18,6 +18,7 @@ from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.observations import command_requests, commands
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._failures.start_errors import NEVER_STARTED
 from splitbrain.harness.judging._impact import wording
 from splitbrain.harness.judging.answers import client_answers
 from splitbrain.harness.running._timeline.diagnosis.selection import Diagnosis
@@ -195,6 +196,10 @@ def headline(run: RunData) -> str:
             return f"{subject} violated {violated}"
         case Verdict.INCONCLUSIVE:
             return f"Inconclusive: {verdicts[Verdict.INCONCLUSIVE]} of {claims} of {subject} could not be judged"
+        case _ if any(
+            why.startswith(NEVER_STARTED) for why in (run.problem or "", *(claim.why for claim in run.claims))
+        ):
+            return f"{subject} never started"
         case _:
             return f"The harness failed before {subject} could be judged"
 

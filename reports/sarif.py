@@ -28,7 +28,7 @@ SCHEMA = "https://json.schemastore.org/sarif-2.1.0.json"
 _LEVELS = {"fail": "error", "error": "warning", "inconclusive": "warning"}
 _UNDECIDED = {
     "inconclusive": "A claim that could not be judged",
-    "error": "The harness failed, so the claim was not judged",
+    "error": "A run ended in an error, so the claim was not judged",
 }
 """The descriptions of the SARIF rules for results other than violations.
 

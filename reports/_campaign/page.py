@@ -20,6 +20,7 @@ from splitbrain.harness.batch.campaign._situations import text as situation_text
 from splitbrain.harness.contracts._documents.campaign import CampaignDocument
 from splitbrain.harness.contracts._documents.experiments import AccountDocument
 from splitbrain.harness.contracts._documents.fields import Json, JsonObject
+from splitbrain.harness.judging._failures.start_errors import blame
 from splitbrain.reports._campaign import diagram
 from splitbrain.reports._campaign.system import System
 from splitbrain.reports._campaign.tallies import Grid, Sum, entries
@@ -112,7 +113,8 @@ def _headline(document: CampaignDocument, tried: int, total: int) -> str:
     if seen := sum(failure["here"] > 0 for failure in document["failures"]):
         return count(seen, "distinct failure")
     if document["verdict"] == "error":
-        return "The harness failed"
+        culprit, _ = blame(document["problems"][0]["why"] if document["problems"] else "")
+        return culprit.capitalize()
     if document["verdict"] != "pass":
         return "Not enough evidence"
     if document["failures"]:

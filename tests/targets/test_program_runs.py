@@ -154,7 +154,8 @@ def test_a_node_that_is_never_ready_is_reported_with_what_it_answers(tmp_path: P
     described = {"command": [sys.executable, str(SERVER), "{address}", "{port}"], "ready": "/nothing"}
     plan = Plan.build({"target": {"name": "x", "program": described}, "nodes": 1, "time": 1, "seed": 1})
     outcome = record_and_judge(resolve(plan), RunFolder.create(tmp_path, plan.target.name, plan.seed))
-    assert outcome.problem == "n1 did not respond to GET /nothing with 200 within 60 s; last result: 404"
+    why = "n1 did not respond to GET /nothing with 200 within 60 s; last result: 404"
+    assert outcome.problem == f"the system never started: {why}"
 
 
 @pytest.mark.process

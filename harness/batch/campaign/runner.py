@@ -41,6 +41,7 @@ from splitbrain.harness.contracts._documents.fields import Json
 from splitbrain.harness.contracts._no_claim import NO_CLAIM
 from splitbrain.harness.contracts.errors import HarnessError
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._failures.start_errors import blame
 from splitbrain.harness.running.planning.plan import Plan
 
 ERRORS_MAX = 5
@@ -403,7 +404,8 @@ class Runner:
         is_nodes_doing = done.result is not None and done.result.has_exceeded_quota
         self._errors = self._errors + 1 if run.verdict is Verdict.ERROR and not is_nodes_doing else 0
         if self._errors >= ERRORS_MAX:
-            raise HarnessError(f"the harness failed in {self._errors} runs in a row; last error: {run.problem}")
+            culprit, details = blame(run.problem)
+            raise HarnessError(f"{culprit} in {self._errors} runs in a row; last error: {details}")
 
 
 def _measuring(plan: Plan, place: int = 0) -> StartedRun:

@@ -12,6 +12,7 @@ from splitbrain.harness.batch.campaign._overview.sentences import missing_failov
 from splitbrain.harness.cli import show
 from splitbrain.harness.cli._campaign import tables, wording
 from splitbrain.harness.contracts._documents.campaign import CampaignDocument, CampaignFailure
+from splitbrain.harness.judging._failures.start_errors import blame
 
 _FAILURE_LINES_MAX = 19
 """With the five closing lines, the failures fill a terminal of 24 lines."""
@@ -62,16 +63,18 @@ def _failure(failure: CampaignFailure, runs_root: Path, room: int) -> list[str]:
     symptoms = dict.fromkeys(f"{symptom['claim']}: {symptom['anomaly']}" for symptom in failure.get("also", ()))
     also = [f"  also:     {show.plain(_first_line('; '.join(symptoms)))}"] if symptoms else []
     if len(message + evidence + best_run + also) > room:
-        evidence = []
+        has_room = len(message + best_run + also) < room
+        evidence = [line for line in evidence[:1] if has_room and line.lstrip().startswith("Likely cause")]
     return [wording.heading(failure), *(message + evidence + best_run + also)[:room], *report]
 
 
 def _obstacles(found: CampaignDocument) -> Iterator[str]:
     """Yields the first reason of each kind, other than a failure, for which the campaign cannot pass."""
-    for label, runs in (("the harness failed", found["problems"]), ("not proven", found["unproven"])):
+    for is_error, runs in ((True, found["problems"]), (False, found["unproven"])):
         if runs:
+            label, why = blame(runs[0]["why"]) if is_error else ("not proven", runs[0]["why"])
             run = f"{runs[0]['target']}, seed {runs[0]['seed']}"
-            yield show.plain(f"{label}: {run}: {_first_line(runs[0]['why'])}{_others(runs)}")
+            yield show.plain(f"{label}: {run}: {_first_line(why)}{_others(runs)}")
     if claims := found["unchecked"]:
         yield show.plain(f"not checked: {claims[0]['target']}: {claims[0]['claim']}{_others(claims)}")
     if faults := wording.uninjected(found):

@@ -19,6 +19,7 @@ from splitbrain.harness.contracts._documents.campaign import (
     Symptom,
 )
 from splitbrain.harness.contracts._documents.experiments import ProfileDocument
+from splitbrain.harness.judging._failures.start_errors import blame
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -48,7 +49,8 @@ def show_answer(found: CampaignDocument, runs_root: Path) -> None:
         out.print(f"not seen this time: {wording.named(failure)}: {wording.times(failure['times'])} before")
     for problem in found["problems"]:
         which = f"{show.plain(problem['target'])}, seed {problem['seed']}"
-        out.print(f"the harness failed: {which}: {show.plain(problem['why'], has_lines=True)}")
+        culprit, details = blame(problem["why"])
+        out.print(f"{culprit}: {which}: {show.plain(details, has_lines=True)}")
     if found["claims"]:
         _claims(out, found)
     _unchecked(out, found["unchecked"])

@@ -1,4 +1,4 @@
-"""Detection of nodes that failed to restart when a fault was healed."""
+"""Detection of nodes that failed to start, or to restart when a fault was healed."""
 
 from __future__ import annotations
 
@@ -14,6 +14,15 @@ from splitbrain.harness.contracts.operation import Type
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
+
+NEVER_STARTED = "the system never started"
+"""Begins the error of a run whose nodes did not come up. Stored results have only the text of an error."""
+
+
+def blame(problem: str) -> tuple[str, str]:
+    """Returns what has failed in a run that ended in an error, and the rest of the error's text."""
+    culprit, _, details = problem.partition(": ")
+    return (culprit, details) if culprit == NEVER_STARTED else ("the harness failed", problem)
 
 
 @dataclass(frozen=True, slots=True)

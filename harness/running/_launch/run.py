@@ -26,6 +26,7 @@ from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.errors import HarnessError, HealError, NodeError, QuotaExceeded, UsageError
 from splitbrain.harness.contracts.explaining import explaining
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._failures.start_errors import NEVER_STARTED
 from splitbrain.harness.running._launch import warnings
 from splitbrain.harness.running._launch.assessment import assess, cut_short, joined
 from splitbrain.harness.running._launch.probing import probed
@@ -181,8 +182,10 @@ def record_and_judge(
             stats["quota"] = {"name": failure.quota, "node": failure.node}
             if failure.quota == "log":
                 shorten_logs(folder.logs / failure.node)
-        found = node_errors.last_error(folder.logs) if isinstance(failure, NodeError) else ""
-        problem = experiment.confidential.hide("; ".join(filter(None, (str(failure), found))))
+        problem = str(failure)
+        if isinstance(failure, NodeError):
+            problem = "; ".join(filter(None, (f"{NEVER_STARTED}: {failure}", node_errors.last_error(folder.logs))))
+        problem = experiment.confidential.hide(problem)
     stats["wall_s"] = round(time.monotonic() - started, 3)
     if stop:
         stats["stopped"] = stop.to_json()
