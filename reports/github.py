@@ -55,10 +55,11 @@ def commands(answer: GateDocument, workspace: str | None = None) -> list[str]:
         f"::warning title=earlier failure::{_data(wording.earlier_failure(failure))}"
         for failure in unseen[:ANNOTATIONS_MAX]
     ]
-    stale = [entry for entry in answer["baseline"] if entry["state"] not in ("shown", "untried")]
+    stale = [entry for entry in answer["baseline"] if entry["state"] not in ("shown", "untried") or "warning" in entry]
     lines += [
-        f"::notice file={_file(entry['file'], workspace)},line={entry['line']},title=baseline::"
-        + _data(f"{entry['claim']}, {entry['anomaly']}: {entry['why']}")
+        f"::{'warning' if 'warning' in entry else 'notice'} "
+        f"file={_file(entry['file'], workspace)},line={entry['line']},title=baseline::"
+        + _data(f"{wording.entry_name(entry)}: {wording.entry_status(entry)}")
         for entry in stale[:ANNOTATIONS_MAX]
     ]
     return lines

@@ -53,7 +53,7 @@ def markdown(answer: GateDocument) -> str:
             lines += _counterexample(case, case["shown"])
     if earlier := [f"- {_cell(wording.earlier_failure(failure))}" for failure in answer.get("earlier_failures", ())]:
         lines += ["### Earlier failures", "", *earlier, ""]
-    stale = [entry for entry in answer["baseline"] if entry["state"] != "shown"]
+    stale = [entry for entry in answer["baseline"] if entry["state"] != "shown" or "warning" in entry]
     lines += ["### Baseline", "", *map(_entry, stale), ""] if stale else []
     if missed := [str(Property(one["kind"], one["message"], one["location"])) for one in answer.get("never_hit", ())]:
         lines += ["### Never hit, or never succeeded", "", *fenced(missed), ""]
@@ -108,7 +108,8 @@ def _counterexample(case: CaseDocument, shown: ViolationDocument) -> list[str]:
 
 def _entry(entry: EntryDocument) -> str:
     where = f"{entry['file']}:{entry['line']}"
-    return f"- {_code(where)} {_code(entry['claim'])}, {_code(entry['anomaly'])}: {_cell(entry['why'])}"
+    names = ", ".join(map(_code, filter(None, [entry["claim"], entry["anomaly"], entry.get("cause")])))
+    return f"- {_code(where)} {names}: {_cell(wording.entry_status(entry))}"
 
 
 def fenced(lines: list[str], language: str = "") -> list[str]:

@@ -1,7 +1,8 @@
 """Builds the violations of `exit-codes`: one for each failed test, and for each other way in which a command failed.
 
-Besides the evidence, the details have what a baseline needs (`harness.batch._known_failures.failed_tests`): the name of
-the `test`, or the `checks` that a script names, or the `doubt` that keeps the failure from being identified.
+Besides the evidence, the details have what a baseline needs (`harness.batch._known_failures.failed_tests`): the name
+of the `test` and the `texts` of its messages, or the `checks` that a script names, or the `doubt` that keeps the
+failure from being identified.
 """
 
 from __future__ import annotations
@@ -33,7 +34,9 @@ class FailedCommands:
         failed = [test for test in tests if test.status is Status.FAILED]
         guessed = list(causes_of(whole.details))
         for test in failed:
-            self._anomalies.setdefault((invoked.key, test.name), _of_test(whole, completed, test, guessed))
+            first = self._anomalies.setdefault((invoked.key, test.name), _of_test(whole, completed, test, guessed))
+            if test.text and test.text not in first.details["texts"]:
+                self._anomalies[invoked.key, test.name] = _with(first, texts=[*first.details["texts"], test.text])
         checks = tuple(guessed) if failed_checks(map(str, whole.details["log"])) and not failed else ()
         if "doubt" in error:
             self._anomalies.setdefault((invoked.key, checks, "doubt"), _doubtful(whole, error, bool(failed)))
@@ -73,7 +76,10 @@ def _of_test(whole: Anomaly, completed: Operation, test: RecordedTest, guessed: 
         anomaly = _with(anomaly, package=package)
     if completed.error.get("is_timed"):
         anomaly = _with(anomaly, is_timed=True)
-    return _with(anomaly, test=test.name, log=list(test.log) or whole.details["log"], guessed=guessed)
+    if completed.error.get("has_report"):
+        anomaly = _with(anomaly, has_report=True)
+    log = list(test.log) or whole.details["log"]
+    return _with(anomaly, test=test.name, texts=[test.text], log=log, guessed=guessed)
 
 
 def _advice(completed: Operation) -> str:

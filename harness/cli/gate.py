@@ -9,6 +9,7 @@ import time
 from dataclasses import replace
 from datetime import date
 from functools import partial
+from itertools import starmap
 from pathlib import Path
 from typing import Final, TypedDict, Unpack
 
@@ -17,7 +18,6 @@ from splitbrain.harness.batch._gate.baseline import Accepted
 from splitbrain.harness.batch._gate.case_status import CaseStatus
 from splitbrain.harness.batch._gate.claims_file import Case
 from splitbrain.harness.batch._gate.memory import Memory
-from splitbrain.harness.batch._gate.recheck import State
 from splitbrain.harness.batch._workers import machines
 from splitbrain.harness.batch._workers.spending import process_cpu_s
 from splitbrain.harness.cli import gate_table
@@ -27,7 +27,7 @@ from splitbrain.harness.cli._preparing import prepared_plan, probed_plan
 from splitbrain.harness.cli.gate_progress import GateProgress
 from splitbrain.harness.cli.output import echo, saving, settled
 from splitbrain.harness.contracts import files, plugins
-from splitbrain.harness.contracts._documents.gate import EarlierFailure, GateDocument
+from splitbrain.harness.contracts._documents.gate import GateDocument
 from splitbrain.harness.contracts._spelling import spelled
 from splitbrain.harness.contracts.errors import PlanError, Unsupported, UsageError
 from splitbrain.harness.contracts.foreign_text import printable
@@ -100,7 +100,7 @@ def run_gate(path: Path, budget: str | None, jobs: int | None, as_json: bool, **
     standings, is_interrupted = _run(cases, settings)
     result = answer.document(str(path), standings, accepted, date.today(), time.monotonic() - began, not_run)
     result["cpu_s"] = round(process_cpu_s(), 3)
-    result["earlier_failures"] += _without_runs(memory, not_run)
+    result["earlier_failures"] += memory.without_runs(not_run)
     conclusion.conclude(
         result, is_baseline_strict=given["strict_baseline"], tolerates_inconclusive=given["inconclusive"] == "warn"
     )
@@ -110,6 +110,8 @@ def run_gate(path: Path, budget: str | None, jobs: int | None, as_json: bool, **
     elif updated:
         with saving():
             update_note = _update(updated, result, accepted, standings)
+            for entry in result["baseline"]:
+                entry.pop("warning", None)  # the update is its remedy
     _report_problems(memory, result)
     written = _write(result, {"json": record} | {name: file for name in _OUTPUTS if (file := given[name])})
     if settled(result["exit_code"]) != result["exit_code"]:
@@ -138,21 +140,8 @@ def _run(cases: list[Case], settings: gate_scheduler.Settings) -> tuple[list[Cas
         return interrupt.standings, True
 
 
-def _without_runs(memory: Memory, not_run: set[str]) -> list[EarlierFailure]:
-    """Lists the remembered failures whose case had no runs. Forgets those whose claim has left the file."""
-    unselected = [failure for failure in memory.failures if failure["case"] in not_run]
-    listed = [
-        answer.earlier_failure(failure, State.UNSEEN, "--only left out its claim", memory.file_of(failure))
-        for failure in unselected
-    ]
-    for failure in memory.orphans:
-        listed.append(answer.earlier_failure(failure, State.UNSEEN, "its claim was removed, so the gate forgets it"))
-        memory.forget(failure)
-    return listed
-
-
 def _report_problems(memory: Memory, result: GateDocument) -> None:
-    for why in map(wording.damaged_failure, memory.damaged.values()):
+    for why in starmap(wording.damaged_failure, memory.damaged.items()):
         conclusion.note_damaged_failure(result, why)
         echo(f"splitbrain: {why}", err=True)
     for message in memory.unadopted:
@@ -184,14 +173,14 @@ def _update(path: Path, result: GateDocument, accepted: list[Accepted], standing
     """Writes the baseline, and returns a note for the user."""
     broken, unidentified = [], set()
     for standing in standings:
-        for violation, example in standing.new.items():
-            if example.sighting.identification and (doubt := example.sighting.identification.doubt):
+        for failure in standing.acceptance.occurrences:
+            if failure.identification and (doubt := failure.identification.doubt):
                 unidentified.add(standing.case.name)
-                what = f"{standing.case.name}: the failure of {example.sighting.subject}"
+                what = f"{standing.case.name}: the failure of {failure.subject}"
                 echo(printable(f"splitbrain: {what} was not added to the baseline, because {doubt}"), err=True)
             else:
-                broken.append((standing.case.name, *violation))
-    severities = {standing.case.name: standing.severity for standing in standings if not standing.given_up}
+                broken.append(failure)
+    severities = {standing.case.name: standing.acceptance.severity for standing in standings if not standing.given_up}
     passed = {case["name"] for case in result["cases"] if case["verdict"] == "pass"}
     gone = []
     for entry, status in zip(accepted, result["baseline"], strict=True):
@@ -200,7 +189,12 @@ def _update(path: Path, result: GateDocument, accepted: list[Accepted], standing
         if has_lapsed or is_replaced or status["state"] in ("absent", "unknown"):
             gone.append(entry)
     text = documents.read_text(path) if path.exists() else ""
-    renewed = baseline.renewed(accepted, broken, gone, date.today(), text, severities)
+    of_cases = {standing.case.name: standing.acceptance for standing in standings}
+
+    def completed(entry: Accepted) -> Accepted:
+        return of_cases[entry.claim].completed(entry) if entry.claim in of_cases else entry
+
+    renewed = baseline.renewed(accepted, broken, gone, date.today(), text, severities, completed)
     files.write(path, renewed)
     if renewed == text:
         return f"the baseline {path} is unchanged"

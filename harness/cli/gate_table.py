@@ -8,7 +8,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from splitbrain.harness.batch._gate.wording import earlier_failure, faults, follow_up, run_name, runs
+from splitbrain.harness.batch._gate.wording import (
+    earlier_failure,
+    entry_name,
+    entry_status,
+    faults,
+    follow_up,
+    run_name,
+    runs,
+)
 from splitbrain.harness.cli import show
 from splitbrain.harness.contracts._documents.gate import CaseDocument, GateDocument, ViolationDocument
 from splitbrain.harness.contracts.verdict import Verdict
@@ -36,8 +44,8 @@ def show_answer(found: GateDocument) -> None:
     for failure in found.get("earlier_failures", ()):
         out.print(show.plain(earlier_failure(failure), has_lines=True))
     for entry in found["baseline"]:
-        where, what = f"{entry['file']}:{entry['line']}", f"{entry['claim']}, {entry['anomaly']}"
-        out.print(f"{show.plain(where)}: {show.plain(what)}: {show.plain(entry['why'])}")
+        where, what = f"{entry['file']}:{entry['line']}", entry_name(entry)
+        out.print(f"{show.plain(where)}: {show.plain(what)}: {show.plain(entry_status(entry))}")
     show.never_hit(out, found.get("never_hit", ()))
     counts = {name.value: sum(case["verdict"] == name.value for case in found["cases"]) for name in reversed(Verdict)}
     verdicts = ", ".join(f"{number} {name}" for name, number in counts.items() if number)

@@ -8,6 +8,7 @@ import time
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from datetime import date
+from itertools import starmap
 from pathlib import Path
 from typing import TYPE_CHECKING, TypedDict, Unpack
 
@@ -77,10 +78,13 @@ class ClaimItem(pytest.Item):
         for failure in found["earlier_failures"]:
             if failure["state"] == State.UNSEEN.value:
                 self.warn(pytest.PytestWarning(wording.earlier_failure(failure)))
+        for entry in found["baseline"]:
+            if "warning" in entry:  # a warning of pytest would fail a project that turns warnings into errors
+                self.add_report_section("call", "baseline", f"{wording.entry_name(entry)}: {entry['warning']}")
         if case["verdict"] != Verdict.PASS.value:
             raise ClaimFailed(proof(case))
         if settings.memory and settings.memory.damaged:
-            raise ClaimFailed("\n".join(map(wording.damaged_failure, settings.memory.damaged.values())))
+            raise ClaimFailed("\n".join(starmap(wording.damaged_failure, settings.memory.damaged.items())))
 
     def _prepared(self, runs_root: Path) -> Case:
         """Admits the case. A real cluster is probed here, because each run would otherwise probe it again."""

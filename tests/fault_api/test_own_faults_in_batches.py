@@ -3,18 +3,15 @@
 from __future__ import annotations
 
 import json
-from datetime import date
 from pathlib import Path
 
 import pytest
 
 from splitbrain.harness.batch import _shrink
 from splitbrain.harness.batch._gate import claims_file
-from splitbrain.harness.batch._gate.case_status import CaseStatus
 from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
 from splitbrain.harness.batch._known_failures.attempts import attempts
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
-from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun
 from splitbrain.harness.batch._verify import regression
 from splitbrain.harness.batch._verify.verification import Verification
 from splitbrain.harness.batch.campaign._search.effects import EffectsObserver
@@ -22,7 +19,6 @@ from splitbrain.harness.cli import show
 from splitbrain.harness.cli._linting import lint
 from splitbrain.harness.cli._stories import show_story
 from splitbrain.harness.contracts._load.own_faults import of_plan
-from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.planning.variations import timed
@@ -108,12 +104,7 @@ def test_verify_shrinks_nothing_and_its_regression_test_needs_the_test(
     assert verification.old is not None
     regression.add(tmp_path / "claims.yaml", failure, verification.old.plan_of(plan), str(tmp_path / "tested.yaml"), 1)
     [case] = claims_file.load(tmp_path / "claims.yaml")
-    for name, verdict in [("another", Verdict.INCONCLUSIVE), ("retry", Verdict.PASS)]:
-        judged = Judged(case.claim, False, Verdict.PASS, "", tests={"story": {name: {"passed": 1}}})
-        status = CaseStatus(case, (), date(2026, 1, 1))
-        status.note(JudgedRun(1, (judged,), "", "", 1, 1.0, 1.0), judged)
-        assert status.verdict is verdict
-        assert ("the test retry did not run" in status.why) == (name == "another")
+    assert (case.failure.identity, case.failure.is_test) == (failure.identity, True)
 
 
 def test_lint_refuses_a_report_outside_the_nodes_files(tmp_path: Path) -> None:

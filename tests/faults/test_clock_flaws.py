@@ -7,8 +7,10 @@ from pathlib import Path
 import splitbrain
 from splitbrain import Verdict
 from splitbrain.harness.batch._known_failures import objections
+from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.running._launch.assessment import assess
 from splitbrain.harness.running.results.outcome import Outcome
+from tests.harness.batch.evidence import evidence_in
 
 
 def partitioned(tmp_path: Path, claim: str) -> Outcome:
@@ -40,8 +42,12 @@ def test_a_violation_stands_if_it_precedes_the_first_flaw(tmp_path: Path) -> Non
 
 
 def test_a_doubtful_violation_of_another_claim_neither_refutes_nor_confirms_a_fix(tmp_path: Path) -> None:
+    def verdict_on_fix() -> Verdict:
+        against, _ = objections.of_run(run, ["linearizable"])
+        return evidence_in(run.history, KnownFailure("no-crash", "no-crash"), against).verdict
+
     run = partitioned(tmp_path, "no-crash")
     assert run.verdict is Verdict.PASS
-    assert objections.added_to(run, [""], ["linearizable"]).verdict is Verdict.FAIL
+    assert verdict_on_fix() is Verdict.FAIL
     run.folder.write_clock_flaws({"a flaw": 0})
-    assert objections.added_to(run, [""], ["linearizable"]).verdict is Verdict.INCONCLUSIVE
+    assert verdict_on_fix() is Verdict.INCONCLUSIVE

@@ -9,10 +9,9 @@ from pathlib import Path
 import pytest
 
 from splitbrain.harness.batch._gate import baseline
-from splitbrain.harness.batch._known_failures.objections import requiring_test
+from splitbrain.harness.batch._known_failures.evidence import missing_test
 from splitbrain.harness.contracts.system import Finished
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.judging.judge import ClaimVerdict
 from tests.runners.baselines import Checked, Gate, checked
 
 KNOWN = '<testcase name="known"><failure message="no"/></testcase>'
@@ -121,6 +120,4 @@ def test_an_exact_entry_of_an_earlier_release_still_accepts_its_test(
     ],
 )
 def test_a_fixed_suite_is_seen_to_run_by_its_tests(failed: str, passed: str, has_run: bool) -> None:
-    stats = {"tests": {"suite": {passed: {"passed": 1}}}}
-    verdict = ClaimVerdict("exit-codes", "exit-codes", Verdict.PASS, "", {}, stats=stats)
-    assert (requiring_test(verdict, "suite", failed).verdict is Verdict.PASS) == has_run
+    assert (missing_test({passed: {"passed": 1}}, failed) is None) == has_run

@@ -12,8 +12,8 @@ import pytest
 from splitbrain.harness.batch._gate import remembered
 from splitbrain.harness.batch._gate.baseline import Accepted
 from splitbrain.harness.batch._judged_runs.judged_run import _violation
-from splitbrain.harness.batch._known_failures.identity import Identity
-from splitbrain.harness.batch._known_failures.objections import missing_test
+from splitbrain.harness.batch._known_failures.evidence import Shown, missing_test
+from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.contracts.system import Finished
 from tests.runners.baselines import Gate, checked
 
@@ -51,13 +51,13 @@ def test_every_stored_form_refers_to_the_same_test(tmp_path: Path, stored: str, 
     answers = {
         "baseline": gate.accepts([old_entry], run),
         "regression test": not missing_test({today: {"passed": 1}}, stored),
-        "stored run": Identity("suite", stored).matches(anomaly),
-        "recurrence": not remembered.is_of_another_test(failure, _violation(anomaly, outcome)),
-        "skip": bool(remembered.skipped_test(failure, {"suite": {today: {"skipped": 1}}})),
+        "stored run": KnownFailure("suite", "exit-codes", "suite", cause=stored).matches(anomaly),
+        "recurrence": remembered.known(failure).is_shown_by(_violation(anomaly, outcome)),
+        "skip": missing_test({today: {"skipped": 1}}, stored).shown is not Shown.ABSENT,
     }
     assert answers == dict.fromkeys(answers, is_same)
     if is_same:
-        assert gate.status(run, [new_entry])._is_accepted(remembered.violation(failure))
+        assert new_entry.names(remembered.known(failure))
 
 
 @pytest.mark.parametrize("report", ["output", None])

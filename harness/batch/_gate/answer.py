@@ -11,11 +11,12 @@ from dataclasses import replace
 from datetime import date
 from pathlib import Path
 
-from splitbrain.harness.batch._gate import follow_up
+from splitbrain.harness.batch._gate import follow_up, remembered
+from splitbrain.harness.batch._gate.acceptance import Counterexample
 from splitbrain.harness.batch._gate.baseline import Accepted
-from splitbrain.harness.batch._gate.case_status import CaseStatus, Counterexample
+from splitbrain.harness.batch._gate.case_status import CaseStatus
 from splitbrain.harness.batch._gate.progress import run_count
-from splitbrain.harness.batch._gate.recheck import State
+from splitbrain.harness.batch._gate.recheck import Recheck, State
 from splitbrain.harness.batch._known_failures.confidence import percent
 from splitbrain.harness.batch._known_failures.identity import fingerprint
 from splitbrain.harness.contracts._documents.gate import (
@@ -54,29 +55,35 @@ def document(
         "cases": [_case(standing) for standing in standings],
         "baseline": [_entry(entry, standings, today, not_run) for entry in accepted],
         "objections": [],
-        "earlier_failures": [
-            earlier_failure(recheck.failure, recheck.state, recheck.why, recheck.file if recheck.is_open else None)
-            for standing in standings
-            for recheck in standing.rechecks
-        ],
+        "earlier_failures": [_rechecked(recheck) for standing in standings for recheck in standing.rechecks],
     }
     if never_hit := _never_hit(standings):
         result["never_hit"] = never_hit
     return result
 
 
-def earlier_failure(failure: RememberedFailure, state: State, why: str, file: Path | None = None) -> EarlierFailure:
-    """Returns what the gate has found out about a remembered failure. Deleting `file` would forget it."""
+def _rechecked(recheck: Recheck) -> EarlierFailure:
+    result = untried_failure(recheck.failure, recheck.why, recheck.file if recheck.is_open else None)
+    result["state"] = recheck.state.value
+    if recheck.known.name:  # another failure may have taken its place since
+        result["name"] = recheck.known.name
+    return result
+
+
+def untried_failure(failure: RememberedFailure, why: str, file: Path | None = None) -> EarlierFailure:
+    """Returns a remembered failure as unseen. `file` is where it stays for later gates."""
     result: EarlierFailure = {
         "case": failure["case"],
         "anomaly": failure["anomaly"],
         "found": failure["found"],
         "seed": failure["seed"],
-        "state": state.value,
+        "state": State.UNSEEN.value,
         "why": why,
     }
     if file:
-        result["file"] = str(file)
+        result |= {"file": str(file), "id": remembered.id_of(failure, file)}
+    if name := remembered.known(failure).name:
+        result["name"] = name
     return result
 
 
@@ -155,13 +162,13 @@ def _case(standing: CaseStatus) -> CaseDocument:
         result["tried"] = tried
     if untried := standing.experiments.untried:
         result["untried"] = untried
-    if standing.severity and (standing.known or standing.new):
-        result["severity"] = standing.severity
+    if standing.acceptance.severity and standing.acceptance.occurrences:
+        result["severity"] = standing.acceptance.severity
     if commands := follow_up.commands(standing):
         result["follow_up"] = commands
     if standing.unclaimed:
         result["unclaimed"] = [_shown(standing, example) for example in standing.unclaimed.values()]
-    if tests := standing.tests.to_json((subject, cause) for _, subject, cause in standing.new):
+    if tests := standing.tests.to_json((failure.subject, failure.cause) for failure in standing.acceptance.new):
         result["tests"] = tests
     return result
 
@@ -210,7 +217,16 @@ def _entry(entry: Accepted, standings: Sequence[CaseStatus], today: date, not_ru
         result["subject"] = entry.subject
     if entry.cause:
         result["cause"] = entry.cause
+    for standing in standings:
+        if entry in standing.known and (warning := _too_broad(entry, standing)):
+            result["warning"] = f"{warning}: run the gate once with --update-baseline"
     return result
+
+
+def _too_broad(entry: Accepted, standing: CaseStatus) -> str:
+    if not entry.message and (message := standing.acceptance.message_of(entry)):
+        return f"the entry has no `message`, so it accepts any failure of its test, and today {message!r}"
+    return "" if entry.rate else "the entry has no `rate`, so the failure may become more frequent unnoticed"
 
 
 def _state(entry: Accepted, standings: Sequence[CaseStatus], today: date) -> tuple[EntryState, str]:
@@ -223,12 +239,12 @@ def _state(entry: Accepted, standings: Sequence[CaseStatus], today: date) -> tup
         return "unexplained", "the violation is accepted without a reason: replace the placeholder"
     if entry in standing.known:
         return "shown", f"known: {entry.reason}"
-    if entry in standing.vague:
+    if entry in standing.acceptance.vague:
         remedy = "set `report` on the test command if it has none, and replace the entry with --update-baseline"
         return "vague", f"the entry does not name one failure exactly, so it accepts nothing: {remedy}"
     if standing.given_up:
         return "untried", "the gate ended early, so it is unknown whether the violation still occurs"
-    if standing.awaits_proof_of_fix(entry):
+    if any(recheck.is_open and entry.names(recheck.known) for recheck in standing.rechecks):
         return "untried", "the violation did not occur, but the failure that showed it is not known to be gone"
     has_all_runs = standing.collects and standing.clean >= standing.case.wanted
     if not (standing.verdict is Verdict.PASS or has_all_runs) or standing.case.expect.negated:

@@ -4,13 +4,13 @@
       - {claim: lww-keeps-writes, anomaly: lost-write, reason: last write wins, issue: "#12", expires: 2027-03-31}
 
 An entry accepts one anomaly of one case until the expiry date. If the anomaly no longer occurs, the gate reports that
-the entry can be removed. See also `harness.batch._known_failures.identity`, `failed_tests` and `severity`.
+the entry can be removed. `acceptance` applies the entries to the runs of a case.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date, timedelta
 from pathlib import Path
@@ -22,6 +22,9 @@ from pydantic import BaseModel, ConfigDict, Field, ValidationError, ValidatorFun
 from splitbrain.harness.batch._gate import baseline_edit
 from splitbrain.harness.batch._gate.claims_file import Case
 from splitbrain.harness.batch._judged_runs.severity import Severity, names_for, worsened
+from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+from splitbrain.harness.batch._known_failures.messages import are_alike, pattern_of
+from splitbrain.harness.batch._known_failures.rates import Rate
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts._spelling import is_same_name, spelled, with_spelled_keys
 from splitbrain.harness.contracts.errors import UsageError
@@ -32,6 +35,7 @@ from splitbrain.harness.running.planning._reading import documents
 TERM = timedelta(days=90)
 """The time after which a newly generated baseline entry expires."""
 
+_RATE = re.compile(r"([0-9]{1,6}) of ([1-9][0-9]{0,5})")
 _PLACEHOLDER = re.compile(r"accepted on [0-9-]+; add a reason")
 
 
@@ -41,6 +45,8 @@ class _Entry(BaseModel):
     - `claim`: the full name of the case.
     - `anomaly`: the type of the violation, such as `lost-write`.
     - `subject`, `cause`: narrows the entry to one failure. A failed test command needs its exact `cause`.
+    - `message`: the message of a failed test. `#` stands for a number or an ID, and a final `...` for any ending.
+    - `rate`: how many runs of the case showed the failure when the entry was written, as in `2 of 7`.
     - `severity`: the figures of the case when the entry was written.
     - `reason`, `issue`: why the violation is accepted, and where it is tracked.
     - `expires`: the last day on which the entry is valid.
@@ -52,10 +58,20 @@ class _Entry(BaseModel):
     anomaly: str
     subject: str = ""
     cause: str = ""
+    message: str = ""
+    rate: str = ""
     severity: dict[str, Annotated[float, Field(ge=0, allow_inf_nan=False)]] = {}
     reason: str = Field(min_length=1)
     issue: str = ""
     expires: date | None = None
+
+    @field_validator("rate", mode="before")
+    @classmethod
+    def _counts(cls, raw: Any) -> Any:
+        rate = _parsed_rate(str(raw))
+        if rate is None or rate.failed > rate.runs:
+            raise ValueError(f"expected the failed runs among all runs, such as `2 of 7`, read {raw!r:.80}")
+        return raw
 
     @field_validator("expires", mode="wrap")
     @classmethod
@@ -64,6 +80,11 @@ class _Entry(BaseModel):
             return validate(raw)
         except ValidationError:
             raise ValueError(f"expected a date in the form YYYY-MM-DD, read {raw!r:.80}") from None
+
+
+def _parsed_rate(text: str) -> Rate | None:
+    counts = _RATE.fullmatch(text)
+    return Rate(int(counts[1]), int(counts[2])) if counts else None
 
 
 class _File(BaseModel):
@@ -88,6 +109,8 @@ class Accepted:
     subject: str = ""
     cause: str = ""
     severity: Severity = field(default_factory=dict, hash=False)
+    message: str = ""
+    rate: Rate | None = None
 
     def expired(self, today: date) -> bool:
         """Returns whether the entry has expired. An entry is still valid on its expiry date."""
@@ -100,12 +123,23 @@ class Accepted:
 
     def covers(self, claim: str, anomaly: str, today: date, subject: str = "", cause: str = "") -> bool:
         """Returns whether this baseline entry tolerates the given anomaly for the given claim."""
-        return self._names(claim, anomaly, subject, cause, is_timed=True) and not self.expired(today)
+        return self.names(KnownFailure.named(claim, anomaly, subject, cause)) and not self.expired(today)
 
-    def _names(self, claim: str, anomaly: str, subject: str = "", cause: str = "", *, is_timed: bool = False) -> bool:
-        has_cause = not self.cause or cause in spellings(self.cause, is_timed=is_timed)
-        is_about_it = self.subject in ("", subject) and has_cause
-        return self.claim == claim and is_same_name(self.anomaly, anomaly) and is_about_it
+    def names(self, failure: KnownFailure) -> bool:
+        """Returns whether the entry describes a failure. An unknown message cannot rule out any message."""
+        if not (self.is_about(failure) and self._has_cause(failure)):
+            return False
+        return not (self.message and failure.message) or are_alike(pattern_of(self.message), failure.message)
+
+    def is_about(self, failure: KnownFailure) -> bool:
+        """Returns whether the entry has the case, the anomaly and the subject of a failure."""
+        has_subject = self.subject in ("", failure.subject)
+        return self.claim == failure.claim and has_subject and is_same_name(self.anomaly, failure.anomaly)
+
+    def _has_cause(self, failure: KnownFailure) -> bool:
+        if failure.identification:
+            return bool(self.cause) and failure.identification.is_named_by(self.cause, failure.cause)
+        return not self.cause or not set(spellings(self.cause)).isdisjoint(spellings(failure.cause))
 
 
 def load(path: Path, cases: Sequence[Case] | None = None) -> list[Accepted]:
@@ -130,6 +164,7 @@ def load(path: Path, cases: Sequence[Case] | None = None) -> list[Accepted]:
         except UsageError as problem:
             raise document.error(f"severity: {problem}", ("accepted", place, "severity")) from None
         fields: dict[str, Any] = entry.model_dump() | {"claim": claim, "severity": severity}
+        fields["rate"] = _parsed_rate(entry.rate)
         entries.append(Accepted(**fields, file=document.file, line=document.line(("accepted", place))))
     return entries
 
@@ -146,32 +181,34 @@ def _with_known_figures(severity: dict[str, float], checkers: Sequence[str], own
 
 def renewed(
     standing: Sequence[Accepted],
-    found: Iterable[tuple[str, ...]],
+    found: Iterable[KnownFailure | tuple[str, ...]],
     gone: Iterable[Accepted],
     today: date,
     text: str = "",
     severities: Mapping[str, Severity] | None = None,
+    completed: Callable[[Accepted], Accepted] = lambda entry: entry,
 ) -> str:
     """Returns the text of an updated baseline. `text` is that of the file with `standing`; its comments are kept.
 
-    Removes the entries in `gone`. Each item of `found` has a case and an anomaly, and may add a subject and a cause.
-    It is accepted for another `TERM`, unless a valid entry accepts it already. An expired entry keeps its reason, and
-    a new entry gets a placeholder. `severities` has today's figures of each case.
+    Removes the entries in `gone`. Each item of `found` is a failure, or the arguments of `KnownFailure.named`. It is
+    accepted for another `TERM`, unless a valid entry accepts it already. An expired entry keeps its reason, and a new
+    entry gets a placeholder. `severities` has today's figures of each case, and `completed` adds a message and a rate.
     """
     dropped = set(gone)
-    severities = severities or {}
-    violations = dict.fromkeys(found)
-    updated: list[dict[str, Any] | None] = []
-    for entry in standing:
-        if entry in dropped:
-            updated.append(None)
-        elif entry.expired(today) and any(entry._names(*violation) for violation in violations):
-            updated.append(_plain(_measured(replace(entry, expires=today + TERM), severities)))
-        else:
-            updated.append(_plain(_measured(entry, severities)))
-    kept = [entry for entry in standing if entry not in dropped]
-    new = [violation for violation in violations if not any(entry._names(*violation) for entry in kept)]
-    added = [_plain(_measured(_placeholder(today, *violation), severities)) for violation in new]
+    failures = [KnownFailure.named(*failure) if isinstance(failure, tuple) else failure for failure in found]
+
+    def current(entry: Accepted) -> Accepted:
+        if entry.expired(today) and any(map(entry.names, failures)):
+            entry = replace(entry, expires=today + TERM)
+        return _measured(completed(entry), severities or {})
+
+    kept = {entry: current(entry) for entry in standing if entry not in dropped}
+    new: list[Accepted] = []
+    for failure in failures:
+        if not any(entry.names(failure) for entry in (*kept.values(), *new)):
+            new.append(current(_placeholder(today, failure)))
+    updated = [_plain(kept[entry]) if entry in kept else None for entry in standing]
+    added = list(map(_plain, new))
     if in_place := baseline_edit.edited(text, updated, added):
         return in_place
     entries = [entry for entry in [*updated, *added] if entry is not None]
@@ -185,11 +222,12 @@ def _measured(entry: Accepted, severities: Mapping[str, Severity]) -> Accepted:
     return replace(entry, severity=dict(today)) if has_changed or today.keys() - entry.severity.keys() else entry
 
 
-def _placeholder(today: date, claim: str, anomaly: str, subject: str = "", cause: str = "") -> Accepted:
-    reason = f"accepted on {today}; add a reason"
-    return Accepted(claim, anomaly, reason, expires=today + TERM, subject=subject, cause=cause)
+def _placeholder(today: date, failure: KnownFailure) -> Accepted:
+    entry = Accepted(failure.claim, failure.anomaly, f"accepted on {today}; add a reason", expires=today + TERM)
+    return replace(entry, subject=failure.subject, cause=failure.cause, message=failure.message)
 
 
 def _plain(entry: Accepted) -> dict[str, Any]:
     fields = {name: getattr(entry, name) for name in _Entry.model_fields}
+    fields["rate"] = str(entry.rate or "")
     return {name: value for name, value in fields.items() if value}

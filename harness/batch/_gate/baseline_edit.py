@@ -11,12 +11,14 @@ Entry = Mapping[str, Any]
 _Edit = tuple[int, int, str]
 """The start and the end of a part of the text, and its replacement."""
 
+_MEASURED = ("message", "rate", "severity")
+
 
 def edited(text: str, standing: Sequence[Entry | None], added: Sequence[Entry]) -> str | None:
     """Returns `text` with other entries, or None if its layout is too unusual to edit.
 
     `standing` has one item for each entry in the text: its new fields, or None to remove it. Only `expires` and
-    `severity` may differ.
+    the `_MEASURED` fields may differ.
     """
     text = text if text.endswith("\n") or not text else text + "\n"
     try:
@@ -33,7 +35,7 @@ def edited(text: str, standing: Sequence[Entry | None], added: Sequence[Entry]) 
 def _identities(entries: object) -> list[tuple[str, ...]] | None:
     if not isinstance(entries, list) or not all(isinstance(entry, Mapping) for entry in entries):
         return None
-    fields = ("claim", "anomaly", "expires", "severity")
+    fields = ("claim", "anomaly", "expires", *_MEASURED)
     return [tuple(str(entry.get(name)).replace("_", "-") for name in fields) for entry in entries]
 
 
@@ -52,8 +54,7 @@ def _edits(text: str, standing: Sequence[Entry | None], added: Sequence[Entry]) 
         if entry is None:
             edits.append((_line_start(text, node), _line_end(text, node), ""))
             continue
-        if "severity" in entry:
-            edits.append(_severity_edit(node, entry["severity"]))
+        edits += [_field_edit(node, name, entry[name]) for name in _MEASURED if name in entry]
         if "expires" in entry:
             [expiry] = [value for name, value in node.value if name.value == "expires"]
             edits.append((expiry.start_mark.index, expiry.end_mark.index, str(entry["expires"])))
@@ -64,16 +65,16 @@ def _edits(text: str, standing: Sequence[Entry | None], added: Sequence[Entry]) 
     return edits
 
 
-def _severity_edit(node: yaml.MappingNode, severity: Entry) -> _Edit:
-    """Replaces the severity of an entry, or inserts it before the reason."""
-    figures = _on_one_line(severity)
+def _field_edit(node: yaml.MappingNode, field: str, new_value: object) -> _Edit:
+    """Replaces a field of an entry, or inserts it before the reason."""
+    written = _on_one_line({field: new_value})[1:-1]
     for name, value in node.value:
-        if name.value == "severity":
-            last = value if value.flow_style else value.value[-1][1]
-            return value.start_mark.index, last.end_mark.index, figures
+        if name.value == field:
+            last = value.value[-1][1] if isinstance(value, yaml.MappingNode) and not value.flow_style else value
+            return name.start_mark.index, last.end_mark.index, written
     [reason] = [name.start_mark for name, _ in node.value if name.value == "reason"]
     separator = ", " if node.flow_style else "\n" + " " * reason.column
-    return reason.index, reason.index, f"severity: {figures}{separator}"
+    return reason.index, reason.index, written + separator
 
 
 def _line_start(text: str, node: yaml.Node) -> int:

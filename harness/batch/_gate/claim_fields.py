@@ -59,6 +59,7 @@ class Entry(Settings):
     plan: str | None = None
     subject: str = ""
     test: str = ""
+    forget: Annotated[list[str], BeforeValidator(as_list)] = Field([])
 
     @model_validator(mode="before")
     @classmethod

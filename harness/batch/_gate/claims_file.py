@@ -29,6 +29,7 @@ from pydantic import Field, ValidationError
 from splitbrain.harness.batch._gate import labels, older_regressions
 from splitbrain.harness.batch._gate.claim_fields import Entry, Settings, as_regimes
 from splitbrain.harness.batch._known_failures.confidence import runs_for
+from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts._validation import Strict, as_list
 from splitbrain.harness.contracts.claims import Expectation
@@ -52,7 +53,7 @@ CASES_MAX = 10_000
 _OWN = ("id", "expect", "target", "nemeses", "seeds", "confidence", "rate", "seed")
 """The claim fields that need special handling. Every other field is copied unchanged into the claim's plans."""
 
-_OF_A_REGRESSION = {"id", "expect", "target", "plan", "subject", "test", "seeds", "confidence", "rate"}
+_OF_A_REGRESSION = {"id", "expect", "target", "plan", "subject", "test", "forget", "seeds", "confidence", "rate"}
 
 
 class _File(Strict):
@@ -93,6 +94,13 @@ class Case:
     written_target: Any = None
     """The target as the claims file has it, without the contents of a target file."""
     test: str = ""
+    forget: tuple[str, ...] = ()
+    """The IDs of the earlier failures that the gate should forget."""
+
+    @property
+    def failure(self) -> KnownFailure:
+        """The failure whose return a regression test looks for."""
+        return KnownFailure(self.name, self.expect.to_json(), self.subject, cause=self.test, is_test=bool(self.test))
 
     def plan_of(self, seed: int) -> Plan:
         """Returns the plan of one run. The seed of a regression test selects a variation, and keeps the faults."""
@@ -294,6 +302,7 @@ def _case(claim: _Claim, name: str, fields: Mapping[str, Any]) -> Case:
         claim.value("confidence"),
         stated=stated,
         is_sampled=is_sampled,
+        forget=tuple(claim.entry.forget),
         has_default_effort=is_sampled or not claim.is_set("seeds"),
     )
 

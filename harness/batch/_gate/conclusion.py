@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import signal
 
+from splitbrain.harness.batch._gate.wording import entry_name
 from splitbrain.harness.contracts._documents.gate import EntryDocument, GateDocument, Objection
 from splitbrain.harness.contracts.verdict import Verdict
 
@@ -52,7 +53,7 @@ def note_lost_output(answer: GateDocument) -> None:
 
 
 def _against(entry: EntryDocument) -> Objection:
-    name = f"baseline entry {entry['claim']}, {entry['anomaly']}"
+    name = f"baseline entry {entry_name(entry)}"
     return _objection(name, Verdict.FAIL, entry["why"], entry["file"], entry["line"])
 
 

@@ -22,7 +22,8 @@ def commands(standing: CaseStatus) -> FollowUp | None:
     Both need the saved run. A regression test needs neither, and a violation that the baseline accepts is not new.
     """
     case, shown = standing.case, standing.shown
-    if standing.verdict is not Verdict.FAIL or not standing.new or not (shown and shown.folder) or case.is_regression:
+    is_new = standing.verdict is Verdict.FAIL and standing.acceptance.new
+    if not is_new or not (shown and shown.folder) or case.is_regression:
         return None
     words = ["splitbrain", "verify", shown.folder, *filter(None, [_target_file(case)])]
     if shown.claim:

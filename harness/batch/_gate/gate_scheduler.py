@@ -4,6 +4,7 @@
 Cases with the same plan share their runs, because checking one more claim is much cheaper than executing another run.
 Each such group has a `Series` of runs. The series take turns, so that even a small budget covers every plan. In each
 round, those with the most faults and cases go first. A failure is remembered as soon as it is counted.
+The variations of earlier failures wait until every case has the runs that its verdict needs.
 
 Simulated runs use all cores. Runs on real nodes execute afterwards. They execute one at a time, because client
 latencies are checked.
@@ -11,15 +12,15 @@ latencies are checked.
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date
 from functools import partial
 from pathlib import Path
 
-from splitbrain.harness.batch._gate import remembered, stopping
+from splitbrain.harness.batch._gate import demand, remembered, stopping
 from splitbrain.harness.batch._gate.baseline import Accepted
+from splitbrain.harness.batch._gate.budget import Budget
 from splitbrain.harness.batch._gate.case_status import CaseStatus
 from splitbrain.harness.batch._gate.claims_file import Case
 from splitbrain.harness.batch._gate.memory import Memory
@@ -39,7 +40,7 @@ from splitbrain.harness.running.planning.plan import Plan
 Watch = Callable[[Sequence[CaseStatus], Sequence[Plan]], None]
 """A progress callback. The arguments are the status of each case and the plans in progress."""
 
-_KEEPING = {Purpose.MEASURING: Keep.FAILURES, Purpose.TRIAL: Keep.NONE}
+_KEEPING = {Purpose.MEASURING: Keep.FAILURES, Purpose.TRIAL: Keep.NONE, Purpose.SAMPLE: Keep.NONE}
 
 _OBSERVERS: Mapping[Purpose, Observe] = {
     Purpose.REPLAY: FaultsObserver,
@@ -95,21 +96,19 @@ def run_cases(cases: Sequence[Case], settings: Settings, watch: Watch | None = N
     """
     standings = [status_of(case, settings) for case in cases]
     every = series_of(standings)
-    deadline = time.monotonic() + settings.budget_s
+    budget = Budget(settings.budget_s, settings.cpu_budget_s)
     simulated, real = ([series for series in every if series.is_simulated is kind] for kind in (True, False))
     try:
-        for of_kind, at_once in ((simulated, settings.workers), (real, 1)):
-            if of_kind:
-                left = replace(settings, cpu_budget_s=settings.cpu_budget_s - _cpu_s(every))
-                _exhaust(of_kind, at_once, deadline, left, lambda plans: watch and watch(standings, plans))
+        # The variations of simulated failures may have waited for the verdicts of real runs.
+        for of_kind, at_once in ((simulated, settings.workers), (real, 1), (simulated, settings.workers)):
+            if _next(of_kind, standings, budget):
+                _exhaust(of_kind, at_once, standings, budget, settings, lambda plans: watch and watch(standings, plans))
     except KeyboardInterrupt:
         for standing in standings:
             standing.is_interrupted = standing.wants > 0
         _conclude(standings, settings, "the gate was interrupted")
         raise Interrupted(standings) from None
-    is_cpu_spent = _cpu_s(every) >= settings.cpu_budget_s
-    budget = f"CPU budget of {settings.cpu_budget_s:g} s" if is_cpu_spent else f"budget of {settings.budget_s:g} s"
-    _conclude(standings, settings, f"the {budget} ended")
+    _conclude(standings, settings, budget.ending)
     return standings
 
 
@@ -130,9 +129,9 @@ def status_of(case: Case, settings: Settings) -> CaseStatus:
 
 def _conclude(standings: Sequence[CaseStatus], settings: Settings, ending: str) -> None:
     for standing in standings:
-        if standing.is_cut_short or standing.is_interrupted:
+        if demand.is_cut_short(standing) or standing.is_interrupted:
             standing.given_up = f"{ending} after {standing.tally.runs} of the required runs"
-        standing.conclude(has_other_runs=settings.has_other_runs)
+        standing.conclude(has_other_runs=settings.has_other_runs, ending=ending)
     _remember(standings, settings)
 
 
@@ -142,21 +141,18 @@ def _remember(standings: Sequence[CaseStatus], settings: Settings) -> None:
             settings.memory.update(standing)
 
 
-def _cpu_s(every: Sequence[Series]) -> float:
-    return sum(series.cpu_s for series in every)
-
-
 def _exhaust(
     every: Sequence[Series],
     at_once: int,
-    deadline: float,
+    standings: Sequence[CaseStatus],
+    budget: Budget,
     settings: Settings,
     watch: Callable[[Sequence[Plan]], object],
 ) -> None:
     with settings.pool(at_once) as workers:
 
         def begin_next() -> bool:
-            upcoming = _next(every, deadline) if _cpu_s(every) < settings.cpu_budget_s else None
+            upcoming = _next(every, standings, budget)
             if upcoming:
                 series, run = upcoming
                 _begin(series.start(run), workers, settings)
@@ -166,18 +162,21 @@ def _exhaust(
             started: StartedRun = done.tag
             seed = started.planned.seed
             result = replace(done.result, seed=seed) if done.result else JudgedRun.of_exception(seed, done)
+            budget.charge(started, result)
             started.series.end(started, result)
             _remember(started.series.standings, settings)
-            if not any(standing.wants for series in every for standing in series.standings):
+            if not any(series.wants for series in every):
                 return  # the runs in progress could change nothing
 
 
-def _next(every: Sequence[Series], deadline: float) -> tuple[Series, PlannedRun] | None:
+def _next(every: Sequence[Series], standings: Sequence[CaseStatus], budget: Budget) -> tuple[Series, PlannedRun] | None:
     """Returns the next run of the series that has had the fewest. Ties go to the highest weight."""
     for series in sorted(every, key=lambda series: (series.started, -series.weight)):
         if run := series.upcoming():
+            is_repeat = series.is_repeat(run)
+            must_wait = run.purpose.rechecks and not is_repeat and any(map(demand.awaits_verdict, standings))
             takes_s = 0 if series.is_simulated else run.plan.time + run.plan.settle
-            if time.monotonic() + takes_s < deadline:
+            if not must_wait and budget.allows(takes_s, is_repeat=is_repeat):
                 return series, run
     return None
 
@@ -187,10 +186,13 @@ def _begin(started: StartedRun, workers: Pool, settings: Settings) -> None:
     cases = [standing.case for standing in standings]
     plan = stopping.plan_to_execute(run, standings)
     expects = [case.expect.to_json() for case in cases]
-    subjects = [case.subject for case in cases] if cases[0].is_regression else None
+    subjects = [case.failure for case in cases if case.is_regression]
+    may_prove_fix = bool(subjects) or run.purpose is Purpose.VARIATION
     policy = _KEEPING.get(run.purpose, Keep.ALL if settings.keeps_all else Keep.TELLING)
     is_open = tuple(standing.wants > 0 for standing in standings)
     keep = KeepFor(policy if settings.saves_runs else Keep.NONE, is_open)
     observe = _OBSERVERS.get(run.purpose)
     execute = judged_run.measure_and_judge if run.purpose.measures else judged_run.run_and_judge
-    workers.begin(started, execute, plan, expects, settings.runs_root, keep, observe, None, subjects)
+    workers.begin(
+        started, execute, plan, expects, settings.runs_root, keep, observe, None, subjects if may_prove_fix else None
+    )

@@ -3,26 +3,31 @@
 
 Each failure has a file of its own, which is written as soon as its case fails. A gate changes only the files of the
 cases that it runs. It therefore cannot lose a failure by being interrupted, by leaving out a claim, or by sharing the
-directory with another gate.
+directory with another gate. It leaves the failures of other `branches` alone.
 """
 
 from __future__ import annotations
 
 import json
 import os
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from datetime import date
 from pathlib import Path
 
 import pydantic_core
 
 from splitbrain.harness.batch._gate import answer, remembered
+from splitbrain.harness.batch._gate.branches import Checkout
 from splitbrain.harness.batch._gate.case_status import CaseStatus
 from splitbrain.harness.batch._gate.claims_file import Case
+from splitbrain.harness.batch._gate.recheck import State
 from splitbrain.harness.contracts import files
 from splitbrain.harness.contracts._documents import reading
-from splitbrain.harness.contracts._documents.gate import CaseDocument, FormerMemory, RememberedFailure
+from splitbrain.harness.contracts._documents.gate import CaseDocument, EarlierFailure, FormerMemory, RememberedFailure
 from splitbrain.harness.contracts.errors import RecordingError, UsageError
+
+_REVISIONS_MAX = 16
+"""A failure keeps its first revision, and the latest ones up to this number. Each costs a call of Git."""
 
 
 class Memory:
@@ -43,18 +48,32 @@ class Memory:
         self._cases = {case.name: case for case in cases}
         self._failures: dict[Path, RememberedFailure] = {}
         self._stored_text: dict[Path, str] = {}
+        self._checkout = Checkout(claims_file.resolve().parent)
+        self._of_other_branches: set[Path] = set()
+        self._ids_to_forget = {id for case in cases for id in case.forget}
+        self._forgotten: list[RememberedFailure] = []
         for path in sorted(self._folder.glob("*.json")):
             self._read(path)
+            if path in self.damaged and path.name in self._ids_to_forget:
+                del self.damaged[path]
+                self._remove(path)
 
     @property
     def failures(self) -> list[RememberedFailure]:
         """The failures, newest first."""
         return sorted(self._failures.values(), key=lambda failure: failure["found"], reverse=True)
 
-    @property
-    def orphans(self) -> list[RememberedFailure]:
-        """The failures whose claim has been removed from the file."""
-        return [failure for failure in self.failures if failure["case"] not in self._cases]
+    def without_runs(self, not_run: Collection[str]) -> list[EarlierFailure]:
+        """Lists the failures that the gate has not tried. Forgets those whose claim has left the file."""
+        why = "its claim lists it under `forget`, so the gate forgets it"
+        listed = [answer.untried_failure(failure, why) for failure in self._forgotten]
+        for failure in self.failures:
+            if failure["case"] in not_run:
+                listed.append(answer.untried_failure(failure, "--only left out its claim", self.file_of(failure)))
+            elif failure["case"] not in self._cases:
+                listed.append(answer.untried_failure(failure, "its claim was removed, so the gate forgets it"))
+                self.forget(failure)
+        return listed
 
     def file_of(self, failure: RememberedFailure) -> Path | None:
         return next((path for path, known in self._failures.items() if known is failure), None)
@@ -81,24 +100,38 @@ class Memory:
         for recheck in standing.rechecks:
             if recheck.is_closed:
                 self.forget(recheck.failure)
-        for example in standing.new.values():
-            failure = remembered.failure_of(standing.case, example.seed, standing.today, example.choice)
-            remembered.note_violation(failure, example.sighting)
-            failure["violation_s"] = example.sighting.complete_s
-            failure["digest"] = example.digest
+            elif recheck.state is not State.UNSEEN:
+                self._note_revision(recheck.failure)
+        for failure in _new_failures(standing):
+            failure["revisions"] = [self._checkout.revision] if self._checkout.revision else []
             self._add(failure)
         for path, failure in self._failures.items():
             if failure["case"] == standing.case.name:
                 self._store(path, failure)
 
+    def _note_revision(self, failure: RememberedFailure) -> None:
+        revisions = failure.get("revisions")
+        if revisions and self._checkout.revision and self._checkout.revision not in revisions:
+            revisions.append(self._checkout.revision)
+            del revisions[1:-_REVISIONS_MAX]
+
     def forget(self, failure: RememberedFailure) -> None:
-        if path := self.file_of(failure):
-            del self._failures[path]
-            self._stored_text.pop(path, None)
-            try:
-                path.unlink(missing_ok=True)
-            except OSError as problem:
-                self.problem = RecordingError(f"cannot remove {path}: {problem.strerror}")
+        """Forgets a failure on this branch. The other branches on which it was seen keep it."""
+        if not (path := self.file_of(failure)):
+            return
+        del self._failures[path]
+        if elsewhere := list(filter(self._checkout.excludes, failure.get("revisions", ()))):
+            self._of_other_branches.add(path)
+            self._store(path, failure | {"revisions": elsewhere, "passed": 0})
+        else:
+            self._remove(path)
+
+    def _remove(self, path: Path) -> None:
+        self._stored_text.pop(path, None)
+        try:
+            path.unlink(missing_ok=True)
+        except OSError as problem:
+            self.problem = RecordingError(f"cannot remove {path}: {problem.strerror}")
 
     def _read(self, path: Path) -> None:
         try:
@@ -111,7 +144,16 @@ class Memory:
                 self.damaged[path] = str(problem)
         else:
             if self._takes_over(failure):
-                self._failures[path] = failure
+                self._admit(path, failure)
+
+    def _admit(self, path: Path, failure: RememberedFailure) -> None:
+        if (revisions := failure.get("revisions")) and all(map(self._checkout.excludes, revisions)):
+            self._of_other_branches.add(path)
+            return
+        self._failures[path] = failure
+        if remembered.id_of(failure, path) in self._ids_to_forget:
+            self._forgotten.append(failure)
+            self.forget(failure)
 
     def _takes_over(self, failure: RememberedFailure) -> bool:
         """Returns whether a failure belongs to this file. Updates its names if its claim or file was renamed."""
@@ -133,6 +175,8 @@ class Memory:
         failure["file"] = self._file
         if all(remembered.identity(known) != remembered.identity(failure) for known in self._failures.values()):
             path = self._folder / f"{remembered.identity(failure)}.json"
+            if path in self._of_other_branches and self._checkout.revision:
+                path = path.with_stem(f"{path.stem}-{self._checkout.revision['commit'][:12]}")
             self._failures[path] = failure
             self._store(path, failure)
 
@@ -150,6 +194,19 @@ class Memory:
         else:
             self._stored_text[path] = text
             self.damaged.pop(path, None)
+
+
+def _new_failures(standing: CaseStatus) -> list[RememberedFailure]:
+    """Returns one failure for each run with new violations. Other failed tests of its command are further causes."""
+    of_runs: dict[str, RememberedFailure] = {}
+    for shown, example in standing.acceptance.new.items():
+        failure = remembered.failure_of(standing.case, example.seed, standing.today, example.choice)
+        remembered.describe(failure, shown, standing.properties)
+        failure |= {"violation_s": example.sighting.complete_s, "digest": example.digest}
+        first = of_runs.setdefault(remembered.identity(failure), failure)
+        if shown.is_test and shown.subject == first["subject"] and shown.cause not in first["causes"]:
+            first["causes"].append(shown.cause)
+    return list(of_runs.values())
 
 
 def _is_about(failure: RememberedFailure, case: Case) -> bool:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from statistics import fmean
 
+from splitbrain.harness.batch._gate import demand
 from splitbrain.harness.batch._gate.case_status import CaseStatus
 
 
@@ -32,4 +33,4 @@ def _share_of_case(standing: CaseStatus) -> float:
         return 1.0
     counted = standing.tried + standing.uncounted
     by_runs = counted / (counted + standing.wants)
-    return min(by_runs, standing.experiments.effort) if standing.is_searching else by_runs
+    return min(by_runs, standing.experiments.effort) if demand.is_searching(standing) else by_runs

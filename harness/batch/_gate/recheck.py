@@ -5,14 +5,14 @@ The gate first replays the plan that failed. Any change to the system changes ev
 that plan says little. The gate then runs its variations, as `verify` does. The failure is gone when so many have passed
 that few can fail (`confidence`). Until then it is unseen, and the next gate goes on with further variations.
 
-Unlike `verify`, the gate does not measure how often the variations failed on the old build: that would delay every
-failing gate. It learns that a failure is rare only when many variations pass before one fails.
+The gate that finds a failure ends at once. Those that see it again run some variations to measure its rate, because a
+frequent failure needs few passes (`rates`).
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections import Counter
 from enum import StrEnum
 from pathlib import Path
 
@@ -22,12 +22,12 @@ from splitbrain.harness.batch._gate.runs import PlannedRun, Purpose
 from splitbrain.harness.batch._gate.stated import stated_by
 from splitbrain.harness.batch._gate.varying import Variations
 from splitbrain.harness.batch._known_failures.confidence import CONFIDENCE, RATE, bound, percent, runs_for
-from splitbrain.harness.batch._known_failures.failed_tests import Tests
-from splitbrain.harness.batch._known_failures.run_results import Violation
+from splitbrain.harness.batch._known_failures.evidence import Evidence, Shown
+from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+from splitbrain.harness.batch._known_failures.rates import RARER, Rate, runs_needed
+from splitbrain.harness.batch._known_failures.run_results import JudgedRun
 from splitbrain.harness.contracts._documents.gate import RememberedFailure
-from splitbrain.harness.contracts._documents.run import FaultDocument
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.judging._pass_rule.tally import RunResult
 
 _LOAD_S_MAX = 1200.0
 """The seconds of load that one gate gives to the variations of a case: four times the default effort for a claim."""
@@ -35,8 +35,13 @@ _LOAD_S_MAX = 1200.0
 _UNDECIDED_MAX = 8
 """After this many inconclusive variations in a row, further ones are unlikely to show anything."""
 
-_RARER = 4
-"""As in `verify`, a failure is gone when it is at least this many times rarer than it was."""
+_SAMPLES_MAX, _FAILED_SAMPLES_MAX = 16, 8
+"""Beyond either number, a further sample saves about one pass, which is what it costs."""
+
+_FIRST_SAMPLE = 500
+"""Samples have their own numbers, because a variation that is repeated after it has failed is no fair sample."""
+
+_REMOVED = "its test no longer runs, and was deleted or renamed, which proves no fix"
 
 
 class State(StrEnum):
@@ -44,7 +49,7 @@ class State(StrEnum):
     ACCEPTED = "accepted"
     """The violation occurred again, and the baseline accepts it."""
     CHANGED = "changed"
-    """Another test has failed instead. It takes the place of the remembered one."""
+    """Another failure has occurred instead. It takes the place of the remembered one."""
     GONE = "gone"
     UNSEEN = "unseen"
 
@@ -62,141 +67,208 @@ class Recheck:
         self.replay = None if self._is_on_other_cluster else _replay(failure, case)
         self._is_obsolete = not self._is_on_other_cluster and not (self.replay and remembered.violates(failure, case))
         self._is_altered = self.replay is not None and failure["digest"] not in ("", self.replay.digest)
-        self._is_replayed = False
         self._variations: Variations | None = None
-        self._tried = 0
+        self._runs = Counter[Purpose]()
+        self._passes = 0
         self._undecided_in_a_row = 0
-        self._why_undecided = ""
-        self._former_test = ""
-        self._is_concluded = False
-        self._is_case_failing = False
-        self._has_enough_passes = False
+        self._shown_by_any_run: set[Shown] = set()
+        self._latest: Evidence | None = None
+        """That of the replay or of the last variation."""
+        self.known = remembered.known(failure)
+        self.why = ""
+        """The evidence for the state. That of an unseen failure follows from `conclude`."""
+        self.is_closed = False
+        """Whether later gates need not know of the failure."""
 
-    def is_replayed_by(self, run: PlannedRun) -> bool:
-        """Returns whether a run is the awaited replay. The first run of the written plan may be that one too."""
-        return self.replay is not None and not self._is_replayed and run.plan == self.replay.plan
+    @property
+    def purpose(self) -> Purpose:
+        """That of the next variation."""
+        return Purpose.VARIATION if self.state is State.UNSEEN else Purpose.SAMPLE
 
     @property
     def wants(self) -> int:
-        """The number of further variations that this gate should run."""
-        if self._variations is None or self.state is not State.UNSEEN or self._undecided_in_a_row >= _UNDECIDED_MAX:
+        """The number of further variations that this gate should run to confirm a fix."""
+        is_futile = self._undecided_in_a_row >= _UNDECIDED_MAX or self._is_test_removed or self._has_other_symptom
+        if self.state is not State.UNSEEN or is_futile:
+            return 0
+        # The passes of earlier gates may be those of another build, so each gate needs one of its own.
+        return min(max(self._needed - self.failure["passed"], 0 if self._passes else 1), self._runs_left)
+
+    @property
+    def wanted_samples(self) -> int:
+        """The number of further variations that should measure the rate. They cost at most twice the claim's runs."""
+        if self.state is State.CHANGED or self._case.is_regression or self.file is None:
+            return 0
+        lacking = min(_SAMPLES_MAX - self._rate.runs, _FAILED_SAMPLES_MAX - self._rate.failed)
+        return max(min(lacking, 2 * self._case.wanted - self._runs[Purpose.SAMPLE], self._runs_left), 0)
+
+    @property
+    def _runs_left(self) -> int:
+        if self._variations is None:
             return 0
         allowed = math.ceil(self._load_s_max / self._variations.load_s)
         if self._variations.are_reruns:  # the claim says how many of those one gate is worth
             allowed = min(allowed, self._case.wanted)
-        # The passes of earlier gates may be those of another build, so each gate needs one of its own.
-        lacking = max(self.failure["needed"] - self.failure["passed"], int(self._tried == self._undecided_in_a_row))
-        return max(min(lacking, allowed - self._tried), 0)
+        return max(allowed - self._runs.total(), 0)
+
+    @property
+    def _rate(self) -> Rate:
+        """An edit of the claim that alters the plan voids the samples."""
+        samples = [] if self._is_altered else self.failure.get("samples", [])
+        return Rate(sum(samples), len(samples))
+
+    @property
+    def _needed(self) -> int:
+        without_rate = self.failure["needed"]
+        return min(runs_needed(*self._rate, CONFIDENCE) or without_rate, without_rate)
+
+    @property
+    def _is_test_removed(self) -> bool:
+        """A suite may choose its tests at random, so the test must be missing from the claim's other runs too."""
+        is_absent = self._latest is not None and self._latest.shown is Shown.ABSENT
+        return is_absent and Shown.PASSED not in self._shown_by_any_run
+
+    @property
+    def _has_other_symptom(self) -> bool:
+        return self._latest is not None and (self._latest.shown is Shown.CHANGED or self._latest.result.is_outage)
 
     @property
     def is_untried(self) -> bool:
         """Whether the run that last showed the failure may not have been repeated. The case cannot pass before."""
-        return (self.replay is not None and not self._is_replayed) or (self.wants > 0 and not self._tried)
+        return (self.replay is not None and self._latest is None) or (self.wants > 0 and not self._runs)
 
     @property
     def is_open(self) -> bool:
         """Whether this gate has neither seen the failure nor closed it."""
         return self.state is State.UNSEEN and not self.is_closed
 
-    @property
-    def is_closed(self) -> bool:
-        """Whether later gates need not know of the failure."""
-        is_withdrawn = self._is_obsolete and self.state is State.UNSEEN and not self.is_untried
-        return self._is_concluded and (self._has_enough_passes or is_withdrawn)
-
     def variation(self, ahead: int) -> PlannedRun:
         """Returns the next variation, after `ahead` others whose results are not noted yet."""
         assert self._variations is not None, "the caller has seen that a variation is wanted"
-        plan = self._variations.plan(self.failure["variation"] + ahead)
-        return PlannedRun(Purpose.VARIATION, self.failure["seed"], plan, choice=self.failure["choice"])
+        number = _FIRST_SAMPLE + self._rate.runs if self.purpose is Purpose.SAMPLE else self.failure["variation"]
+        plan = self._variations.plan(number + ahead)
+        return PlannedRun(self.purpose, self.failure["seed"], plan, choice=self.failure["choice"])
 
-    def note_recurrence(self, violation: Violation, *, is_accepted: bool) -> None:
-        """Records that the replay or the next variation has shown a violation."""
-        failure = self.failure
-        if self._is_replayed:
-            self._tried += 1
-            rate = min(RATE, 1 / (failure["passed"] + 1) / _RARER)
-            failure["needed"] = max(failure["needed"], runs_for(CONFIDENCE, rate))
-        self.state = State.ACCEPTED if is_accepted else State.RECURRED
-        if remembered.is_of_another_test(failure, violation):
-            self.state, self._former_test = State.CHANGED, failure["causes"][0]
-        remembered.note_recurrence(failure, self._case, violation)
-        if self._is_altered and self.replay:
-            failure["digest"], failure["violation_s"] = self.replay.digest, None
-        self._is_replayed = True
-
-    def note_replay(self, result: RunResult, faults: Sequence[FaultDocument] | None) -> None:
-        """Records a replay without the violation. `faults` are those that it injected, or None after an error."""
-        assert self.replay is not None, "the caller has asked `is_replayed_by`"
-        self._is_replayed = True
-        if faults is None or result.verdict is Verdict.ERROR:
-            self._why_undecided = result.why
-        elif not self._is_obsolete:
-            violation_s = None if self._is_altered else self.failure["violation_s"]
-            self._variations = Variations(self._case, self.replay.plan, faults, violation_s)
-
-    def note_variation(self, result: RunResult, tests: Tests) -> None:
-        """Records that the next variation has not shown the violation."""
-        self._tried += 1
-        self.failure["variation"] += 1
-        skipped = remembered.skipped_test(self.failure, tests)
-        if result.verdict is Verdict.PASS and not skipped:
-            self.failure["passed"] += 1
-            self._undecided_in_a_row = 0
-            return
-        self._why_undecided = f"the test {skipped} was skipped" if skipped else result.why
-        self._undecided_in_a_row += 1
-        if self._undecided_in_a_row >= _UNDECIDED_MAX:
-            self.failure["violation_s"] = None  # the next gate runs them at full length, which may give them coverage
-
-    def conclude(self, verdict_of_case: Verdict) -> None:
-        """Decides the state after the last run. Any failing run voids the passes, since its cause may be the same."""
-        self._is_concluded = True
-        self._is_case_failing = verdict_of_case is Verdict.FAIL
-        if self._is_case_failing:
+    def note(self, run: PlannedRun, trial: JudgedRun, proof: Evidence, *, is_accepted: bool) -> None:
+        """Records what any run of the case has shown. The first run of the written plan may be the replay too."""
+        self._shown_by_any_run.add(proof.shown)
+        if run.purpose is Purpose.SAMPLE:
+            self._runs[run.purpose] += 1
+            self.failure.setdefault("samples", []).append(proof.shown is Shown.RECURRED)
+        elif run.purpose is Purpose.VARIATION:
+            self._runs[run.purpose] += 1
+            self._note_variation(proof)
+            self._note_violation(trial, proof, "a variation of its plan shows it", is_accepted=is_accepted)
+        elif self.replay and self._latest is None and run.plan == self.replay.plan:
+            self._note_violation(trial, proof, "its plan still shows it", is_accepted=is_accepted)
+            self._note_replay(run, trial, proof)
+        elif proof.shown is Shown.RECURRED and self.state is State.UNSEEN and self._variations:
+            self._note_violation(trial, proof, "another run of its claim shows it", is_accepted=is_accepted)
+        if self._has_other_symptom:
             self.failure["passed"] = 0
-        has_own_pass = self._tried > self._undecided_in_a_row
-        has_passes = has_own_pass and self.failure["passed"] >= self.failure["needed"]
-        self._has_enough_passes = self.state is State.UNSEEN and has_passes and verdict_of_case is Verdict.PASS
-        if self._has_enough_passes and not self._is_altered:
-            self.state = State.GONE
+
+    def _note_replay(self, run: PlannedRun, trial: JudgedRun, proof: Evidence) -> None:
+        self._latest = proof
+        if trial.seen is not None and proof.result.verdict is not Verdict.ERROR and not self._is_obsolete:
+            violation_s = None if self._is_altered else self.failure["violation_s"]
+            self._variations = Variations(self._case, run.plan, trial.seen, violation_s)
+
+    def _note_variation(self, proof: Evidence) -> None:
+        failure = self.failure
+        self._latest = proof
+        if proof.violation:
+            rate = min(RATE, 1 / (failure["passed"] + 1) / RARER)
+            failure["needed"] = max(failure["needed"], runs_for(CONFIDENCE, rate))
+            if (1 - self._rate.share) ** failure["passed"] < 1 - CONFIDENCE:  # a partial fix has made it rarer
+                failure["samples"] = []
+            return
+        failure["variation"] += 1
+        if proof.shown is Shown.PASSED:
+            failure["passed"] += 1
+            self._passes += 1
+            self._undecided_in_a_row = 0
+        else:
+            self._undecided_in_a_row += 1
+        if self._undecided_in_a_row >= _UNDECIDED_MAX:
+            failure["violation_s"] = None  # the next gate runs them at full length, which may give them coverage
+
+    def _note_violation(self, trial: JudgedRun, proof: Evidence, why: str, *, is_accepted: bool) -> None:
+        if proof.violation is None:
+            return
+        failure = self.failure
+        self.state, self.why = State.ACCEPTED if is_accepted else State.RECURRED, why
+        shown = next(KnownFailure.all_in(self._case.name, proof.violation))
+        if proof.shown is Shown.CHANGED:
+            now, before = (known.name or known.anomaly for known in (shown, self.known))
+            self.state, self.why = State.CHANGED, f"the claim now fails because of {now}, not {before}"
+            remembered.describe(failure, shown, trial.properties)
+            failure["samples"] = []
+        elif not is_accepted:  # a baseline would have to accept today's symptom
+            failure |= {"anomaly": shown.anomaly, "message": shown.message}
+        failure["passed"] = 0
+        remembered.note_claim(failure, self._case)
+        if self._is_altered and self.replay:
+            failure |= {"digest": self.replay.digest, "violation_s": None, "samples": []}
+            self._is_altered = False
+
+    def conclude(self, verdict: Verdict, ending: str) -> None:
+        """Decides the state, given the case's verdict. Any failing run voids the passes: its cause may be the same."""
+        if verdict is Verdict.FAIL:
+            self.failure["passed"] = 0
+        if self.state is not State.UNSEEN:
+            self.why += f"; {self._rate} variations have failed" if self._rate.runs else ""
+        elif verdict is Verdict.PASS and self._has_enough_passes and not self._is_altered:
+            self.state, self.why, self.is_closed = State.GONE, self._why_gone(), True
+        elif verdict is Verdict.PASS and self._is_test_removed and self.failure["causes"][1:]:
+            remembered.pass_to_next_cause(self.failure)
+            self.why = f"{_REMOVED}; later gates try {self.failure['causes'][0]}, which had failed too"
+        elif reason := self._reason_to_forget(verdict):
+            self.why, self.is_closed = f"{reason}, so the gate forgets it", True
+        else:
+            self.why = self._why_open(verdict, ending)
 
     @property
-    def why(self) -> str:
-        """The evidence for the state."""
-        passed = self.failure["passed"]
-        if self.state is State.UNSEEN:
-            return self._why_unseen()
-        if self.state is State.CHANGED:
-            return f"the claim now fails because of {self.failure['causes'][0]}, not {self._former_test}"
-        if self.state is State.GONE:
-            share = f"under {percent(bound(passed))} of them fail, at {CONFIDENCE * 100:g} % confidence"
-            return f"its plan no longer fails, nor do {passed} of its variations: {share}"
-        return "a variation of its plan shows it" if self._tried else "its plan still shows it"
+    def _has_enough_passes(self) -> bool:
+        return self._passes > 0 and self.failure["passed"] >= self._needed
 
-    def _why_unseen(self) -> str:
-        failure = self.failure
+    def _why_gone(self) -> str:
+        passed = self.failure["passed"]
+        if passed < self.failure["needed"]:
+            inference = f"{self._rate} had failed, so it is at least {RARER} times rarer"
+        else:
+            inference = f"under {percent(bound(passed))} of them fail"
+        confidence = f"{CONFIDENCE * 100:g} % confidence"
+        return f"its plan no longer fails, nor do {passed} of its variations: {inference}, at {confidence}"
+
+    def _reason_to_forget(self, verdict: Verdict) -> str:
+        if self._is_obsolete and not self.is_untried:
+            return "its claim has changed"
+        if verdict is Verdict.PASS and self._is_test_removed:
+            return _REMOVED
+        if verdict is Verdict.PASS and self._has_enough_passes:
+            passes = f"the altered plan and {self.failure['passed']} of its variations pass"
+            return f"an edit of its claim has altered its plan; {passes}"
+        return ""
+
+    def _why_open(self, verdict: Verdict, ending: str) -> str:
+        cluster, passed = self.failure["cluster"], self.failure["passed"]
         if self._is_on_other_cluster:
-            return (
-                f"it occurred on the cluster {failure['cluster']}; a gate with --cluster {failure['cluster']} tries it"
-            )
-        if self.replay is not None and not self._is_replayed:
+            return f"it occurred on the cluster {cluster}; a gate with --cluster {cluster} tries it"
+        if self._latest is None:
             return "its plan was not run"
-        if self._is_obsolete:
-            return "its claim has changed, so the gate forgets it"
-        if self._has_enough_passes:
-            passes = f"the altered plan and {failure['passed']} of its variations pass"
-            return f"an edit of its claim has altered its plan; {passes}, so the gate forgets it"
-        if self._is_case_failing:
+        if verdict is Verdict.FAIL:
             return "another run fails"
         if self._variations is None:
-            return f"its plan ended in an error: {self._why_undecided}"
-        if failure["passed"] >= failure["needed"] and self._tried > self._undecided_in_a_row:
-            return f"{failure['passed']} variations of its plan have passed, but the claim has not"
-        progress = f"{failure['passed']} of the {failure['needed']} similar runs needed to confirm a fix have passed"
-        if self._undecided_in_a_row:
-            return f"{progress}; the last was inconclusive: {self._why_undecided}"
-        return f"{progress}, and later gates run the rest"
+            return f"its plan ended in an error: {self._latest.result.why}"
+        if self._has_other_symptom:
+            return f"it may only have changed its form: {self._latest.result.why}"
+        if self._has_enough_passes:
+            return f"{passed} variations of its plan have passed, but the claim has not"
+        progress = f"{passed} of the {self._needed} similar runs needed to confirm a fix have passed"
+        if self._latest.shown is not Shown.PASSED:
+            return f"{progress}; the last was inconclusive: {self._latest.result.why}"
+        has_lacked_budget = self.wants and verdict is not Verdict.ERROR
+        return f"{progress}, and later gates run the rest" + (f", because {ending}" if has_lacked_budget else "")
 
 
 def _replay(failure: RememberedFailure, case: Case) -> PlannedRun | None:

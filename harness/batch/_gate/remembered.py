@@ -5,12 +5,14 @@ from __future__ import annotations
 
 import hashlib
 import json
+from collections.abc import Iterable
 from datetime import date
+from pathlib import Path
 
 from splitbrain.harness.batch._gate.claims_file import Case
 from splitbrain.harness.batch._known_failures.confidence import CONFIDENCE, runs_for
-from splitbrain.harness.batch._known_failures.failed_tests import Tests
-from splitbrain.harness.batch._known_failures.run_results import Violation
+from splitbrain.harness.batch._known_failures.identity import COMMAND_FAILED
+from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.contracts._documents.fields import Json
 from splitbrain.harness.contracts._documents.gate import (
     CaseDocument,
@@ -18,7 +20,7 @@ from splitbrain.harness.contracts._documents.gate import (
     SearchChoice,
     ViolationDocument,
 )
-from splitbrain.harness.judging._test_results.names import spellings
+from splitbrain.harness.contracts.observations import Property
 
 VARIATIONS = runs_for(CONFIDENCE)
 """The number of variations that must pass before a failure is gone, unless it is known to be rare."""
@@ -31,7 +33,7 @@ def failure_of(case: Case, seed: int, today: date, choice: SearchChoice | None =
     """Returns the failure of a run, still without its violation."""
     failure = _failure(case.name, seed, today, choice)
     failure |= {"target": case.plan.target.name, "cluster": case.plan.cluster.name}
-    _note_claim(failure, case)
+    note_claim(failure, case)
     if case.is_regression:  # `verify` has measured that one's rate
         failure["needed"] = case.wanted
     return failure
@@ -81,41 +83,43 @@ def identity(failure: RememberedFailure) -> str:
     return hashlib.sha256(json.dumps(run, sort_keys=True).encode()).hexdigest()[:16]
 
 
-def violation(failure: RememberedFailure) -> Violation:
-    """Returns what a baseline must accept."""
-    return Violation(failure["anomaly"], "", (), failure["subject"], tuple(failure["causes"]))
+def id_of(failure: RememberedFailure, file: Path) -> str:
+    """Returns the name under which a claim can `forget` a failure. If the same run fails later, it has another."""
+    return f"{failure['found']}-{file.stem[:8]}"
 
 
-def is_of_another_test(failure: RememberedFailure, shown: Violation) -> bool:
-    """Returns whether a violation names a failed test, but not the remembered one."""
-    if not (failure["causes"] and shown.causes and shown.identification and shown.identification.names):
-        return False
-    names = (name for cause in failure["causes"] for name in spellings(cause))
-    return shown.subject != failure["subject"] or set(shown.causes).isdisjoint(names)
+def known(failure: RememberedFailure) -> KnownFailure:
+    """Returns the failure of the first cause. What an earlier release did not store is assumed to need evidence."""
+    anomaly, cause = failure["anomaly"], next(iter(failure["causes"]), "")
+    return KnownFailure(
+        failure["case"],
+        failure["expect"],
+        failure["subject"],
+        cause=cause,
+        anomaly=anomaly,
+        must_be_reached=failure.get("must_be_reached", anomaly == "always-violated"),
+        is_test=bool(failure["message"]) if "message" in failure else anomaly == COMMAND_FAILED and bool(cause),
+        message=failure.get("message", ""),
+    )
 
 
-def skipped_test(failure: RememberedFailure, tests: Tests) -> str:
-    """Returns the test that had failed, if a run lists it without a pass. Such a run says nothing about a fix."""
-    reported = tests.get(failure["subject"], {})
-    for cause in failure["causes"]:
-        listed = [name for name in spellings(cause) if name in reported]
-        if listed and not reported[listed[0]].get("passed"):
-            return listed[0]
-    return ""
+def describe(failure: RememberedFailure, shown: KnownFailure, properties: Iterable[Property]) -> None:
+    """Records what has failed. `properties` are the assertions of its run."""
+    failure["anomaly"] = shown.anomaly
+    failure["subject"] = shown.subject
+    failure["causes"] = [shown.cause] if shown.cause else []
+    failure["message"] = shown.message
+    failure["must_be_reached"] = any((seen.kind, seen.message) == ("always", shown.subject) for seen in properties)
 
 
-def note_violation(failure: RememberedFailure, shown: Violation) -> None:
-    failure |= {"anomaly": shown.anomaly, "subject": shown.subject, "causes": list(shown.causes)}
+def pass_to_next_cause(failure: RememberedFailure) -> None:
+    """Gives the place of a deleted test to the next one that had failed in its run."""
+    failure |= {"causes": failure["causes"][1:], "passed": 0, "samples": []}
+    failure.pop("message", None)
 
 
-def note_recurrence(failure: RememberedFailure, case: Case, shown: Violation) -> None:
+def note_claim(failure: RememberedFailure, case: Case) -> None:
     """Records that the run has refuted the claim as it is today, which may have been edited."""
-    note_violation(failure, shown)
-    _note_claim(failure, case)
-    failure["passed"] = 0
-
-
-def _note_claim(failure: RememberedFailure, case: Case) -> None:
     failure |= {"workload": case.plan.workload.name, "nemeses": case.plan.families, "expect": case.expect.to_json()}
 
 

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
-from splitbrain.harness.batch._known_failures.failed_tests import Tests
+from splitbrain.harness.batch._known_failures.run_results import Judged
 from splitbrain.harness.contracts._documents.gate import ReportedTest, TestResult
 
 
@@ -18,10 +18,13 @@ class TestTally:
     counts: dict[tuple[str, str], Counter[str]] = field(default_factory=dict)
     messages: dict[tuple[str, str], str] = field(default_factory=dict)
 
-    def add(self, tests: Tests) -> None:
-        for command, own in tests.items():
+    def add(self, judged: Judged) -> None:
+        for command, own in judged.tests.items():
             for name, counts in own.items():
                 self.counts.setdefault((command, name), Counter()).update(counts)
+        for violation in judged.sightings:
+            for name in violation.identification.names if violation.identification else ():
+                self.messages.setdefault((violation.subject, name), violation.message)
 
     def to_json(self, unaccepted: Iterable[tuple[str, str]]) -> list[ReportedTest]:
         """Lists the tests. A failed one is `known` unless it is among the `unaccepted`."""

@@ -7,8 +7,7 @@ The cases that share a plan have one series, with these runs:
 3. The measuring runs, and the runs of the search.
 4. The written plan with further seeds, if the cases need samples for a confidence, or cannot be searched.
 
-If a plan of the first step no longer fails, its variations are another series. A small budget is thus shared between
-the old failure and the search for new ones.
+The variations of each plan of the first step are another series.
 
 The results of a series are counted in its order, whenever their runs end, so that a verdict does not depend on the
 number of workers.
@@ -23,7 +22,7 @@ from dataclasses import dataclass, field
 from itertools import count
 from typing import Any
 
-from splitbrain.harness.batch._gate import choices, known_limits, search
+from splitbrain.harness.batch._gate import choices, demand, known_limits, search
 from splitbrain.harness.batch._gate.case_status import CaseStatus
 from splitbrain.harness.batch._gate.claim_fields import SEEDS
 from splitbrain.harness.batch._gate.recheck import Recheck
@@ -45,6 +44,7 @@ class StartedRun:
 
     series: Series
     planned: PlannedRun
+    is_repeat: bool = False
     result: JudgedRun | None = None
     number: int = field(default_factory=count().__next__)
 
@@ -58,7 +58,6 @@ class Series(ABC):
     def __init__(self, standings: Sequence[CaseStatus]) -> None:
         self.standings = standings
         self.started = 0
-        self.cpu_s = 0.0
         self._case = standings[0].case
         self._uncounted: deque[StartedRun] = deque()
 
@@ -68,6 +67,15 @@ class Series(ABC):
 
     @abstractmethod
     def _count(self, run: PlannedRun, result: JudgedRun) -> None: ...
+
+    @property
+    @abstractmethod
+    def wants(self) -> int:
+        """The number of further results that the series needs."""
+
+    def is_repeat(self, run: PlannedRun) -> bool:
+        """Returns whether the upcoming run may be the one that last showed an earlier failure."""
+        return run.purpose is Purpose.REPLAY
 
     @property
     def is_simulated(self) -> bool:
@@ -80,13 +88,12 @@ class Series(ABC):
 
     def start(self, run: PlannedRun) -> StartedRun:
         """Notes that the upcoming run starts."""
-        self._uncounted.append(StartedRun(self, run))
+        self._uncounted.append(StartedRun(self, run, self.is_repeat(run)))
         self.started += 1
         return self._uncounted[-1]
 
     def end(self, started: StartedRun, result: JudgedRun) -> None:
         started.result = result
-        self.cpu_s += result.cpu_s
         for standing in self.standings:
             standing.executed.add(started.number)
         while self._uncounted and (oldest := self._uncounted[0].result):
@@ -102,15 +109,20 @@ class VariationSeries(Series):
         self._recheck = recheck
 
     def upcoming(self) -> PlannedRun | None:
-        under_way = len(self._uncounted)
-        return self._recheck.variation(under_way) if self._wants > under_way else None
+        under_way = sum(started.planned.purpose is self._recheck.purpose for started in self._uncounted)
+        return self._recheck.variation(under_way) if self.wants > under_way else None
 
     @property
-    def _wants(self) -> int:
-        return 0 if self._standing.has_ended_early else self._recheck.wants
+    def wants(self) -> int:
+        if self._recheck.purpose is Purpose.SAMPLE:
+            return self._recheck.wanted_samples
+        return 0 if demand.has_ended_early(self._standing) else self._recheck.wants
+
+    def is_repeat(self, run: PlannedRun) -> bool:
+        return run.purpose is Purpose.VARIATION and not self.started
 
     def _count(self, run: PlannedRun, result: JudgedRun) -> None:
-        if self._wants:  # with one worker, the run would not have started otherwise
+        if self.wants and run.purpose is self._recheck.purpose:  # with one worker, it would not have started otherwise
             self._standing.note(result, next(iter(result.judged), None), run, self._recheck)
 
 
@@ -126,8 +138,12 @@ class ClaimSeries(Series):
         self._next: PlannedRun | None = None
 
     @property
+    def wants(self) -> int:
+        return max(map(demand.for_claim, self.standings))
+
+    @property
     def _undecided(self) -> list[CaseStatus]:
-        return [standing for standing in self.standings if standing.wants_for_claim > 0]
+        return [standing for standing in self.standings if demand.for_claim(standing) > 0]
 
     def upcoming(self) -> PlannedRun | None:
         if not any(map(self._needs_another_run, self._undecided)):
@@ -139,9 +155,9 @@ class ClaimSeries(Series):
         under_way = [started.planned for started in self._uncounted]
         if standing.case.expect.negated and under_way and not standing.executed:
             return False  # the first run shows most known limits
-        if standing.is_searching and not any(run.ends_search for run in under_way):
+        if demand.is_searching(standing) and not any(run.ends_search for run in under_way):
             return True
-        return standing.wants_for_claim > sum(map(standing.counts, under_way))
+        return demand.for_claim(standing) > sum(map(standing.counts, under_way))
 
     def start(self, run: PlannedRun) -> StartedRun:
         self._next = None
@@ -156,7 +172,7 @@ class ClaimSeries(Series):
 
     def _count(self, run: PlannedRun, result: JudgedRun) -> None:
         for place, standing in enumerate(self.standings):
-            if standing.wants_for_claim > 0:  # with one worker, the run would not have started otherwise
+            if demand.for_claim(standing) > 0:  # with one worker, the run would not have started otherwise
                 standing.note(result, result.judged[place] if place < len(result.judged) else None, run)
 
     def _all_runs(self) -> _Runs:
@@ -195,7 +211,7 @@ class ClaimSeries(Series):
             seed = next(seeds)
             while not self._search.can_choose(seed) or self._awaits_families(self._search):
                 yield None
-            owed = {family for standing in self._undecided for family in standing.owed_families}
+            owed = {family for standing in self._undecided for family in demand.owed_families(standing)}
             yield self._search.choose(seed, owed)
 
     def _awaits_families(self, searching: search.Search) -> bool:

@@ -3,7 +3,9 @@
 
 from __future__ import annotations
 
-from splitbrain.harness.contracts._documents.gate import CaseDocument, EarlierFailure, GateDocument
+from pathlib import Path
+
+from splitbrain.harness.contracts._documents.gate import CaseDocument, EarlierFailure, EntryDocument, GateDocument
 
 _STATES = {
     "recurred": "is still there",
@@ -27,14 +29,23 @@ def faults(case: CaseDocument) -> str:
 
 
 def earlier_failure(failure: EarlierFailure) -> str:
-    run = ", ".join(filter(None, [failure["anomaly"], f"seed {failure['seed']}"]))
+    run = ", ".join(filter(None, [failure.get("name", failure["anomaly"]), f"seed {failure['seed']}"]))
     state = _STATES.get(failure["state"], "was not seen")
-    remedy = f"; to forget it, delete {failure['file']}" if "file" in failure else ""
+    remedy = f"; to forget it, add `forget: [{failure['id']}]` to its claim" if "id" in failure else ""
     return f"{failure['case']}: the failure of {failure['found']} ({run}) {state}: {failure['why']}{remedy}"
 
 
-def damaged_failure(defect: str) -> str:
-    return f"an earlier failure was not tried: {defect}; restore the file, or delete it to forget the failure"
+def damaged_failure(file: Path, defect: str) -> str:
+    remedy = f"restore the file, or delete it to forget the failure, or add `forget: [{file.name}]` to a claim"
+    return f"an earlier failure was not tried: {defect}; {remedy}"
+
+
+def entry_name(entry: EntryDocument) -> str:
+    return ", ".join(filter(None, [entry["claim"], entry["anomaly"], entry.get("cause")]))
+
+
+def entry_status(entry: EntryDocument) -> str:
+    return f"{entry['why']}; warning: {entry['warning']}" if "warning" in entry else entry["why"]
 
 
 def follow_up(case: CaseDocument) -> list[str]:

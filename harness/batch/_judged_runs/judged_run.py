@@ -16,20 +16,17 @@ from typing_extensions import TypeVar
 
 from splitbrain.harness.batch._judged_runs import severity, unclaimed
 from splitbrain.harness.batch._known_failures import objections
-from splitbrain.harness.batch._known_failures.failed_tests import Identification, without_failures
-from splitbrain.harness.batch._known_failures.known_failure import subject_of
+from splitbrain.harness.batch._known_failures.evidence import Shown, evidence
+from splitbrain.harness.batch._known_failures.failed_tests import without_failures
+from splitbrain.harness.batch._known_failures.known_failure import KnownFailure, subject_of
 from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun, Violation
 from splitbrain.harness.batch._workers.spending import process_cpu_s
-from splitbrain.harness.contracts._load import own_faults
 from splitbrain.harness.contracts._load.learning import OUTDATED
 from splitbrain.harness.contracts.checker import EXCUSED, Anomaly
 from splitbrain.harness.contracts.explaining import explaining
-from splitbrain.harness.contracts.faults import Status
-from splitbrain.harness.contracts.observations import properties
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging import messages
 from splitbrain.harness.judging._failures.causes import causes_of
-from splitbrain.harness.judging._failures.origins import origin_of
 from splitbrain.harness.judging._pass_rule.tally import RunResult
 from splitbrain.harness.judging._test_results.recorded import TESTS
 from splitbrain.harness.judging.judge import ClaimVerdict
@@ -119,7 +116,7 @@ def run_and_judge(
     keeping: _Policy,
     observe: Observe | None = None,
     study: Study | None = None,
-    subjects: Sequence[str] | None = None,
+    subjects: Sequence[KnownFailure | str] | None = None,
     cpu_limit_s: float = math.inf,
 ) -> JudgedRun:
     """Runs a plan and checks it against `expects`. Each expectation is written as in a claims file.
@@ -127,7 +124,8 @@ def run_and_judge(
     If `expects` is empty, checks the target's own claims. Raises `UsageError` if the plan cannot run on this machine.
     The target's behaviour never causes an exception. With a `study`, the caller decides which failed runs to replay.
 
-    `subjects` makes the run one of regression tests, and has the subject of each (`_known_failures.objections`).
+    With `subjects`, the run may count towards a fix, so its objections are collected. Each item makes one expectation
+    a regression test, and is its failure or the subject of that failure.
     A simulation that reaches `cpu_limit_s` without a violation is abandoned.
     """
     began, began_cpu_s = time.monotonic(), process_cpu_s()
@@ -138,35 +136,31 @@ def run_and_judge(
             run.experiment = observer.experiment
         outcome, is_abandoned = _limited(run, cpu_limit_s)
         seen = observer.seen(outcome) if observer else None
-        outcome, violated = (outcome, None) if subjects is None else _as_regression(outcome, subjects, plan.expect)
         judged = tuple(_judged(claim, negated.get(claim.id, False), outcome) for claim in outcome.claims)
-        if violated:
-            judged = tuple(_violating(violated, test, outcome) for test in judged)
+        result = JudgedRun.of(outcome, judged)
+        if subjects is not None:
+            against, objecting = objections.of_run(outcome, plan.expect)
+            result = replace(result, objections=against)
+            if subjects:
+                outcome, judged = _as_regression(outcome, result, subjects, objecting)
         logged = study(outcome) if study else {}
-        others = _unclaimed(outcome) if subjects is None else ()
+        others = () if subjects else _unclaimed(outcome)
         unexpected = [Judged("", False, Verdict.FAIL, "", others)] if others else []
         if not is_abandoned and keeping.wants(outcome, [*judged, *unexpected]):
             outcome = _saved(run, outcome, replays=study is None)
             judged = _explained(judged, outcome)
-    planned = own_faults.of_plan(outcome.faults)
-    return JudgedRun(
-        seed=plan.seed,
+    return replace(
+        result,
         judged=judged,
         problem=outcome.problem or "",
         folder=str(run.folder.path) if run.is_kept else "",
-        ops=outcome.stats.get("ops", 0),
-        virtual_s=plan.time,
         wall_s=time.monotonic() - began,
-        applied=tuple(sorted({span["family"] for span in planned if span["status"] == Status.APPLIED.value})),
         seen=seen,
-        properties=tuple(properties(outcome.history)) if outcome.history else (),
-        has_exceeded_quota="quota" in outcome.stats,
         cpu_s=process_cpu_s() - began_cpu_s,
         logged=logged,
         is_abandoned=is_abandoned,
         unclaimed=others,
         warnings=warnings_of(outcome),
-        test_faults=own_faults.applied(outcome.faults),
     )
 
 
@@ -192,18 +186,29 @@ def _limited(run: Launch, cpu_limit_s: float) -> tuple[Outcome, bool]:
 
 
 def _as_regression(
-    outcome: Outcome, subjects: Sequence[str], others: Sequence[Any]
-) -> tuple[Outcome, ClaimVerdict | None]:
-    """Adds the objections to the verdicts of a run. Also returns another claim that the run violated, if any."""
-    amended = objections.added_to(outcome, subjects, others)
-    objecting = amended.claims[len(outcome.claims) :]
-    return amended, next((claim for claim in objecting if claim.verdict is Verdict.FAIL), None)
+    outcome: Outcome, run: JudgedRun, subjects: Sequence[KnownFailure | str], objecting: Sequence[ClaimVerdict]
+) -> tuple[Outcome, tuple[Judged, ...]]:
+    """Gives the run's first claims the results of their evidence, and appends the claims that object."""
+    verdicts = [*outcome.claims, *objecting]
+    judged = [*run.judged, *(_judged(claim, False, outcome) for claim in objecting)]
+    for place, (test, subject) in enumerate(zip(run.judged, subjects, strict=False)):
+        if test.negated:
+            continue
+        failure = KnownFailure(test.claim, test.expect, subject) if isinstance(subject, str) else subject
+        proof = evidence(failure, run, test)
+        if proof.other_claim:
+            judged[place] = _violating(objecting[0], test, outcome)
+        elif proof.shown is Shown.CHANGED:  # a baseline may accept the other failure, which is no evidence either
+            remaining = evidence(failure, run, test.without_violations()).result
+            judged[place] = replace(test, lacking=remaining) if remaining.verdict is Verdict.INCONCLUSIVE else test
+        elif proof.result.verdict is Verdict.INCONCLUSIVE:
+            judged[place] = test.with_result(proof.result)
+            verdicts[place] = replace(verdicts[place], **proof.result._asdict())
+    return replace(outcome, claims=verdicts), tuple(judged)
 
 
 def _violating(violated: ClaimVerdict, test: Judged, outcome: Outcome) -> Judged:
     """Returns the result of a regression test for a run that violated another claim."""
-    if test.negated or test.verdict is Verdict.FAIL:
-        return test
     result = _judged(violated, False, outcome)
     sightings = (replace(one, message=f"{violated.id} was violated: {one.message}") for one in result.sightings)
     return replace(result, claim=test.claim, why=f"{violated.id}: {result.why}", sightings=tuple(sightings))
@@ -256,6 +261,7 @@ def _judged(claim: ClaimVerdict, negated: bool, outcome: Outcome) -> Judged:
         severity=severity.of_run(claim, outcome),
         refusals=_caveats(claim),
         tests=claim.stats.get(TESTS, {}),
+        expect=claim.expect,
     )
 
 
@@ -263,10 +269,6 @@ def _caveats(claim: ClaimVerdict) -> str:
     """Returns the refusals and the assumptions that a gate repeats beside a pass."""
     caveats = [claim.coverage.get("refusals"), *claim.coverage.get("assumptions", ())]
     return "; ".join(filter(None, caveats))
-
-
-def _subject(anomaly: Anomaly) -> str:
-    return subject_of(anomaly.details) or origin_of(anomaly.details)
 
 
 def _unclaimed(outcome: Outcome) -> tuple[Violation, ...]:
@@ -298,11 +300,7 @@ def _lacking(claim: ClaimVerdict) -> RunResult | None:
 
 
 def _violation(anomaly: Anomaly, outcome: Outcome) -> Violation:
-    details = anomaly.details
-    lines, complete_s = _witness(outcome, anomaly), _complete_s(outcome, anomaly)
-    subject, causes = _subject(anomaly), causes_of(details)
-    identification = Identification.of(details, causes)
-    return Violation(anomaly.type, anomaly.message, lines, subject, causes, complete_s, identification)
+    return replace(Violation.of(anomaly), witness=_witness(outcome, anomaly), complete_s=_complete_s(outcome, anomaly))
 
 
 def _complete_s(outcome: Outcome, anomaly: Anomaly) -> float | None:
@@ -317,7 +315,8 @@ def _retained(anomalies: Sequence[Anomaly]) -> list[Anomaly]:
     seen = set()
     retained = []
     for place, anomaly in enumerate(anomalies):
-        shown = (anomaly.type, _subject(anomaly), causes_of(anomaly.details))
+        violation = Violation.of(anomaly)
+        shown = (violation.anomaly, violation.subject, violation.causes)
         is_of_command = "command" in anomaly.details  # they are distinct already, and a baseline must see each
         if place < ANOMALIES_MAX or shown not in seen or is_of_command:
             retained.append(anomaly)

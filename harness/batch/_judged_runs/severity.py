@@ -18,7 +18,7 @@ from splitbrain.harness.running.results.outcome import Outcome
 
 Severity = Mapping[str, float]
 
-_UNAVAILABLE, _VIOLATIONS, _STALE_READS = "unavailable", "violations", "stale_reads"
+_UNAVAILABLE, VIOLATIONS, _STALE_READS = "unavailable", "violations", "stale_reads"
 
 _SHARE_NOISE = 0.02
 """The share of the requests that a fault costs if it ends a moment later."""
@@ -35,13 +35,13 @@ def of_run(claim: ClaimVerdict, outcome: Outcome) -> dict[str, float]:
     if (served := _number(claim.stats, ("judged", "share"))) is not None:
         return {_UNAVAILABLE: 1 - served}
     if not (paths := _declared(Expectation.parse(claim.expect).name)):
-        return {_VIOLATIONS: len(claim.anomalies), **_stale_reads(claim, outcome)}
+        return {VIOLATIONS: len(claim.anomalies), **_stale_reads(claim, outcome)}
     return {name: value for name, path in paths.items() if (value := _number(claim.stats, path)) is not None}
 
 
 def names_for(checker: str) -> list[str]:
     """Returns the names of the figures that `of_run` may return for a claim of a checker."""
-    names = list(_declared(checker)) or [_VIOLATIONS, _STALE_READS]
+    names = list(_declared(checker)) or [VIOLATIONS, _STALE_READS]
     may_report_a_share = checker == "availability" or not is_bundled(checker_factory(checker))
     return [_UNAVAILABLE, *names] if may_report_a_share else names
 

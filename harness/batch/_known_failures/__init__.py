@@ -1,5 +1,5 @@
-"""Recognizes a failure in other runs, for campaigns, gates, `shrink`, `explain` and `verify`.
+"""What a failure is, and what a run shows about it, for campaigns, gates, `shrink`, `explain` and `verify`.
 
-`identity` defines the same failure, `known_failure` reads one from a run, and `attempts` runs plans to find it again.
-`objections` says why a run without the failure may still be no evidence of a fix.
+`known_failure` describes a failure. `evidence` says whether a run shows it, or counts towards its fix, given the
+`run_results` and the `objections`. `rates` and `confidence` say how many runs are enough, and `attempts` makes runs.
 """

@@ -10,7 +10,9 @@ from dataclasses import dataclass, field, replace
 from itertools import count
 
 from splitbrain.harness.batch._known_failures import log_patterns, objections
+from splitbrain.harness.batch._known_failures.evidence import Shown, evidence
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun
 from splitbrain.harness.batch._workers.parallel import processors
 from splitbrain.harness.batch._workers.spending import process_cpu_s
 from splitbrain.harness.batch._workers.worker_processes import Done, WorkerPool
@@ -69,7 +71,7 @@ def try_plan(
 ) -> Attempt:
     """Runs a plan in a temporary directory. Without `failure`, any violation counts as the failure.
 
-    If `others` is given, the run passes only if it is evidence of a fix (`objections`). `others` are the expectations
+    If `others` is given, the run passes only if it is `evidence` of a fix. `others` are the expectations
     that must hold besides the claims of the target.
     """
     began_cpu_s = process_cpu_s()
@@ -80,30 +82,41 @@ def try_plan(
         except UsageError as problem:  # the plan became too small: more replicas than nodes, or no node to isolate
             return Attempt(plan, Verdict.ERROR, why=str(problem), is_valid=False)
         patterns = frozenset(log_patterns.of_run(outcome.folder, outcome.history) if with_patterns else ())
-        is_covered = all(claim.coverage.get("complete", True) for claim in outcome.claims)
-        failed = _failed(outcome, failure)
-        if failure and others is not None and not failed:
-            outcome = _with_objections(outcome, failure, others)
-        cpu_s = process_cpu_s() - began_cpu_s
-    violated = None if failed else next((one.expect for one in outcome.claims if one.verdict is Verdict.FAIL), None)
-    result = Attempt(plan, outcome.verdict, failed, _why(outcome), own_faults.of_plan(outcome.faults), patterns)
-    return replace(result, is_covered=is_covered, violated=violated, is_outage=outcome.result.is_outage, cpu_s=cpu_s)
+        attempt = _attempt(plan, outcome)
+        if failure:
+            attempt = _with_evidence(attempt, outcome, failure, others)
+        violated = None if attempt.failed else attempt.violated
+        return replace(attempt, violated=violated, patterns=patterns, cpu_s=process_cpu_s() - began_cpu_s)
 
 
-def _failed(outcome: Outcome, failure: KnownFailure | None) -> bool:
-    return failure.occurs_in(outcome.claims) if failure else outcome.verdict is Verdict.FAIL and not outcome.problem
+def _attempt(plan: Plan, outcome: Outcome) -> Attempt:
+    return Attempt(
+        plan,
+        outcome.verdict,
+        failed=outcome.verdict is Verdict.FAIL and not outcome.problem,
+        why=_why(outcome),
+        faults=own_faults.of_plan(outcome.faults),
+        is_covered=all(claim.coverage.get("complete", True) for claim in outcome.claims),
+        violated=next((claim.expect for claim in outcome.claims if claim.verdict is Verdict.FAIL), None),
+        is_outage=outcome.result.is_outage,
+    )
 
 
-def _with_objections(outcome: Outcome, failure: KnownFailure, others: Sequence[Json]) -> Outcome:
-    outcome = objections.added_to(outcome, [failure.subject], others)
-    if outcome.history is None or not outcome.claims:
-        return outcome
-    own = outcome.claims[0]
-    if failure.must_be_reached:
-        own = objections.requiring_assertion(own, failure.subject, outcome.history)
-    elif failure.is_test:
-        own = objections.requiring_test(own, failure.subject, failure.cause)
-    return replace(outcome, claims=[own, *outcome.claims[1:]])
+def _with_evidence(attempt: Attempt, outcome: Outcome, failure: KnownFailure, others: Sequence[Json] | None) -> Attempt:
+    run = JudgedRun.of(outcome, tuple(map(Judged.of, outcome.claims)))
+    own = list(filter(failure.is_about, run.judged))
+    attempt = replace(attempt, failed=any(evidence(failure, run, judged).shown is Shown.RECURRED for judged in own))
+    if others is None or attempt.verdict is Verdict.FAIL or not run.judged:
+        return attempt
+    judged = (own or run.judged)[0]
+    against, _ = objections.of_run(outcome, others)
+    proof = evidence(failure, replace(run, objections=against), judged)
+    verdict, why, is_outage = proof.result
+    if proof.other_claim:
+        return replace(attempt, verdict=verdict, why=why, is_outage=False, violated=proof.other_claim.expect)
+    if verdict is Verdict.INCONCLUSIVE:
+        return replace(attempt, verdict=verdict, why=f"{judged.claim}: {why}", is_outage=is_outage)
+    return attempt
 
 
 def _why(outcome: Outcome) -> str:

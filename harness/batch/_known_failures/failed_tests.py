@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from splitbrain.harness._core import Recorder
+from splitbrain.harness.batch._known_failures.messages import pattern_of
 from splitbrain.harness.contracts._documents.fields import Json, JsonObject
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.observations import COMMAND
@@ -37,6 +38,8 @@ class Identification:
         guessed: The causes that earlier releases wrote to a baseline for this failure.
         package: The only package that `go test` has tested. Earlier releases named a test without it.
         is_timed: Whether the runner adds a duration to each name. Earlier releases kept it.
+        messages: The patterns of a failed test's messages. The checks of a script have none.
+        has_report: Whether the command also lists the tests that have passed.
     """
 
     names: tuple[str, ...] = ()
@@ -44,6 +47,8 @@ class Identification:
     guessed: tuple[str, ...] = ()
     package: str = ""
     is_timed: bool = False
+    messages: tuple[str, ...] = ()
+    has_report: bool = False
 
     @classmethod
     def of(cls, details: JsonObject, causes: tuple[str, ...]) -> Identification | None:
@@ -54,9 +59,16 @@ class Identification:
             remedy = "" if details.get("has_report") else "; set `report` on the test command"
             return cls(doubt=f"{doubt}{remedy}", guessed=causes)
         names = causes if "test" in details else _texts(details.get("checks"))
-        guessed = _texts(details.get("guessed", causes))
-        package = str(details.get("package", ""))
-        return cls(names, guessed=guessed, package=package, is_timed="is_timed" in details) if names else None
+        if not names:
+            return None
+        return cls(
+            names,
+            guessed=_texts(details.get("guessed", causes)),
+            package=str(details.get("package", "")),
+            is_timed="is_timed" in details,
+            messages=tuple(map(pattern_of, _texts(details.get("texts")))),
+            has_report="has_report" in details,
+        )
 
     def is_named_by(self, cause: str, name: str) -> bool:
         """Returns whether the `cause` of a baseline entry is exactly one of the `names`."""
@@ -79,10 +91,11 @@ def without_failures(claim: ClaimVerdict, outcome: Outcome) -> ClaimVerdict:
     own = [candidate for candidate in outcome.experiment.claims if candidate.id == claim.id]
     if not own:
         return claim
-    return replace(outcome.experiment, claims=own[:1]).judge(_as_successes(outcome.history))[0]
+    return replace(outcome.experiment, claims=own[:1]).judge(as_successes(outcome.history))[0]
 
 
-def _as_successes(history: History) -> History:
+def as_successes(history: History) -> History:
+    """Returns a history in which each command that failed in an identified way has succeeded."""
     recorder = Recorder(None)
     for row, op in enumerate(history):
         assert op.process is not None, "every recorded event has a process"

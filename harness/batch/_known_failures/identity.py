@@ -1,66 +1,22 @@
 # mypy: disallow-any-explicit
-"""The definition of "the same failure", which campaigns, gates, `shrink`, `explain` and `verify` share.
-
-Two violations of one claim are the same failure if they have the same subject and the same cause. The anomaly type is
-only a symptom: one defect often shows as a stale read in one run, and as a lost update in the next. Duplicates are the
-exception, because a missing effect and a repeated effect call for opposite repairs.
-
-The commands differ only in what they compare. `verify` and a gate keep the workload and the faults fixed. A campaign
-varies both, and so it has further rules (`harness.batch.campaign._results.findings`).
-"""
+"""The parts of an anomaly that identify a failure (`known_failure`)."""
 
 from __future__ import annotations
 
 import hashlib
 import json
 from collections.abc import Iterable
-from dataclasses import dataclass, replace
 
 from splitbrain.harness.contracts._documents.fields import JsonObject
 from splitbrain.harness.contracts._load.traits import FORMER_NAMES
-from splitbrain.harness.contracts.checker import Anomaly
-from splitbrain.harness.judging._failures.causes import causes_of
-from splitbrain.harness.judging._test_results.names import spellings
 
-_DUPLICATES = frozenset({"doubled", "doubled-order", "duplicate", "duplicate-elements", "repeated"})
+DUPLICATES = frozenset({"doubled", "doubled-order", "duplicate", "duplicate-elements", "repeated"})
 """The anomaly types that say that something took effect twice."""
+
+COMMAND_FAILED = "command-failed"
 
 OUTAGES = ("no-service", "no-answer", "reduced-service")
 """The anomaly types whose cause is a kind of operation."""
-
-
-@dataclass(frozen=True, slots=True)
-class Identity:
-    """What tells one failure of a claim from another.
-
-    Attributes:
-        subject: The part of the claim that was violated, such as one assertion.
-        cause: What the evidence names as the reason, such as a fatal error (`harness.judging._failures.causes`).
-        is_duplicate: Whether something took effect twice.
-    """
-
-    subject: str = ""
-    cause: str = ""
-    is_duplicate: bool = False
-
-    @classmethod
-    def of(cls, anomaly_type: str, subject: str, cause: str) -> Identity:
-        return cls(subject, cause, anomaly_type in _DUPLICATES)
-
-    @property
-    def is_named(self) -> bool:
-        """Whether the evidence says more than that the claim was violated."""
-        return bool(self.subject or self.cause)
-
-    def matches(self, anomaly: Anomaly) -> bool:
-        """Returns whether an anomaly shows this failure. An unknown cause cannot rule out any cause."""
-        shown = identities(anomaly.type, subject_in(anomaly.details), ("", *causes_of(anomaly.details)))
-        return any(replace(self, cause=cause) in shown for cause in spellings(self.cause))
-
-
-def identities(anomaly_type: str, subject: str, causes: Iterable[str]) -> list[Identity]:
-    """Returns the failures that one anomaly shows. A test command, for example, may name several failed checks."""
-    return [Identity.of(anomaly_type, subject, cause) for cause in tuple(causes) or ("",)]
 
 
 def is_general_outage(anomalies: Iterable[tuple[str, tuple[str, ...]]]) -> bool:

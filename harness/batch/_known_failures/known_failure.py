@@ -1,12 +1,23 @@
 # mypy: disallow-any-explicit
-"""The failure of a stored run, and how to recognize it in other runs."""
+"""The description of a failure, which campaigns, gates, `shrink`, `explain` and `verify` share.
+
+Two violations of one claim are the same failure if they have the same subject and the same cause. The anomaly type is
+only a symptom: one defect often shows as a stale read in one run, and as a lost update in the next. Duplicates are the
+exception, because a missing effect and a repeated effect call for opposite repairs.
+
+A campaign varies the workload and the faults, and so it has further rules (`campaign._results.findings`). A baseline
+accepts a failure only with the symptom and the message that it lists (`_gate.baseline`).
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from itertools import product
 
-from splitbrain.harness.batch._known_failures.identity import OUTAGES, Identity, is_general_outage, subject_in
+from splitbrain.harness.batch._known_failures.failed_tests import Identification
+from splitbrain.harness.batch._known_failures.identity import DUPLICATES, OUTAGES, is_general_outage, subject_in
+from splitbrain.harness.batch._known_failures.run_results import Judged, Violation
 from splitbrain.harness.contracts._documents import reading
 from splitbrain.harness.contracts._documents.fields import Json, JsonObject
 from splitbrain.harness.contracts._documents.run import AnomalyDocument, ClaimDocument, RunDocument
@@ -14,6 +25,7 @@ from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._failures.causes import causes_of
+from splitbrain.harness.judging._test_results.names import spellings
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run_directory import RunFolder
@@ -21,11 +33,11 @@ from splitbrain.harness.running.run_directory import RunFolder
 
 @dataclass(frozen=True, slots=True)
 class KnownFailure:
-    """One failure of a claim, as `identity` defines it by `anomaly`, `subject` and `cause`.
+    """One failure of a claim, which is defined by `anomaly`, `subject` and `cause`.
 
     Without any of the three, every violation of the claim counts. `events` are those of the stored run that prove the
     violation. `must_be_reached` is true if the subject is an `always` assertion, and `is_test` if the cause is the
-    name of a test.
+    name of a test. `message` is the pattern of that test's message (`messages`).
     """
 
     claim: str
@@ -36,6 +48,23 @@ class KnownFailure:
     must_be_reached: bool = False
     anomaly: str = ""
     is_test: bool = False
+    message: str = ""
+    identification: Identification | None = field(default=None, compare=False)
+
+    @classmethod
+    def named(cls, claim: str, anomaly: str, subject: str = "", cause: str = "") -> KnownFailure:
+        """Returns a failure of which a record has only these names."""
+        return cls(claim, None, subject, cause=cause, anomaly=anomaly)
+
+    @classmethod
+    def all_in(cls, claim: str, violation: Violation) -> Iterator[KnownFailure]:
+        """Yields the failures that one violation shows. A test command, for example, may name several checks."""
+        identification = violation.identification
+        causes = identification.names if identification else violation.causes
+        messages = identification.messages if identification else ()
+        for cause, message in product(causes or [""], messages or [""]):
+            failure = cls.named(claim, violation.anomaly, violation.subject, cause)
+            yield replace(failure, is_test=bool(message), message=message, identification=identification)
 
     @classmethod
     def of(cls, folder: RunFolder, claim: str | None, verb: str, subject: str = "") -> KnownFailure:
@@ -81,15 +110,39 @@ class KnownFailure:
             found = self.of(folder, None, "explain", self.subject)
         return replace(found, cause=self.cause, anomaly=self.anomaly)
 
-    def occurs_in(self, claims: Iterable[ClaimVerdict]) -> bool:
-        return any(
-            not (self.anomaly or self.subject or self.cause) or any(map(self.matches, claim.anomalies))
-            for claim in claims
-            if claim.verdict is Verdict.FAIL and (claim.id == self.claim or claim.expect == self.expect)
-        )
+    @property
+    def identity(self) -> tuple[str, str, bool]:
+        """What tells this failure from the others of its claim."""
+        return self.subject, self.cause, self.anomaly in DUPLICATES
+
+    @property
+    def name(self) -> str:
+        """The test, the assertion or whatever else the evidence names. Empty if it only shows a violation."""
+        return self.cause or self.subject
+
+    def is_shown_by(self, violation: Violation) -> bool:
+        """Returns whether a violation of the claim is this failure. An unknown cause cannot rule out any cause."""
+        if not (self.anomaly or self.name):
+            return True
+        subjects = {violation.subject, ""} if violation.is_subject_inferred else {violation.subject}
+        causes = {"", *violation.causes, *(violation.identification.names if violation.identification else ())}
+        has_same_effect = (self.anomaly in DUPLICATES) == (violation.anomaly in DUPLICATES)
+        return has_same_effect and self.subject in subjects and not causes.isdisjoint(spellings(self.cause))
 
     def matches(self, anomaly: Anomaly) -> bool:
-        return Identity.of(self.anomaly, self.subject, self.cause).matches(anomaly)
+        return self.is_shown_by(Violation.of(anomaly))
+
+    def violation_in(self, judged: Judged) -> Violation | None:
+        """Returns the violation by which a result of the claim shows this failure, if any."""
+        if judged.verdict is not Verdict.FAIL:
+            return None
+        return next(filter(self.is_shown_by, judged.sightings or [Violation("", judged.why, ())]), None)
+
+    def is_about(self, judged: Judged) -> bool:
+        return judged.claim == self.claim or judged.expect == self.expect
+
+    def occurs_in(self, claims: Iterable[ClaimVerdict]) -> bool:
+        return any(self.is_about(judged) and self.violation_in(judged) for judged in map(Judged.of, claims))
 
     def checked_by(self, plan: Plan) -> Plan:
         """Returns a copy of a plan that checks this claim, whichever faults it injects."""

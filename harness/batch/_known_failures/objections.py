@@ -1,32 +1,37 @@
 """Finds the reasons why a run without a known failure is still no evidence of a fix.
 
 A change may only turn one symptom into another: the node now crashes, or the test that failed now hangs. `verify` and
-the gate's regression tests therefore judge each run by more than the claim that was violated.
+the gate therefore judge each run by more than the claim that was violated.
 """
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
 
-from splitbrain.harness.contracts.claims import Claim
+from splitbrain.harness.batch._known_failures.failed_tests import as_successes
+from splitbrain.harness.batch._known_failures.identity import COMMAND_FAILED
+from splitbrain.harness.batch._known_failures.run_results import Judged, Objections
 from splitbrain.harness.contracts.faults import FaultSpan, spans
 from splitbrain.harness.contracts.faults.description import STOPPING
 from splitbrain.harness.contracts.history import History
-from splitbrain.harness.contracts.observations import ASSERTIONS, DEFAULT_CLAIMS, EXIT_CODES, assertions, commands
+from splitbrain.harness.contracts.observations import (
+    COMMAND,
+    DEFAULT_CLAIMS,
+    commands,
+    properties,
+)
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule import measuring
 from splitbrain.harness.judging._pass_rule.planned import Planned
-from splitbrain.harness.judging._test_results.names import is_part_of, spellings
-from splitbrain.harness.judging._test_results.recorded import TESTS
-from splitbrain.harness.judging._test_results.results import Status
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running._launch import clock_flaws, default_claims, fatal_refusals
 from splitbrain.harness.running.planning._resolving.claims import claims_of, exceeds_claims
 from splitbrain.harness.running.results.outcome import Outcome
+
+_Executions = list[tuple[Operation, Operation | None]]
 
 _SLOWER = 2
 """A killed command has hung if it ran this many times as long as its slowest success plus the faults meanwhile.
@@ -35,12 +40,29 @@ A command that merely was in progress at the end of the load, or that waited for
 """
 
 
-def added_to(outcome: Outcome, subjects: Sequence[str], expectations: Sequence[Any]) -> Outcome:
-    """Amends the verdicts on a run's first claims, one for each of `subjects`, and appends the claims that object."""
-    objecting = _of_other_claims(outcome, expectations)
-    tests = zip(outcome.claims, outcome.experiment.claims, subjects, strict=False)
-    verdicts = [amended(*test, outcome.history, objecting) for test in tests]
-    return replace(outcome, claims=[*verdicts, *outcome.claims[len(verdicts) :], *objecting])
+def of_run(outcome: Outcome, expectations: Sequence[Any]) -> tuple[Objections, list[ClaimVerdict]]:
+    """Returns the objections, and the verdicts on their claims. `expectations` must hold besides the target's own."""
+    if outcome.history is None:
+        return Objections(), []
+    # If a test has failed, the objections matter only under a baseline that accepts that failure.
+    has_failed_test = any(anomaly.type == COMMAND_FAILED for claim in outcome.claims for anomaly in claim.anomalies)
+    history = as_successes(outcome.history) if has_failed_test else outcome.history
+    claims = _of_other_claims(replace(outcome, history=history), expectations)
+    return replace(of_history(history), claims=tuple(map(Judged.of, claims))), claims
+
+
+def of_history(history: History) -> Objections:
+    served = measuring.of_run(history, (), Planned())  # a claim such as `no-crash` also passes without service
+    faults = [span for span in spans(history) if span.applied]
+    executions: dict[str, _Executions] = {known.message: [] for known in properties(history) if known.kind == COMMAND}
+    for invoked, ended in commands(history):
+        executions[str(invoked.key)].append((invoked, ended))
+    return Objections(
+        outage=served.missing() if served.is_outage else "",
+        unserved="" if served.ok_ops else served.missing(),
+        hangs={name: why for name, own in executions.items() if (why := _hang(own, faults))},
+        unproven={name: why for name, own in executions.items() if (why := _without_success(name, own, faults))},
+    )
 
 
 def _of_other_claims(outcome: Outcome, expectations: Sequence[Any]) -> list[ClaimVerdict]:
@@ -74,83 +96,23 @@ def _of_other_claims(outcome: Outcome, expectations: Sequence[Any]) -> list[Clai
     return violated + [verdict for verdict in defaults if verdict.verdict not in (Verdict.PASS, Verdict.FAIL)]
 
 
-def amended(
-    verdict: ClaimVerdict, claim: Claim, subject: str, history: History | None, objecting: Sequence[ClaimVerdict]
-) -> ClaimVerdict:
-    """Makes the verdict on the claim that had failed inconclusive, if the run does not show that it now holds.
-
-    `subject` is the test command or the assertion that had failed, and `objecting` is from `_of_other_claims`. A hang
-    counts as an outage, for which other runs cannot make up: another seed would only avoid the failure.
-    """
-    if history is None or claim.expect.negated or verdict.verdict not in (Verdict.PASS, Verdict.INCONCLUSIVE):
-        return verdict
-    checker = claim.expect.name
-    outages = [_hang(history, subject) if checker == EXIT_CODES else ""]
-    outages += [f"{other.id}: {other.why}" for other in objecting if other.is_outage]
-    served = measuring.of_run(history, (), Planned())  # a claim such as `no-crash` also passes without service
-    outages += [served.missing() if served.is_outage else ""]
-    if why := next(filter(None, outages), ""):
-        return replace(verdict, verdict=Verdict.INCONCLUSIVE, why=why, is_outage=True)
-    gaps = [_unproven(history, checker, subject), *(f"{other.id}: {other.why}" for other in objecting)]
-    gaps += ["" if served.ok_ops else served.missing()]
-    if verdict.verdict is Verdict.PASS and (why := next(filter(None, gaps), "")):
-        return replace(verdict, verdict=Verdict.INCONCLUSIVE, why=why)
-    return verdict
-
-
-def _unproven(history: History, checker: str, subject: str) -> str:
-    if subject and checker == EXIT_CODES:
-        return _without_success(history, subject)
-    if checker == ASSERTIONS and any(missed.message == subject for missed in assertions(history).missed):
-        return f"the assertion {subject!r} was not reached"
-    return ""
-
-
-def requiring_assertion(verdict: ClaimVerdict, message: str, history: History) -> ClaimVerdict:
-    """Withholds a pass unless an assertion was reached. Without a catalogue, a missed assertion leaves no trace."""
-    if verdict.verdict is not Verdict.PASS or any(one.hit and one.message == message for one in assertions(history)):
-        return verdict
-    return replace(verdict, verdict=Verdict.INCONCLUSIVE, why=f"the assertion {message!r} was not reached")
-
-
-def requiring_test(verdict: ClaimVerdict, command: str, test: str) -> ClaimVerdict:
-    """Withholds a pass if the command's report shows that a test was skipped or removed."""
-    why = missing_test(verdict.stats.get(TESTS, {}).get(command, {}), test)
-    if verdict.verdict is not Verdict.PASS or not why:
-        return verdict
-    return replace(verdict, verdict=Verdict.INCONCLUSIVE, why=why)
-
-
-def missing_test(tests: Mapping[str, Mapping[str, int]], test: str) -> str:
-    """Says that a test did not run, if a command has reported results, and no pass of that test is among them."""
-    names = spellings(test)
-    exact = [tests[name] for name in names if name in tests]
-    own = exact[:1] or [counts for name, counts in tests.items() if any(is_part_of(name, whole) for whole in names)]
-    return "" if not tests or any(counts.get(Status.PASSED) for counts in own) else f"the test {test} did not run"
-
-
-def _hang(history: History, name: str) -> str:
-    """Describes an execution of a test command that hung, if there is one. Without a `name`, any command counts."""
-    faults = [span for span in spans(history) if span.applied]
-    executions = [(invoked, ended) for invoked, ended in commands(history) if ended and name in ("", invoked.key)]
-    longest_ns: dict[Any, int] = defaultdict(int)
+def _hang(executions: _Executions, faults: Sequence[FaultSpan]) -> str:
+    """Describes an execution of one test command that hung, if there is one."""
+    successes_ns = [ended.time - invoked.time for invoked, ended in executions if ended and ended.type is Type.OK]
+    longest_ns = max(successes_ns, default=0)
     for invoked, ended in executions:
-        if ended.type is Type.OK:
-            longest_ns[invoked.key] = max(longest_ns[invoked.key], ended.time - invoked.time)
-    for invoked, ended in executions:
-        if _hung(invoked, ended, faults, longest_ns[invoked.key]):
+        if ended and _hung(invoked, ended, faults, longest_ns):
             return f"the test command {invoked.key} hung, and was killed at {ended.time / 1e9:.3f} s"
     return ""
 
 
-def _without_success(history: History, name: str) -> str:
-    ends = [ended for invoked, ended in commands(history) if invoked.key == name]
-    if not ends:
+def _without_success(name: str, executions: _Executions, faults: Sequence[FaultSpan]) -> str:
+    if not executions:
         return f"the test command {name} did not run"
-    successes_ns = [ended.time for ended in ends if ended and ended.type is Type.OK]
+    successes_ns = [ended.time for _, ended in executions if ended and ended.type is Type.OK]
     if not successes_ns:
         return f"the test command {name} did not exit with 0"
-    if max(successes_ns) < min((span.start_ns for span in spans(history) if span.applied), default=0):
+    if max(successes_ns) < min((span.start_ns for span in faults), default=0):
         return f"the test command {name} did not exit with 0 after the first fault"
     return ""
 

@@ -1,4 +1,4 @@
-"""The statistics of a verification.
+"""Compares how often a failure occurs before and after a change.
 
 A fix is confirmed when the new build fails less than a quarter as often as the old one. Two errors can confirm a wrong
 fix: the old rate is overestimated, or the new build passes by luck. One calculation covers both. The old rate gets a
@@ -11,11 +11,38 @@ from __future__ import annotations
 
 import math
 from bisect import bisect_left
+from typing import NamedTuple
 
 RARER = 4
 """The factor by which a fix must make the failure rarer."""
 
 _BISECTIONS = 50
+
+
+class Rate(NamedTuple):
+    """The number of runs that showed a failure, among all runs."""
+
+    failed: int
+    runs: int
+
+    @property
+    def share(self) -> float:
+        return self.failed / self.runs if self.runs else 0.0
+
+    def exceeds(self, earlier: Rate, error: float) -> bool:
+        """Returns whether the failures have doubled or the passes have halved, and chance is an unlikely reason.
+
+        `error` is the significance level of Fisher's exact test.
+        """
+        if self.share <= earlier.share or self.share < min(2 * earlier.share, (1 + earlier.share) / 2):
+            return False
+        failed = self.failed + earlier.failed
+        as_uneven = range(self.failed, min(failed, self.runs) + 1)
+        ways = sum(math.comb(self.runs, own) * math.comb(earlier.runs, failed - own) for own in as_uneven)
+        return ways / math.comb(self.runs + earlier.runs, failed) <= error
+
+    def __str__(self) -> str:
+        return f"{self.failed} of {self.runs}"
 
 
 def lowest_rate(failed: int, runs: int, confidence: float) -> float:

@@ -3,15 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from splitbrain.harness.batch._known_failures.failed_tests import Identification, Tests
+from splitbrain.harness.batch._known_failures.identity import OUTAGES, subject_in
 from splitbrain.harness.batch._workers.worker_processes import Done
+from splitbrain.harness.contracts._load import own_faults
+from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.errors import SplitbrainError
-from splitbrain.harness.contracts.observations import Property
+from splitbrain.harness.contracts.faults import Status
+from splitbrain.harness.contracts.observations import Property, properties
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._failures.causes import causes_of
+from splitbrain.harness.judging._failures.origins import origin_of
 from splitbrain.harness.judging._pass_rule.tally import RunResult, result_of
+from splitbrain.harness.judging._test_results.recorded import TESTS
+from splitbrain.harness.judging.judge import ClaimVerdict
+from splitbrain.harness.running.results.outcome import Outcome
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,6 +40,23 @@ class Violation:
     complete_s: float | None = None
     identification: Identification | None = None
     """What a baseline may rely on, if a test command has failed."""
+    is_subject_inferred: bool = False
+    """True if the checker named no subject, and `subject` is the origin of the failure, such as a function."""
+
+    @classmethod
+    def of(cls, anomaly: Anomaly) -> Violation:
+        """Returns the violation without its counterexample."""
+        details = anomaly.details
+        subject, causes = subject_in(details), causes_of(details)
+        return cls(
+            anomaly.type,
+            anomaly.message,
+            witness=(),
+            subject=subject or origin_of(details),
+            causes=causes,
+            identification=Identification.of(details, causes),
+            is_subject_inferred=not subject,
+        )
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,10 +82,54 @@ class Judged:
     refusals: str = ""
     """The refusals that no fault explains, such as those of a rate limit."""
     tests: Tests = field(default_factory=dict, hash=False)
+    expect: Any = field(default=None, hash=False)
+
+    @classmethod
+    def of(cls, claim: ClaimVerdict) -> Judged:
+        """Returns as much of a verdict as `evidence` needs."""
+        violations = tuple(map(Violation.of, claim.anomalies))
+        judged = cls(claim.id, False, claim.verdict, claim.why, violations, is_outage=claim.is_outage)
+        return replace(judged, tests=claim.stats.get(TESTS, {}), expect=claim.expect)
 
     @property
     def result(self) -> RunResult:
         return RunResult(self.verdict, self.why, self.is_outage)
+
+    def with_result(self, result: RunResult) -> Judged:
+        return replace(self, verdict=result.verdict, why=result.why, is_outage=result.is_outage)
+
+    def without_violations(self) -> Judged:
+        """Returns the result that a failed run has once a baseline accepts all of its violations."""
+        unreported = {
+            violation.subject
+            for violation in self.sightings
+            if violation.identification and not violation.identification.has_report
+        }
+        tests = {command: results for command, results in self.tests.items() if command not in unreported}
+        passed = replace(self, verdict=Verdict.PASS, sightings=(), tests=tests)
+        is_known_outage = any(violation.anomaly in OUTAGES for violation in self.sightings)
+        if self.lacking is None or (self.lacking.is_outage and is_known_outage):
+            return passed
+        return passed.with_result(self.lacking)
+
+
+@dataclass(frozen=True, slots=True)
+class Objections:
+    """What may keep a run from counting towards a fix, besides the verdict on the claim that had failed.
+
+    Attributes:
+        claims: The other claims that object, with the worst verdict first.
+        outage: How the system did not work again, if so.
+        unserved: What is missing, if no operation succeeded.
+        hangs: The description of a hang, by test command.
+        unproven: Why a test command was not seen to succeed, by test command.
+    """
+
+    claims: tuple[Judged, ...] = ()
+    outage: str = ""
+    unserved: str = ""
+    hangs: Mapping[str, str] = field(default_factory=dict)
+    unproven: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,6 +165,26 @@ class JudgedRun:
     """The mistakes in the target's set-up that the run has shown, for `warnings.warn_once`."""
     test_faults: tuple[str, ...] = ()
     """The kinds of fault that the tests themselves have applied."""
+    objections: Objections = field(default_factory=Objections)
+    """They are collected only for a run that may count towards a fix."""
+
+    @classmethod
+    def of(cls, outcome: Outcome, judged: tuple[Judged, ...]) -> JudgedRun:
+        """Returns a run that is not saved, without its cost."""
+        planned = own_faults.of_plan(outcome.faults)
+        return cls(
+            seed=outcome.experiment.plan.seed,
+            judged=judged,
+            problem=outcome.problem or "",
+            folder="",
+            ops=outcome.stats.get("ops", 0),
+            virtual_s=outcome.experiment.plan.time,
+            wall_s=0.0,
+            applied=tuple(sorted({span["family"] for span in planned if span["status"] == Status.APPLIED.value})),
+            properties=tuple(properties(outcome.history)) if outcome.history else (),
+            has_exceeded_quota="quota" in outcome.stats,
+            test_faults=own_faults.applied(outcome.faults),
+        )
 
     @classmethod
     def of_exception(cls, seed: int, done: Done) -> JudgedRun:

@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Any
 
 from splitbrain.harness.batch._judged_runs.judged_run import Keep, KeepFor, Observe, Study, run_and_judge
+from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._known_failures.run_results import JudgedRun
 from splitbrain.harness.batch._workers import fingerprint, run_archive
 from splitbrain.harness.batch._workers.fingerprint import Parts
@@ -50,7 +51,7 @@ def run(
     keeping: Keep | KeepFor,
     observe: Observe | None = None,
     study: Study | None = None,
-    subjects: Sequence[str] | None = None,
+    subjects: Sequence[KnownFailure | str] | None = None,
     cpu_limit_s: float = math.inf,
 ) -> Done:
     """Executes a run, and returns the run's result and an archive of the run directory.
@@ -94,7 +95,7 @@ def run_and_pack(
     keeping: Keep | KeepFor,
     observe: Observe | None = None,
     study: Study | None = None,
-    subjects: Sequence[str] | None = None,
+    subjects: Sequence[KnownFailure | str] | None = None,
     cpu_limit_s: float = math.inf,
 ) -> tuple[JudgedRun, bytes]:
     """Calls `run_and_judge`, and returns its result with an archive of the run directory.

@@ -6,7 +6,7 @@ from __future__ import annotations
 from contextlib import suppress
 from pathlib import Path
 
-from splitbrain.harness.batch._known_failures.identity import Identity
+from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch.campaign._recording.record import FOLDER
 from splitbrain.harness.cli.output import saving
 from splitbrain.harness.contracts import plugins
@@ -35,7 +35,7 @@ def with_page(found: CampaignDocument, runs_root: Path) -> CampaignDocument:
 
 def _with_evidence(failure: CampaignFailure, runs_root: Path) -> CampaignFailure:
     """Adds the lines that the best run quotes for a failure, and its story. The run may have been deleted."""
-    identity = Identity.of(failure["anomaly"], failure["subject"], failure["cause"])
+    known = KnownFailure.named(failure["claim"], failure["anomaly"], failure["subject"], failure["cause"])
     folder = RunFolder(runs_root / failure["run"])
     failure = {**failure, "evidence": [], "story": []}
     # Neither the path from the record nor the `details` of an anomaly are validated.
@@ -43,8 +43,10 @@ def _with_evidence(failure: CampaignFailure, runs_root: Path) -> CampaignFailure
         if failure["run"] and folder.path.resolve().is_relative_to(runs_root.resolve()):
             claims = {claim["id"]: claim for claim in reading.read(RunDocument, folder.verdict)["claims"]}
             stored = claims[failure["claim"]]["anomalies"]
-            anomalies = [Anomaly(raw["type"], raw["message"], details=raw["details"]) for raw in stored]
-            if anomaly := next(filter(identity.matches, anomalies), None):
+            anomalies = [
+                Anomaly(raw["type"], raw["message"], tuple(raw["ops"]), details=raw["details"]) for raw in stored
+            ]
+            if anomaly := next(filter(known.matches, anomalies), None):
                 failure["evidence"] = quoted_log(anomaly)
                 failure["story"] = Stories(folder, History.read(folder.history)).lines(anomaly)
     return failure

@@ -131,6 +131,8 @@ class EntryDocument(TypedDict):
     line: int
     subject: NotRequired[str]
     cause: NotRequired[str]
+    warning: NotRequired[str]
+    """Present if the entry has accepted a violation, but lacks its message or its rate."""
 
 
 class Objection(TypedDict):
@@ -154,6 +156,10 @@ class EarlierFailure(TypedDict):
     why: str
     file: NotRequired[str]
     """Where the failure is stored, if it is unseen and later gates will try it again."""
+    id: NotRequired[str]
+    """Present with `file`. The gate forgets the failure if its claim lists this ID under `forget`."""
+    name: NotRequired[str]
+    """The test, the assertion or the error, if the evidence names one."""
 
 
 class NeverHit(TypedDict):
@@ -200,6 +206,13 @@ def _date(text: Json) -> Json:
     return text
 
 
+class Revision(TypedDict):
+    """A Git commit, and the branch that was checked out. The branch is empty for a detached HEAD."""
+
+    commit: str
+    branch: str
+
+
 class RememberedFailure(TypedDict):
     """A file in `gates/failures/`: the run in which a case failed, and what later gates have learned about it.
 
@@ -230,3 +243,11 @@ class RememberedFailure(TypedDict):
     passed: Annotated[int, between(0, _NUMBER_MAX // 2)]
     """The number of variations that have passed since the case last failed, of the `needed` ones."""
     needed: Annotated[int, between(1, _NUMBER_MAX // 2)]
+    message: NotRequired[str]
+    """That of a failed test, without numbers and IDs, or else empty. Release 0.6 lacks this and the later fields."""
+    must_be_reached: NotRequired[bool]
+    """Whether the subject is an `always` assertion."""
+    samples: NotRequired[list[bool]]
+    """Whether each variation failed that was run while the failure was still there."""
+    revisions: NotRequired[list[Revision]]
+    """Where the failure was seen. Without any, every branch tries it."""

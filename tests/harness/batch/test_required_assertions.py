@@ -9,16 +9,16 @@ import pytest
 
 from splitbrain.checkers.assertions import Assertions
 from splitbrain.harness.batch._gate import claims_file
-from splitbrain.harness.batch._known_failures import objections
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+from splitbrain.harness.batch._known_failures.run_results import Objections
 from splitbrain.harness.batch._verify import regression
 from splitbrain.harness.contracts.checker import Anomaly, Budget
 from splitbrain.harness.contracts.observations import ASSERTION
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run_directory import RunFolder
 from tests.documents.run_samples import claim_document, run_document
+from tests.harness.batch.evidence import evidence_in
 from tests.histories import Script
 
 
@@ -39,8 +39,8 @@ def test_another_assertion_does_not_stand_in(reached: str, verdict: Verdict) -> 
     value = {"kind": "always", "message": reached, "hit": True, "condition": True}
     history = Script().nemesis(1, ASSERTION, value, done=1).history()
     assert Assertions(must_reach="recovers").check(history, budget=Budget()).verdict is verdict
-    passed = ClaimVerdict("assertions", "assertions", Verdict.PASS, "", {})
-    assert objections.requiring_assertion(passed, "recovers", history).verdict is verdict
+    failure = KnownFailure("assertions", "assertions", "recovers", must_be_reached=True)
+    assert evidence_in(history, failure, Objections()).verdict is verdict
 
 
 def test_the_regression_test_needs_the_assertion_too(tmp_path: Path) -> None:

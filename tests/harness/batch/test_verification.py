@@ -12,19 +12,17 @@ import pytest
 
 from splitbrain.harness.batch._gate import claims_file
 from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
-from splitbrain.harness.batch._known_failures import objections
 from splitbrain.harness.batch._known_failures.attempts import Attempt, try_plan
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._verify import failure_rate, new_build
 from splitbrain.harness.batch._verify.verification import Verification
-from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.errors import PlanError
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running.planning import command_line, plan_file
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from splitbrain.harness.running.run_directory import RunFolder
+from tests.harness.batch.evidence import evidence_in
 from tests.histories import INFO, OK, Script
 
 FAILURE = KnownFailure("linearizable", "linearizable")
@@ -136,12 +134,11 @@ def test_a_run_that_violates_another_claim_is_no_pass(tmp_path: Path) -> None:
 @pytest.mark.parametrize("serves_again", [True, False])
 def test_a_crash_that_became_a_hang_is_not_fixed(serves_again: bool) -> None:
     script = Script().op(0.5).fault("kill-1", 1, 2, ["n1"]).phase("final", 4).op(5, type=OK if serves_again else INFO)
-    passed = ClaimVerdict("no-crash", "no-crash", Verdict.PASS, "", {})
-    claim = Claim.of("no-crash", "no-crash", workload="register", nemeses=["kill"])
-    found = objections.amended(passed, claim, "", script.history(), [])
+    failure = KnownFailure("no-crash", "no-crash")
+    found = evidence_in(script.history(), failure)
     assert (found.verdict is Verdict.PASS) is serves_again
-    assert found.coverage.get("outage", False) is not serves_again
-    assert objections.amended(passed, claim, "", Script().op(1, type=INFO).history(), []).verdict is not Verdict.PASS
+    assert found.is_outage is not serves_again
+    assert evidence_in(Script().op(1, type=INFO).history(), failure).verdict is not Verdict.PASS
 
 
 KILLED = {"type": "killed", "text": "timeout"}
@@ -175,11 +172,9 @@ def test_the_command_that_failed_must_be_seen_to_succeed(
         json.dumps(event | {"time": round(at_s * 1e9)}) for at_s, event in sorted(events, key=lambda pair: pair[0])
     )
     (tmp_path / "history.jsonl").write_text("\n".join(lines) + "\n")
-    passed = ClaimVerdict("exit-codes", "exit-codes", Verdict.PASS, "", {})
-    claim = Claim.of("exit-codes", "exit-codes", workload="commands", nemeses=["partition"])
-    found = objections.amended(passed, claim, "check", History.read(tmp_path / "history.jsonl"), [])
+    found = evidence_in(History.read(tmp_path / "history.jsonl"), KnownFailure("exit-codes", "exit-codes", "check"))
     assert why in found.why and (found.verdict is Verdict.PASS) == (not why)
-    assert found.coverage.get("outage", False) == is_outage
+    assert found.is_outage == is_outage
 
 
 def roles_file(folder: Path, *roles: str) -> Path:

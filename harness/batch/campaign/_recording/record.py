@@ -20,7 +20,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import BinaryIO, NamedTuple, Self
 
-from splitbrain.harness.batch._known_failures.identity import Identity
+from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch.campaign._recording.observations import KEPT, Observations
 from splitbrain.harness.batch.campaign._search.stored import Attempt, Scope
 from splitbrain.harness.contracts._documents import reading
@@ -98,7 +98,7 @@ class Failure:
 
     def matches(self, anomaly: Anomaly) -> bool:
         """Returns whether an anomaly of any run shows this failure."""
-        return Identity.of(self.anomaly, self.subject, self.cause).matches(anomaly)
+        return KnownFailure.named(self.claim, self.anomaly, self.subject, self.cause).matches(anomaly)
 
     def to_json(self) -> FailureEntry:
         return {

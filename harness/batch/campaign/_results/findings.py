@@ -1,7 +1,7 @@
 # mypy: disallow-any-explicit
 """The results of a campaign, computed from its record: distinct failures, confidence in each claim, and coverage.
 
-`harness.batch._known_failures.identity` defines the same failure. Runs also show different failures if their workloads
+`_known_failures.known_failure` defines the same failure. Runs also show different failures if their workloads
 differ and the evidence names neither a subject nor a cause. Faults divide only the crashes without a cause. An outage
 that only ever came with one crash is a symptom of that crash. A *call* is one invocation of the command.
 """
@@ -14,7 +14,8 @@ from dataclasses import dataclass, field
 from functools import cache
 
 from splitbrain.harness.batch._known_failures.confidence import bound, sentence
-from splitbrain.harness.batch._known_failures.identity import OUTAGES, Identity, fingerprint
+from splitbrain.harness.batch._known_failures.identity import OUTAGES, fingerprint
+from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch.campaign._isolation.table import system_of, table
 from splitbrain.harness.batch.campaign._overview.document import experiments, untried_faults
 from splitbrain.harness.batch.campaign._overview.sentences import with_own_options
@@ -184,9 +185,9 @@ def _symptoms(run: Run) -> Iterable[Failure]:
 
 
 def _identity(run: Run, failure: Failure) -> Hashable:
-    identity = Identity.of(failure.anomaly, failure.subject, failure.cause)
+    known = KnownFailure.named(failure.claim, failure.anomaly, failure.subject, failure.cause)
     workload = FORMER_NAMES.get(run.workload, run.workload)
-    return run.target, failure.claim, identity, "" if identity.is_named else workload
+    return run.target, failure.claim, known.identity, "" if known.name else workload
 
 
 def _without_consequences(found: Sequence[Finding]) -> list[Finding]:

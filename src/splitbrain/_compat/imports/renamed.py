@@ -57,7 +57,10 @@ RENAMED: dict[str, dict[str, str]] = {
     "harness.batch._comparing.comparison": {
         "best_workload": "harness.running.planning._resolving.factories:first_workload"
     },
-    "harness.batch._gate.case_status": {"Standing": "harness.batch._gate.case_status:CaseStatus"},
+    "harness.batch._gate.case_status": {
+        "ERRORS_MAX": "harness.batch._gate.demand:ERRORS_MAX",
+        "Standing": "harness.batch._gate.case_status:CaseStatus",
+    },
     "harness.batch._gate.claims_file": {"SEEDS": "harness.batch._gate.claim_fields:SEEDS"},
     "harness.batch._gate.gate_scheduler": {"conduct": "harness.batch._gate.gate_scheduler:run_cases"},
     "harness.batch._judged_runs.judged_run": {

@@ -6,8 +6,9 @@ from datetime import date
 from typing import Any
 
 from splitbrain.harness.batch._gate.baseline import Accepted
-from splitbrain.harness.batch._gate.case_status import ERRORS_MAX, CaseStatus
+from splitbrain.harness.batch._gate.case_status import CaseStatus
 from splitbrain.harness.batch._gate.claims_file import Case
+from splitbrain.harness.batch._gate.demand import ERRORS_MAX
 from splitbrain.harness.batch._gate.runs import PlannedRun, Purpose
 from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun, Violation
 from splitbrain.harness.contracts.claims import Expectation

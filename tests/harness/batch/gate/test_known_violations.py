@@ -47,7 +47,7 @@ def test_an_update_collects_the_violations_of_all_runs():
     case = after(replace(standing(), collects=True), LOST)
     assert case.wants == 2
     after(case, replace(LOST, sightings=(Violation("G0", "", ()), Violation("G1c", "", ()))), CLEAN).conclude()
-    assert [anomaly for anomaly, _, _ in case.new] == ["lost-write", "G0", "G1c"]
+    assert [failure.anomaly for failure in case.acceptance.new] == ["lost-write", "G0", "G1c"]
     assert (case.verdict, case.tally.runs) == (Verdict.FAIL, 3)
 
 

@@ -1,6 +1,7 @@
 """The gate over the history of a repository. Everything is real except the runs, whose results a `Build` decides."""
 
 import json
+import subprocess
 from dataclasses import dataclass, field
 from pathlib import Path
 from random import Random
@@ -17,9 +18,10 @@ from splitbrain.harness.batch._workers.worker_processes import Done, Pool
 from splitbrain.harness.cli.gate_command import command
 from splitbrain.harness.cli.gate_progress import GateProgress
 from splitbrain.harness.contracts._documents.gate import GateDocument
+from splitbrain.harness.contracts.observations import COMMAND, Property
 from splitbrain.harness.contracts.verdict import Verdict
 from tests.documents.declared import assert_declared
-from tests.tiers import examples
+from tests.tiers import examples, needs
 
 HISTORIES = examples(3, 60)
 CLAIMS = """\
@@ -28,6 +30,7 @@ claims:
   - {id: crashes, expect: linearizable, nemeses: [kill]}
   - {id: cuts, expect: linearizable, nemeses: [{name: partition, interval: 1s}]}
 """
+SUITE = Property(COMMAND, "suite", hit=True)
 FAULT_OF = {"crashes": "kill", "cuts": "partition"}
 
 
@@ -83,7 +86,7 @@ class Builder(Pool):
         judged = (self._build.run(plan, expects),) * len(expects)
         has_faults = tag.planned.purpose.name in ("REPLAY", "WRITTEN")
         seen = list(map(fault, plan.families)) if has_faults else None
-        yield Done(tag, JudgedRun(plan.seed, judged, "", "", 1, 1.0, 1.0, seen=seen, cpu_s=1.0))
+        yield Done(tag, JudgedRun(plan.seed, judged, "", "", 1, 1.0, 1.0, seen=seen, properties=(SUITE,), cpu_s=1.0))
 
 
 @pytest.fixture
@@ -313,13 +316,162 @@ def test_claims_that_share_their_runs_count_each_once(gate, build):
     assert answer["cases"][0]["why"] == "1 passing run"
 
 
-def test_an_unseen_failure_names_the_file_to_delete(gate, build):
+def forget(id):
+    Path("claims.yaml").write_text(CLAIMS.replace("id: crashes,", f"id: crashes, forget: [{id}],"))
+
+
+def test_a_claim_can_forget_one_failure(gate, build):
+    fail_once(gate, build)
+    fail_once(gate, build, "cuts")
+    unseen, _ = gate("--only", "crashes", "--cpu-budget", "9s")["earlier_failures"]
+    assert earlier_failure(unseen).endswith(f"; to forget it, add `forget: [{unseen['id']}]` to its claim")
+    forget(unseen["id"])
+    assert "lists it under `forget`" in gate("--only", "crashes")["earlier_failures"][0]["why"]
+    assert not any(plan.load_seed for plan in build.plans)
+    assert states(gate("--only", "crashes")) == {"cuts": "unseen"}
+
+
+def test_a_claim_can_forget_a_damaged_failure(gate, build):
     fail_once(gate, build)
     [file] = remembered()
-    [unseen] = gate("--only", "crashes", "--cpu-budget", "40s")["earlier_failures"]
-    assert earlier_failure(unseen).endswith(f"; to forget it, delete {file}")
-    [gone] = gate()["earlier_failures"]
-    assert "delete" not in earlier_failure(gone)
+    file.write_text("{")
+    forget(file.name)
+    assert (gate()["exit_code"], remembered()) == (0, [])
+
+
+@pytest.mark.parametrize("jobs", [1, 3])
+def test_a_budget_that_is_just_enough_for_a_harmless_change_is_enough_for_a_fix(gate, build, jobs):
+    runs = gate()["runs"]
+    assert gate("--cpu-budget", f"{runs - 1}s")["exit_code"] == 3
+    build.bugs["crashes"] = 1
+    gate("--only", "crashes", "--seed", 77)
+    build.bugs.clear()
+    fixed = gate("--cpu-budget", f"{runs}s", "--jobs", jobs)
+    assert (fixed["exit_code"], states(fixed)) == (0, {"crashes": "unseen"})
+    why = fixed["earlier_failures"][0]["why"]
+    assert f"because the CPU budget of {runs} s ended (" in why
+    assert "s for the earlier failures of crashes" in why
+
+
+def test_a_frequent_failure_needs_few_passes_once_gates_have_seen_it_again(gate, build):
+    build.bugs["crashes"] = 1
+    assert [gate("--only", "crashes")["runs"] for _ in range(4)] == [1, 5, 5, 1]
+    build.bugs.clear()
+    [gone] = gate("--only", "crashes")["earlier_failures"]
+    assert "nor do 12 of its variations: 8 of 8 had failed" in gone["why"]
+
+
+def test_a_partial_fix_voids_the_rate(gate, build):
+    for _ in range(3):
+        fail_once(gate, build)
+    stale = Judged("linearizable", False, Verdict.FAIL, "stale", (Violation("stale-read", "stale", ()),))
+    build.run = lambda plan, _: stale if plan.load_seed == 1005 else Judged("linearizable", False, Verdict.PASS, "")
+    [failure] = gate("--only", "crashes")["earlier_failures"]
+    assert failure["why"] == "a variation of its plan shows it; 0 of 4 variations have failed"
+
+
+def git(*words):
+    identity = ["-c", "user.name=team", "-c", "user.email=team@example.test", "-c", "commit.gpgsign=false"]
+    subprocess.run(["git", *identity, *words], check=True, capture_output=True)
+
+
+def commit_on(branch, *start):
+    git("checkout", "-B", branch, *start)
+    git("commit", "--allow-empty", "-m", branch)
+
+
+@needs("git")
+def test_a_failure_belongs_to_the_branches_that_have_its_commit(gate, build):
+    def is_tried():
+        return bool(states(gate("--only", "crashes", "--cpu-budget", "1s")))
+
+    git("init")
+    commit_on("trunk")
+    commit_on("buggy")
+    fail_once(gate, build)
+    commit_on("harmless", "trunk")
+    assert not is_tried()
+    commit_on("merged", "buggy")
+    assert is_tried()
+    git("checkout", "buggy")
+    git("commit", "--amend", "--allow-empty", "-m", "amended")
+    assert is_tried()
+    commit_on("squashed", "trunk")
+    git("branch", "-D", "merged", "buggy")
+    assert is_tried()
+
+
+@needs("git")
+def test_a_fix_on_one_branch_leaves_the_failure_of_another(gate, build):
+    git("init")
+    for branch in ("trunk", "buggy"):
+        commit_on(branch)
+        fail_once(gate, build)
+    commit_on("fixed", "trunk")
+    assert [states(gate("--only", "crashes")) for _ in range(2)] == [{"crashes": "gone"}, {}]
+    git("checkout", "buggy")
+    assert states(gate("--only", "crashes", "--cpu-budget", "1s")) == {"crashes": "unseen"}
+
+
+def suite(**results):
+    """Returns the result of a run whose tests have the given results."""
+    violations = tuple(
+        Violation(
+            "command-failed",
+            name,
+            (),
+            "suite",
+            (name,),
+            None,
+            Identification((name,), messages=("no",), has_report=True),
+        )
+        for name, result in results.items()
+        if result == "failed"
+    )
+    tests = {"suite": {name: {result: 1} for name, result in results.items()}}
+    return Judged("exit-codes", False, Verdict.FAIL if violations else Verdict.PASS, "", violations, tests=tests)
+
+
+def test_a_deleted_test_is_reported_once_and_does_not_take_another_with_it(gate, build):
+    build.run = lambda *_: suite(A="failed", B="failed", C="passed")
+    gate("--only", "crashes")
+    build.run = lambda *_: suite(C="passed")
+    for name in "AB":
+        [failure] = gate("--only", "crashes")["earlier_failures"]
+        assert f"({name}, seed 0) was not seen: its test no longer runs" in earlier_failure(failure)
+    assert not remembered()
+
+
+def test_a_test_that_only_some_runs_select_is_not_called_deleted(gate, build):
+    build.run = lambda *_: suite(A="failed")
+    gate("--only", "crashes")
+    build.run = lambda plan, _: suite(A="passed") if plan.seed else suite(B="passed")
+    assert "the test A did not run" in gate("--only", "crashes")["earlier_failures"][0]["why"]
+    assert remembered()
+
+
+def test_the_accepted_failure_of_another_test_does_not_stand_for_a_fixed_one(gate, build):
+    build.run = lambda *_: suite(A="failed", B="failed")
+    gate("--only", "crashes", "--update-baseline")
+    build.run = lambda *_: suite(A="passed", B="failed")
+    answer = gate("--only", "crashes")
+    assert (states(answer), [entry["state"] for entry in answer["baseline"]]) == (
+        {"crashes": "gone"},
+        ["absent", "unexplained"],
+    )
+
+
+@pytest.mark.parametrize("recorded", ["rate: 1 of 3", "severity: {violations: 0.333}"])
+def test_an_occasional_failure_that_has_become_constant_fails_the_gate(gate, build, recorded):
+    entry = f"claim: crashes, anomaly: command-failed, cause: A, {recorded}, reason: rare"
+    Path("known.yaml").write_text(f"accepted:\n  - {{{entry}}}\n")
+    build.run = lambda plan, _: suite(A="failed" if plan.seed == 1 else "passed")
+    assert gate("--only", "crashes")["exit_code"] == 0
+    build.run = lambda *_: suite(A="failed")
+    worse = gate("--only", "crashes", "--update-baseline")
+    assert worse["exit_code"] == 1
+    assert "a known violation has become worse (in " in worse["cases"][0]["why"]
+    assert gate("--only", "crashes")["exit_code"] == 0
 
 
 def test_the_failure_of_another_test_is_not_blamed_on_a_fix(gate, build):
@@ -345,7 +497,9 @@ def test_a_skipped_test_confirms_no_fix(gate, build):
         build.run = lambda *_: Judged("exit-codes", False, verdict, "", violations, tests=tests)
         return gate("--only", "crashes")
 
-    violation = Violation("command-failed", "A failed", (), "suite", ("A",), None, Identification(("A",)))
+    violation = Violation(
+        "command-failed", "A failed", (), "suite", ("A",), None, Identification(("A",), messages=("no",))
+    )
     with_result("failed", Verdict.FAIL, violation)
     skipping = with_result("skipped", Verdict.PASS)
     assert (skipping["exit_code"], states(skipping)) == (0, {"crashes": "unseen"})

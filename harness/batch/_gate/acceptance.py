@@ -1,0 +1,162 @@
+# mypy: disallow-any-explicit
+"""Divides the violations of one case into those that the baseline accepts, and the new ones."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
+
+from splitbrain.harness.batch._gate.baseline import Accepted
+from splitbrain.harness.batch._gate.wording import run_name
+from splitbrain.harness.batch._judged_runs import severity
+from splitbrain.harness.batch._judged_runs.severity import Severity
+from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+from splitbrain.harness.batch._known_failures.rates import Rate
+from splitbrain.harness.batch._known_failures.run_results import Violation
+from splitbrain.harness.contracts._documents.gate import SearchChoice
+
+_ERROR, _ERROR_WITH_OTHER_RUNS = 0.05, 0.01
+"""The significance levels of a higher rate. Other seeds or another cluster draw other plans, so they need more."""
+
+_FAILING_RUNS_MAX = 12
+"""The most runs that are made to show that a failure has become constant. After 1 of 3, nine are needed."""
+
+_OCCASIONAL_SHARE = 0.5
+
+
+@dataclass(frozen=True, slots=True)
+class Counterexample:
+    """A run that found a violation, and the command that replays the run. The case may expect this violation."""
+
+    seed: int
+    sighting: Violation
+    command: str
+    folder: str
+    choice: SearchChoice | None = field(default=None, hash=False)
+    """See `PlannedRun.choice`."""
+    is_replay: bool = False
+    """Whether the plan is, or varies, one that failed in an earlier gate."""
+    claim: str = ""
+    """The claim's ID in the run, if the run has violated other claims too."""
+    digest: str = ""
+    """See `PlannedRun.digest`."""
+    remark: str = ""
+    """See `PlannedRun.remark`."""
+
+    def __str__(self) -> str:
+        return f"{run_name(self.seed, self.remark)}: {self.sighting.message}"
+
+
+@dataclass(slots=True)
+class Acceptance:
+    """The violations of the case named `case`.
+
+    Attributes:
+        entries: The case's entries in the baseline, without those that have expired.
+        known: An example for each entry that has accepted a violation.
+        new: An example of each failure that no entry accepts.
+        vague: The entries that seem to be meant for a failed test command, but could stand for other failures too.
+        occurrences: Every failure, with the numbers of the `runs` that showed it.
+        runs: The number of the claim's own runs. Those of earlier failures would distort a rate.
+    """
+
+    case: str
+    entries: Sequence[Accepted]
+    known: dict[Accepted, Counterexample]
+    new: dict[KnownFailure, Counterexample] = field(default_factory=dict)
+    vague: set[Accepted] = field(default_factory=set)
+    occurrences: dict[KnownFailure, set[int]] = field(default_factory=dict)
+    runs: int = 0
+    severities: list[Severity] = field(default_factory=list)
+    is_rate_in_doubt: bool = False
+    """Whether an occasional failure has been in every run, and a few more would show that this is no chance."""
+
+    @property
+    def severity(self) -> dict[str, float]:
+        return severity.mean(self.severities)
+
+    def entry_for(self, failure: KnownFailure) -> Accepted | None:
+        return next((entry for entry in self.entries if entry.names(failure)), None)
+
+    def accepts(self, violation: Violation) -> bool:
+        return all(map(self.entry_for, KnownFailure.all_in(self.case, violation)))
+
+    def note(self, examples: Sequence[Counterexample], *, is_own_run: bool) -> None:
+        """Records the violations of one run, which may have none."""
+        self.runs += is_own_run
+        for example in examples:
+            failures = list(KnownFailure.all_in(self.case, example.sighting))
+            self._divide(example, failures)
+            for failure in failures:
+                self.occurrences.setdefault(failure, set()).update([self.runs] if is_own_run else [])
+        self.is_rate_in_doubt = any(map(self._may_be_constant, self.known))
+
+    def _divide(self, example: Counterexample, failures: Sequence[KnownFailure]) -> None:
+        entries = {failure: self.entry_for(failure) for failure in failures}
+        for entry in filter(None, entries.values()):
+            self.known.setdefault(entry, example)
+        new = [failure for failure, entry in entries.items() if entry is None]
+        causes = tuple(dict.fromkeys(failure.cause for failure in new if failure.cause))
+        narrowed = replace(example, sighting=replace(example.sighting, causes=causes))
+        for failure in new:
+            self.new.setdefault(failure, narrowed)
+            self.vague.update(entry for entry in self.entries if _is_vague(entry, failure))
+
+    def rate_of(self, entry: Accepted) -> Rate:
+        failed = {run for failure, runs in self.occurrences.items() if entry.names(failure) for run in runs}
+        return Rate(len(failed), self.runs)
+
+    def message_of(self, entry: Accepted) -> str:
+        """Returns the first message with which an entry's test has failed, if it is about a test."""
+        return next((failure.message for failure in self.occurrences if entry.names(failure)), "")
+
+    def completed(self, entry: Accepted) -> Accepted:
+        """Returns the entry with a message, and with today's rate unless it has a similar one."""
+        if not any(map(entry.names, self.occurrences)):
+            return entry
+        entry = replace(entry, message=entry.message or self.message_of(entry))
+        rate = self.rate_of(entry)
+        has_changed = entry.rate is None or rate.exceeds(entry.rate, _ERROR) or entry.rate.exceeds(rate, _ERROR)
+        return replace(entry, rate=rate) if has_changed and rate.runs else entry
+
+    def worsened(self, *, has_all_runs: bool, has_other_runs: bool) -> Counterexample | None:
+        """Returns an accepted violation that has become clearly worse. A severity is a mean over all runs."""
+        for entry, example in self.known.items():
+            tolerated = severity.widened(entry.severity) if has_other_runs else entry.severity
+            rate = self.rate_of(entry)
+            if has_all_runs and severity.worsened(tolerated, self.severity):
+                change = f"{severity.text(self.severity)}, where the baseline has {severity.text(entry.severity)}"
+            elif _is_more_frequent(entry, example, rate, _ERROR_WITH_OTHER_RUNS if has_other_runs else _ERROR):
+                change = f"in {rate} runs, where the baseline has {entry.rate or severity.text(entry.severity)}"
+            else:
+                continue
+            message = f"a known violation has become worse ({change}): {example.sighting.message}"
+            return replace(example, sighting=replace(example.sighting, message=message))
+        return None
+
+    def _may_be_constant(self, entry: Accepted) -> bool:
+        example = self.known[entry]
+        if not _is_more_frequent(entry, example, Rate(_FAILING_RUNS_MAX, _FAILING_RUNS_MAX), _ERROR):
+            return False
+        rate = self.rate_of(entry)
+        is_constant = 0 < rate.failed == rate.runs < _FAILING_RUNS_MAX
+        return is_constant and not _is_more_frequent(entry, example, rate, _ERROR)
+
+
+def _is_vague(entry: Accepted, failure: KnownFailure) -> bool:
+    if entry.message or not failure.identification:
+        return False
+    return entry.is_about(failure) and failure.identification.is_guessed_by(entry.cause)
+
+
+def _is_more_frequent(entry: Accepted, example: Counterexample, rate: Rate, error: float) -> bool:
+    """An entry of an earlier release has no rate, but its severity may show that a test failed only occasionally.
+
+    A failed test is one violation of its run. The number of runs is unknown, so only a constant failure is worse.
+    """
+    if entry.rate:
+        return rate.exceeds(entry.rate, error)
+    share = entry.severity.get(severity.VIOLATIONS, 1)
+    if not example.sighting.identification or share > _OCCASIONAL_SHARE or rate.share < 1:
+        return False
+    return rate.exceeds(Rate(max(int(round(share * rate.runs, 1)), 1), rate.runs), error)

@@ -1,0 +1,138 @@
+# mypy: disallow-any-explicit
+"""The results of the runs of one case, and the verdict that follows from them.
+
+A case is one claim for one target under one list of nemeses. It passes after the required number of clean runs, which
+are runs that passed with sufficient coverage. Each of its fault families must be in a clean run. A violation that the
+baseline does not accept fails the case immediately. Accepted ones fail it in the end if they have become clearly worse.
+
+A known limit (`{not: X}`) passes at the first run that violates X. If no run violates X, the case is inconclusive.
+
+A case that expects `assertions` is inconclusive if a required assertion is never hit in any run. A case that expects
+`exit-codes` is inconclusive if a test command never exits with 0 in any run.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from datetime import date
+
+from splitbrain.harness.batch._gate.acceptance import Acceptance, Counterexample
+from splitbrain.harness.batch._gate.baseline import Accepted
+from splitbrain.harness.batch._gate.claims_file import Case
+from splitbrain.harness.batch._gate.experiments import Experiments
+from splitbrain.harness.batch._gate.recheck import Recheck
+from splitbrain.harness.batch._gate.reported_tests import TestTally
+from splitbrain.harness.batch._gate.runs import PlannedRun, Purpose
+from splitbrain.harness.batch._known_failures.confidence import bound
+from splitbrain.harness.contracts.observations import (
+    ASSERTIONS,
+    COMMAND,
+    EXIT_CODES,
+    Properties,
+    Property,
+)
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._pass_rule.tally import Tally
+
+
+@dataclass(slots=True)
+class CaseRuns:
+    """What the runs of a case have shown so far."""
+
+    case: Case
+    accepted: Sequence[Accepted]
+    today: date
+    clean: int = 0
+    tried: int = 0
+    ops: int = 0
+    wall_s: float = 0.0
+    unsure: list[tuple[int, str]] = field(default_factory=list)
+    errors: list[tuple[int, str]] = field(default_factory=list)
+    shown: Counterexample | None = None
+    known: dict[Accepted, Counterexample] = field(default_factory=dict)
+    given_up: str = ""
+    properties: Properties = field(default_factory=Properties)
+    outages: list[tuple[int, str]] = field(default_factory=list)
+    collects: bool = False
+    """Whether the case has the runs that it would have if the baseline accepted all violations."""
+    unclaimed: dict[object, Counterexample] = field(default_factory=dict)
+    """One example of each violation of a default claim, such as a crash."""
+    experiments: Experiments = field(default_factory=Experiments)
+    uncounted: int = 0
+    """The number of runs besides `tried`, such as measuring runs."""
+    runs_for_families: int = 0
+    """The number of runs that were made for `demand.owed_families`."""
+    virtual_s: float = 0.0
+    rechecks: Sequence[Recheck] = ()
+    """The tests of the failures that earlier gates have found."""
+    executed: set[int] = field(default_factory=set)
+    """Identifies the runs that have ended, counted or not. Cases that share a run have the same number for it."""
+    is_interrupted: bool = False
+    """Whether the gate was interrupted before the case was decided."""
+    refusals: str = ""
+    """The first run's refusals that no fault explains, with its seed."""
+    tests: TestTally = field(default_factory=TestTally)
+    remarks: dict[tuple[int, str], str] = field(default_factory=dict)
+    """The `PlannedRun.remark` of each run in the `tally`."""
+    acceptance: Acceptance = field(init=False)
+
+    def __post_init__(self) -> None:
+        entries = [entry for entry in self.accepted if entry.claim == self.case.name and not entry.expired(self.today)]
+        self.acceptance = Acceptance(self.case.name, entries, self.known)
+
+    @property
+    def fails_at_any_violation(self) -> bool:
+        return not self.collects and all(entry.claim != self.case.name for entry in self.accepted)
+
+    @property
+    def tally(self) -> Tally[tuple[int, str]]:
+        """The runs, each as its seed and its reason. The tally shares its lists with the fields above."""
+        count = Counter({Verdict.PASS: self.clean, Verdict.ERROR: len(self.errors)})
+        if self.shown and not self.case.expect.negated:
+            count[Verdict.FAIL] = 1
+        count[Verdict.INCONCLUSIVE] = self.tried - count.total()
+        return Tally(count, self.errors, self.unsure, self.outages)
+
+    def counts(self, run: PlannedRun) -> bool:
+        """Returns whether a run can be one of the clean runs that the case needs."""
+        return run.purpose is Purpose.WRITTEN or (run.purpose is Purpose.SEARCHED and not self.case.is_sampled)
+
+    @property
+    def bound(self) -> float | None:
+        """The upper bound on the share of violating runs, if all clean runs are samples of one plan."""
+        is_supported = self.clean > 0 and (self.case.is_sampled or not self.experiments.searched)
+        if self.case.expect.negated or self.shown or self.known or not is_supported:
+            return None
+        return bound(self.clean, self.case.confidence)
+
+    @property
+    def untested_families(self) -> list[str]:
+        """The fault families that were in no clean run."""
+        if self.clean and not self.experiments.searched:  # every other run has all of them
+            return []
+        return [family for family in self.case.plan.families if family not in self.experiments.families]
+
+    @property
+    def missed(self) -> list[Property]:
+        """The assertions or test commands that must be hit, but that no run of this gate case has hit yet."""
+        expect = self.case.expect
+        if expect.name not in (ASSERTIONS, EXIT_CODES) or not expect.options.get("require_hits", True):
+            return []
+        missed = [one for one in self.properties.missed if (one.kind == COMMAND) == (expect.name == EXIT_CODES)]
+        return [one for one in missed if not (one.kind == COMMAND and one.message in self.known_subjects)]
+
+    @property
+    def known_subjects(self) -> set[str]:
+        """The test commands and assertions that have failed in a way that the baseline accepts."""
+        return {example.sighting.subject for example in self.known.values()}
+
+    @property
+    def verdict(self) -> Verdict:
+        if self.case.expect.negated:
+            return Verdict.PASS if self.shown else self.tally.verdict(is_enough=False)
+        has_passes = self.clean >= self.case.wanted
+        has_gaps = self.missed or self.untested_families or self.case.obstacle
+        is_unfinished = self.is_interrupted or any(recheck.is_untried for recheck in self.rechecks)
+        return self.tally.verdict(is_enough=has_passes and not has_gaps and not is_unfinished)

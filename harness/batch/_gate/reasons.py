@@ -1,0 +1,140 @@
+# mypy: disallow-any-explicit
+"""The reason for the verdict of a case, in words."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from splitbrain.harness.batch._gate.acceptance import Counterexample
+from splitbrain.harness.batch._gate.case_runs import CaseRuns
+from splitbrain.harness.batch._gate.wording import run_name
+from splitbrain.harness.batch._judged_runs import severity
+from splitbrain.harness.batch._known_failures.confidence import sentence
+from splitbrain.harness.contracts.observations import (
+    CRASH,
+    FAILED_RESTART,
+)
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._failures.start_errors import blame
+
+_CRASHES = (CRASH, FAILED_RESTART)
+
+_NAMES_MAX = 3
+"""The number of further failed tests that fit into the line of a claim. The report has all."""
+
+
+def why(standing: CaseRuns) -> str:
+    anomalies = dict.fromkeys(example.sighting.anomaly for example in standing.unclaimed.values())
+    clauses = [_reason(standing)]
+    if anomalies:
+        clauses.append(f"also found, outside the claim: {', '.join(anomalies)}")
+    unseen = dict.fromkeys(
+        recheck.known.name or "an earlier failure" for recheck in standing.rechecks if recheck.is_open
+    )
+    if standing.verdict is Verdict.PASS and unseen:
+        clauses.append(f"the fix of {_listed(list(unseen))} is not confirmed yet")
+    return "; ".join(clauses)
+
+
+def _reason(standing: CaseRuns) -> str:
+    tally = standing.tally
+    if standing.verdict is Verdict.ERROR:
+        return _why_error(standing)
+    if standing.case.expect.negated:
+        return _why_limit(standing)
+    if standing.shown:
+        return f"{standing.shown}{_beyond_baseline(standing) or _other_tests(standing, standing.shown)}"
+    if tally.outages:
+        return f"the system did not work again in {_runs(len(tally.outages))}: {_first(standing, tally.outages)}"
+    if standing.case.obstacle:
+        return standing.case.obstacle
+    evidence = _evidence(standing)
+    unsure = f"{_runs(len(tally.inconclusive))} inconclusive"
+    reason = standing.given_up or f"{unsure}: {_first(standing, tally.inconclusive)}"
+    if tally.passes < standing.case.wanted:
+        return f"{tally.passes} of {standing.case.wanted} passing runs; {reason}; {evidence}"
+    if missed := standing.missed:
+        return f"never hit: {missed[0]}" + (f" and {len(missed) - 1} more" if missed[1:] else "") + f"; {evidence}"
+    if untested := standing.untested_families:
+        return f"no passing run had {', '.join(untested)}; {reason}; {evidence}"
+    if standing.verdict is Verdict.INCONCLUSIVE:
+        return f"{reason}; {evidence}"
+    if standing.acceptance.is_rate_in_doubt:
+        evidence += "; a known violation was in every run, and a larger budget would tell whether it has become worse"
+    elif standing.given_up:
+        evidence += "; the budget ended the search early"
+    if tally.inconclusive:
+        evidence += f" ({unsure}, repeated with other seeds)"
+    return f"{evidence}; {standing.refusals}" if standing.refusals else evidence
+
+
+def _why_error(standing: CaseRuns) -> str:
+    seed, problem = standing.errors[0]
+    crashed = {example.seed for example in standing.unclaimed.values() if example.sighting.anomaly in _CRASHES}
+    culprit, details = ("a node crashed", problem) if seed in crashed else blame(problem)
+    run = run_name(seed, standing.remarks.get((seed, problem), ""))
+    return f"{culprit} in {_runs(len(standing.errors))}: {run}: {details}"
+
+
+def _other_tests(standing: CaseRuns, shown: Counterexample) -> str:
+    """Names the tests that have failed besides the one in the counterexample."""
+    names = dict.fromkeys(
+        failure.cause
+        for failure, example in standing.acceptance.new.items()
+        if (failure.subject, failure.cause) in standing.tests.counts and example is not shown
+    )
+    return f"; also failed: {_listed(list(names))}" if names else ""
+
+
+def _listed(names: Sequence[str]) -> str:
+    more = f" and {len(names) - _NAMES_MAX} more" if names[_NAMES_MAX:] else ""
+    return ", ".join(names[:_NAMES_MAX]) + more
+
+
+def _beyond_baseline(standing: CaseRuns) -> str:
+    """Says why the baseline does not accept a failed test command, if that is not evident."""
+    if standing.fails_at_any_violation:
+        return ""
+    for failure in standing.acceptance.new:
+        command, cause, identification = failure.subject, failure.cause, failure.identification
+        if entry := standing.acceptance.entry_for(replace(failure, message="")):
+            return f"; the baseline accepts {cause} with the message {entry.message!r}, but not {failure.message!r}"
+        if identification and identification.doubt:
+            return f"; a baseline cannot tell this failure of {command} from others, because {identification.doubt}"
+        if identification and not standing.collects and standing.shown and cause not in standing.shown.sighting.message:
+            return f"; not in the baseline: {cause}"
+    return ""
+
+
+def _evidence(standing: CaseRuns) -> str:
+    if standing.known and standing.clean:
+        known = ", ".join(sorted({entry.anomaly for entry in standing.known}))
+        figures = severity.text(standing.acceptance.severity)
+        clauses = [f"only known violations ({known}) in {_runs(standing.clean)}", figures]
+    elif standing.clean and (standing.bound is None or standing.clean == 1):  # one run bounds nothing
+        clauses = [_runs(standing.clean, "passing run")]
+    else:
+        clauses = [sentence(standing.clean, standing.case.confidence)]
+    clauses += standing.experiments.clauses(has_faults=bool(standing.case.plan.families))
+    return "; ".join(filter(None, clauses))
+
+
+def _why_limit(standing: CaseRuns) -> str:
+    name = standing.case.expect.name
+    if standing.shown:
+        return f"{name} was violated, as expected: {standing.shown}"
+    if not standing.tried:
+        return standing.given_up or "the case was not run"
+    return f"expected a violation of {name}, but found none in {_runs(standing.tried)}"
+
+
+def _runs(count: int, noun: str = "run") -> str:
+    return f"1 {noun}" if count == 1 else f"{count} {noun}s"
+
+
+def _first(standing: CaseRuns, reasons: Sequence[tuple[int, str]]) -> str:
+    if not reasons:
+        return "no run was executed"
+    seed, reason = reasons[0]
+    return f"{run_name(seed, standing.remarks.get((seed, reason), ''))}: {reason}"

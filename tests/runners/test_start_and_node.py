@@ -1,0 +1,28 @@
+"""Where a test command runs, and what a gate says if the system does not start."""
+
+from splitbrain.harness.batch._known_failures.run_results import JudgedRun
+from splitbrain.harness.contracts.observations import commands
+from tests.harness.batch.gate.test_case_status import standing
+from tests.supervised import needs_supervisor
+from tests.targets.test_own_commands import run
+
+pytestmark = needs_supervisor
+
+ROLES = {"stub": {"command": "sleep 1000"}, "db": {"command": "sleep 1000"}, "tests": {"idle": True}}
+TESTS = [{"command": "true", "when": "once"}]
+
+
+def test_tests_run_on_the_idle_node_although_a_server_is_spared_too(tmp_path):
+    outcome = run(tmp_path, {"roles": ROLES, "spare": ["stub", "tests"], "test": TESTS}, {})
+    assert {invoked.node for invoked, _ in commands(outcome.history)} == {"tests"}
+
+
+def test_a_failed_migration_is_no_failure_of_the_harness(tmp_path):
+    roles = ROLES | {"migrate": {"command": "./migrate", "one_shot": True}}
+    roles["db"] = {**ROLES["db"], "after": ["migrate"]}
+    outcome = run(tmp_path, {"roles": roles, "test": TESTS}, {"migrate": "echo no such table; exit 1"})
+    status = standing()
+    status.note(JudgedRun.of(outcome, ()), None)
+    assert status.why.startswith("the system never started in 1 run: seed 1: ")
+    assert "no such table" in status.why
+    assert "db never started" in outcome.folder.report.read_text()
