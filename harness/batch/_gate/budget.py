@@ -1,8 +1,9 @@
 # mypy: disallow-any-explicit
 """The budgets of a gate, and what has used them.
 
-A claim cannot pass before the runs that last showed its earlier failures have been repeated. These *repeats* have a
-second budget of the same size. A budget that is enough for a harmless change is therefore enough for a fix too.
+Some runs are needed for a verdict, but not after a harmless change: those that last showed an earlier failure, and
+those that tell whether a known failure has become constant. They use a *reserve*, which is as large as the budget.
+A budget that is enough for a harmless change is therefore enough for a fix too.
 """
 
 from __future__ import annotations
@@ -22,13 +23,13 @@ _USERS_MAX = 3
 class _Account:
     name: str
     limit_s: float
-    repeats_s: float = 0.0
+    from_reserve_s: float = 0.0
     users_s: defaultdict[str, float] = field(default_factory=lambda: defaultdict(float))
 
-    def allows(self, used_s: float, *, is_repeat: bool) -> bool:
-        if is_repeat and self.repeats_s < self.limit_s:
+    def allows(self, used_s: float, *, uses_reserve: bool) -> bool:
+        if uses_reserve and self.from_reserve_s < self.limit_s:
             return True
-        return used_s - min(self.repeats_s, self.limit_s) < self.limit_s
+        return used_s - min(self.from_reserve_s, self.limit_s) < self.limit_s
 
 
 class Budget:
@@ -42,22 +43,29 @@ class Budget:
         user = f"the earlier failures of {case}" if started.planned.purpose.rechecks else case
         for account, took_s in ((self._wall, result.wall_s), (self._cpu, result.cpu_s)):
             account.users_s[user] += took_s
-            if started.is_repeat:
-                account.repeats_s += took_s
+            if started.uses_reserve:
+                account.from_reserve_s += took_s
 
-    def allows(self, takes_s: float, *, is_repeat: bool) -> bool:
+    def allows(self, takes_s: float, *, uses_reserve: bool) -> bool:
         """Returns whether a run may start. `takes_s` is the wall time that it certainly needs."""
         elapsed_s = time.monotonic() - self._began
-        has_time = takes_s < self._wall.limit_s and self._wall.allows(elapsed_s + takes_s, is_repeat=is_repeat)
-        return has_time and self._has_cpu(is_repeat=is_repeat)
+        has_time = takes_s < self._wall.limit_s and self._wall.allows(elapsed_s + takes_s, uses_reserve=uses_reserve)
+        return has_time and self._has_cpu(uses_reserve=uses_reserve)
 
-    def _has_cpu(self, *, is_repeat: bool) -> bool:
-        return self._cpu.allows(sum(self._cpu.users_s.values()), is_repeat=is_repeat)
+    def _has_cpu(self, *, uses_reserve: bool) -> bool:
+        return self._cpu.allows(sum(self._cpu.users_s.values()), uses_reserve=uses_reserve)
+
+    @property
+    def _ended(self) -> _Account:
+        return self._wall if self._has_cpu(uses_reserve=False) else self._cpu
 
     @property
     def ending(self) -> str:
-        """Says which budget has ended, and which runs took the most of it."""
-        account = self._wall if self._has_cpu(is_repeat=False) else self._cpu
-        users = sorted(account.users_s, key=account.users_s.__getitem__, reverse=True)[:_USERS_MAX]
-        uses = ", ".join(f"{account.users_s[user]:.1f} s for {user}" for user in users)
-        return f"the {account.name} of {account.limit_s:g} s ended" + (f" ({uses})" if uses else "")
+        return f"the {self._ended.name} of {self._ended.limit_s:g} s ended"
+
+    @property
+    def uses(self) -> str:
+        """Names the runs that took the most of the budget that has ended."""
+        users_s = self._ended.users_s
+        users = sorted(users_s, key=users_s.__getitem__, reverse=True)[:_USERS_MAX]
+        return ", ".join(f"{users_s[user]:.1f} s for {user}" for user in users)

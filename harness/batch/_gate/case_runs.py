@@ -133,6 +133,6 @@ class CaseRuns:
         if self.case.expect.negated:
             return Verdict.PASS if self.shown else self.tally.verdict(is_enough=False)
         has_passes = self.clean >= self.case.wanted
-        has_gaps = self.missed or self.untested_families or self.case.obstacle
+        has_gaps = self.missed or self.untested_families or self.case.obstacle or self.acceptance.is_rate_in_doubt
         is_unfinished = self.is_interrupted or any(recheck.is_untried for recheck in self.rechecks)
         return self.tally.verdict(is_enough=has_passes and not has_gaps and not is_unfinished)

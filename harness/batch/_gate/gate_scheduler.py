@@ -108,7 +108,7 @@ def run_cases(cases: Sequence[Case], settings: Settings, watch: Watch | None = N
             standing.is_interrupted = standing.wants > 0
         _conclude(standings, settings, "the gate was interrupted")
         raise Interrupted(standings) from None
-    _conclude(standings, settings, budget.ending)
+    _conclude(standings, settings, budget.ending, budget.uses)
     return standings
 
 
@@ -127,11 +127,12 @@ def status_of(case: Case, settings: Settings) -> CaseStatus:
     return CaseStatus(case, settings.accepted, settings.today, collects=settings.collects, rechecks=rechecks)
 
 
-def _conclude(standings: Sequence[CaseStatus], settings: Settings, ending: str) -> None:
+def _conclude(standings: Sequence[CaseStatus], settings: Settings, ending: str, uses: str = "") -> None:
+    details = f" ({uses})" if uses else ""
     for standing in standings:
         if demand.is_cut_short(standing) or standing.is_interrupted:
-            standing.given_up = f"{ending} after {standing.tally.runs} of the required runs"
-        standing.conclude(has_other_runs=settings.has_other_runs, ending=ending)
+            standing.given_up = f"{ending} after {standing.tally.runs} of the required runs{details}"
+        standing.conclude(has_other_runs=settings.has_other_runs, ending=ending + details)
     _remember(standings, settings)
 
 
@@ -173,10 +174,10 @@ def _next(every: Sequence[Series], standings: Sequence[CaseStatus], budget: Budg
     """Returns the next run of the series that has had the fewest. Ties go to the highest weight."""
     for series in sorted(every, key=lambda series: (series.started, -series.weight)):
         if run := series.upcoming():
-            is_repeat = series.is_repeat(run)
-            must_wait = run.purpose.rechecks and not is_repeat and any(map(demand.awaits_verdict, standings))
+            uses_reserve = series.uses_reserve(run)
+            must_wait = run.purpose.rechecks and not uses_reserve and any(map(demand.awaits_verdict, standings))
             takes_s = 0 if series.is_simulated else run.plan.time + run.plan.settle
-            if not must_wait and budget.allows(takes_s, is_repeat=is_repeat):
+            if not must_wait and budget.allows(takes_s, uses_reserve=uses_reserve):
                 return series, run
     return None
 

@@ -52,6 +52,8 @@ def _reason(standing: CaseRuns) -> str:
     evidence = _evidence(standing)
     unsure = f"{_runs(len(tally.inconclusive))} inconclusive"
     reason = standing.given_up or f"{unsure}: {_first(standing, tally.inconclusive)}"
+    if standing.acceptance.is_rate_in_doubt:
+        reason += "; a known violation was in every run, and may have become worse"
     if tally.passes < standing.case.wanted:
         return f"{tally.passes} of {standing.case.wanted} passing runs; {reason}; {evidence}"
     if missed := standing.missed:
@@ -60,9 +62,7 @@ def _reason(standing: CaseRuns) -> str:
         return f"no passing run had {', '.join(untested)}; {reason}; {evidence}"
     if standing.verdict is Verdict.INCONCLUSIVE:
         return f"{reason}; {evidence}"
-    if standing.acceptance.is_rate_in_doubt:
-        evidence += "; a known violation was in every run, and a larger budget would tell whether it has become worse"
-    elif standing.given_up:
+    if standing.given_up:
         evidence += "; the budget ended the search early"
     if tally.inconclusive:
         evidence += f" ({unsure}, repeated with other seeds)"

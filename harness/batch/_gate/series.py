@@ -44,7 +44,7 @@ class StartedRun:
 
     series: Series
     planned: PlannedRun
-    is_repeat: bool = False
+    uses_reserve: bool = False
     result: JudgedRun | None = None
     number: int = field(default_factory=count().__next__)
 
@@ -73,9 +73,9 @@ class Series(ABC):
     def wants(self) -> int:
         """The number of further results that the series needs."""
 
-    def is_repeat(self, run: PlannedRun) -> bool:
-        """Returns whether the upcoming run may be the one that last showed an earlier failure."""
-        return run.purpose is Purpose.REPLAY
+    @abstractmethod
+    def uses_reserve(self, run: PlannedRun) -> bool:
+        """Returns whether the upcoming run is charged to the reserve of the `budget`."""
 
     @property
     def is_simulated(self) -> bool:
@@ -88,7 +88,7 @@ class Series(ABC):
 
     def start(self, run: PlannedRun) -> StartedRun:
         """Notes that the upcoming run starts."""
-        self._uncounted.append(StartedRun(self, run, self.is_repeat(run)))
+        self._uncounted.append(StartedRun(self, run, self.uses_reserve(run)))
         self.started += 1
         return self._uncounted[-1]
 
@@ -118,7 +118,7 @@ class VariationSeries(Series):
             return self._recheck.wanted_samples
         return 0 if demand.has_ended_early(self._standing) else self._recheck.wants
 
-    def is_repeat(self, run: PlannedRun) -> bool:
+    def uses_reserve(self, run: PlannedRun) -> bool:
         return run.purpose is Purpose.VARIATION and not self.started
 
     def _count(self, run: PlannedRun, result: JudgedRun) -> None:
@@ -140,6 +140,10 @@ class ClaimSeries(Series):
     @property
     def wants(self) -> int:
         return max(map(demand.for_claim, self.standings))
+
+    def uses_reserve(self, run: PlannedRun) -> bool:
+        is_rate_in_doubt = any(standing.acceptance.is_rate_in_doubt for standing in self._undecided)
+        return run.purpose is Purpose.REPLAY or is_rate_in_doubt
 
     @property
     def _undecided(self) -> list[CaseStatus]:

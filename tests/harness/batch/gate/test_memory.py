@@ -468,6 +468,8 @@ def test_an_occasional_failure_that_has_become_constant_fails_the_gate(gate, bui
     build.run = lambda plan, _: suite(A="failed" if plan.seed == 1 else "passed")
     assert gate("--only", "crashes")["exit_code"] == 0
     build.run = lambda *_: suite(A="failed")
+    assert gate("--only", "crashes", "--cpu-budget", "2s")["exit_code"] == 3
+    assert gate("--only", "crashes", "--cpu-budget", "5s")["exit_code"] == 1
     worse = gate("--only", "crashes", "--update-baseline")
     assert worse["exit_code"] == 1
     assert "a known violation has become worse (in " in worse["cases"][0]["why"]
