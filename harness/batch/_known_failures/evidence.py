@@ -77,10 +77,13 @@ def _unexercised(failure: KnownFailure, run: JudgedRun, judged: Judged) -> Evide
         return None
     if not _is_of_command(failure):
         return _unreached_assertion(failure, run)
-    if not any(known.kind == COMMAND and known.message == failure.subject for known in run.properties):
+    command = {known.message: known for known in run.properties if known.kind == COMMAND}.get(failure.subject)
+    if command is None:
         return _withheld(f"the test command {failure.subject} did not run", Shown.ABSENT)
     if why := run.objections.unproven.get(failure.subject):
         return _withheld(why)
+    if failure.is_test and not command.hit and failure.subject not in judged.tests:
+        return _withheld(f"the test command {failure.subject} did not exit with 0")
     return missing_test(judged.tests.get(failure.subject, {}), failure.cause) if failure.is_test else None
 
 

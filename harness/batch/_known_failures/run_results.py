@@ -100,12 +100,13 @@ class Judged:
 
     def without_violations(self) -> Judged:
         """Returns the result that a failed run has once a baseline accepts all of its violations."""
+        # Without a report, only the failed tests are listed, so the others would seem to be deleted.
         unreported = {
             violation.subject
             for violation in self.sightings
             if violation.identification and not violation.identification.has_report
         }
-        tests = {command: results for command, results in self.tests.items() if command not in unreported}
+        tests = {command: {} if command in unreported else results for command, results in self.tests.items()}
         passed = replace(self, verdict=Verdict.PASS, sightings=(), tests=tests)
         is_known_outage = any(violation.anomaly in OUTAGES for violation in self.sightings)
         if self.lacking is None or (self.lacking.is_outage and is_known_outage):
