@@ -42,7 +42,8 @@ class Fencing:
 
     `went-back` means that an acquire returned a token no higher than an earlier acquire did. `repeated` means that two
     concurrent acquires returned the same token. `old-token` means that the resource accepted a write with a lower token
-    than an earlier one, as shown by the write or by a read.
+    than an earlier one, as shown by the write or by a read. `lost-write` means that a read found the resource empty
+    after it had accepted a write.
     """
 
     figures: ClassVar[Mapping[str, str]] = {"writes accepted with an old token": "old_token"}
@@ -54,18 +55,23 @@ class Fencing:
         """
         acquired: dict[str | None, list[Shown]] = defaultdict(list)
         resource: dict[str | None, list[Shown]] = defaultdict(list)
+        empty_reads: dict[str | None, list[Request]] = defaultdict(list)
         writes = refused = 0
         for request in requests(history, "acquire", "write", "read", "release"):
             refused += request.f == "write" and request.refused
-            if not request.ok or request.f == "release" or (request.f == "read" and request.got is None):
+            if not request.ok or request.f == "release":
+                continue
+            if request.f == "read" and request.got is None:
+                empty_reads[request.key].append(request)
                 continue
             writes += request.f == "write"
             (acquired if request.f == "acquire" else resource)[request.key].append(_shown(request))
-        findings = Findings("went-back", "repeated", "old-token")
+        findings = Findings("went-back", "repeated", "old-token", "lost-write")
         for key, given in acquired.items():
             _judge_tokens(key, given, findings)
         for key, accepted in resource.items():
             _judge_resource(key, accepted, findings)
+            _judge_empty_reads(key, empty_reads[key], accepted, findings)
         stats = {"acquired": sum(map(len, acquired.values())), "writes": writes, "refused": refused}
         passed = (
             f"{count(stats['acquired'], 'token')} in increasing order; {count(writes, 'write')} accepted, none with an "
@@ -109,6 +115,18 @@ def _judge_resource(key: str | None, accepted: list[Shown], findings: Findings) 
                 f"accepted {highest.token} at {at(highest.request.end_ns)}"
             )
             findings.add("old-token", message, [highest.request, later.request], key)
+
+
+def _judge_empty_reads(key: str | None, reads: list[Request], accepted: list[Shown], findings: Findings) -> None:
+    """A resource that has forgotten its token would accept any other."""
+    first = min(accepted, key=lambda shown: shown.request.end)
+    for read in reads:
+        if first.request.end < read.start:
+            message = (
+                f"the resource of lock {key} was empty at {at(read.end_ns)}, after it had accepted token {first.token} "
+                f"at {at(first.request.end_ns)}"
+            )
+            findings.add("lost-write", message, [first.request, read], key)
 
 
 def _after_the_highest(shown: list[Shown]) -> Iterator[tuple[Shown | None, Shown]]:

@@ -62,6 +62,7 @@ def test_late_holders_that_are_refused_are_right_and_one_that_is_not_is_found(se
     accepted = [*ops, did(2000, "write", [newest, 500], [newest, 500])]
     for late, kind in (
         (did(3000, "write", [newest - 1, 501], [newest - 1, 501]), "old-token"),
+        (did(3000, "read", None, None), "lost-write"),
         (did(3000, "read", None, [newest - 1, 501]), "old-token"),
         (did(3000, "acquire", 501, newest), "went-back"),
     ):
