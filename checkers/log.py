@@ -24,7 +24,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from splitbrain.checkers import committed_offsets
-from splitbrain.checkers._losses import consumed
+from splitbrain.checkers._losses import consumed, unpolled
 from splitbrain.checkers.collection import ANOMALIES_MAX, CollectionChecker
 from splitbrain.harness import _core
 from splitbrain.harness.contracts.faults import phases
@@ -69,6 +69,8 @@ class Log(CollectionChecker):
 
     Args:
         caught_up: whether the last polls read everything, so that a message that was never polled is lost.
+        every_node: whether each consumer of a run reads every log from its start, so that a message is also lost if
+            the consumers of one node never receive it. The protocols `kafka` and `nats` set it.
     """
 
     name: ClassVar[str] = "log"
@@ -77,7 +79,10 @@ class Log(CollectionChecker):
     provisional_anomalies = ("lost",)
 
     @declared("log")
-    def __init__(self, *, caught_up: Annotated[bool, Takes(FLAG)] = False) -> None:
+    def __init__(
+        self, *, caught_up: Annotated[bool, Takes(FLAG)] = False, every_node: Annotated[bool, Takes(FLAG)] = False
+    ) -> None:
+        self.every_node = every_node
         self.caught_up = caught_up
 
     def check(self, history: History, *, budget: Budget) -> Result:
@@ -87,6 +92,8 @@ class Log(CollectionChecker):
         """
         messages, commits = committed_offsets.split(history)
         result = super().check(messages, budget=budget)
+        if self.every_node and result.verdict is Verdict.PASS:
+            result = unpolled.on_every_node(result, history)
         if commits is None:
             return result
         ahead, behind = committed_offsets.check(commits)

@@ -7,7 +7,8 @@ remaining values. A dequeue on an empty queue returns null, or fails with the er
     {process 1, invoke, drain}        {process 1, ok, drain, []}      7 is lost
 
 A value that was never dequeued counts as lost in two cases: the queue was found empty after the value's enqueue was
-acknowledged, or the option `drained` is set. The value is not lost if an indeterminate dequeue could have taken it.
+acknowledged, or the option `drained` is set. The value is not lost if an indeterminate dequeue could have taken it. A
+dequeue whose error has `unacknowledged: true` could not, because the broker must deliver its message again.
 """
 
 from __future__ import annotations
@@ -18,9 +19,12 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 from splitbrain.checkers._losses import consumed
 from splitbrain.checkers.collection import CollectionChecker, count
 from splitbrain.harness import _core
+from splitbrain.harness.contracts._replies import UNACKNOWLEDGED
 from splitbrain.harness.contracts.checker import Budget
+from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.option_signatures import FLAG, Takes, declared
 from splitbrain.harness.judging._impact.losses import Loss
+from splitbrain.harness.judging._replies.errors import rows_with_error
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -37,6 +41,7 @@ class TotalQueue(CollectionChecker):
     """
 
     judges_final_reads = True
+    provisional_anomalies = ("lost",)
     name: ClassVar[str] = "total-queue"
     kinds: ClassVar[tuple[str, ...]] = KINDS
     figures: ClassVar[Mapping[str, str]] = {"elements lost": "lost", "elements that came out twice": "duplicate"}
@@ -58,9 +63,9 @@ class TotalQueue(CollectionChecker):
 
         The result is inconclusive if nothing was acknowledged or dequeued. The result is also inconclusive if a missing
         value may still be in the queue, or may have been taken by an indeterminate drain. Each indeterminate dequeue
-        explains one missing value. Raises `HistoryError`.
+        explains one missing value, unless it is unacknowledged. Raises `HistoryError`.
         """
-        report = _core.check_total_queue(history.core, drained=self.drained)
+        report = _core.check_total_queue(_without_unacknowledged(history).core, drained=self.drained)
         if self.redelivery:
             report["counts"]["redelivered"] = report["found"].pop("duplicate", 0)
             report["findings"] = [finding for finding in report["findings"] if finding[0] != "duplicate"]
@@ -81,3 +86,10 @@ class TotalQueue(CollectionChecker):
             f"{stats['acknowledged'] - taken:,} of {stats['acknowledged']:,} acknowledged values were dequeued "
             f"{once}{more}; the other {taken:,} may have been taken by {unknown}"
         )
+
+
+def _without_unacknowledged(history: History) -> History:
+    marked = rows_with_error(history, UNACKNOWLEDGED, lambda error: error.get(UNACKNOWLEDGED) is True)
+    completions = [row for row in marked if history[row].type is Type.INFO and history[row].f != "enqueue"]
+    omitted = {*completions, *map(history.invocation, completions)}
+    return history.select(row for row in range(len(history)) if row not in omitted) if omitted else history

@@ -26,6 +26,7 @@ from splitbrain.harness.contracts.client import Failed
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import NodeError, UnknownName
 from splitbrain.harness.contracts.operation import Operation
+from splitbrain.targets._protocols.answers import stored_integer
 from splitbrain.targets.request_errors import LOST, Broken, Malformed, Refusal, Unanswered, failure, plain
 from splitbrain.targets.wire import OnDemand, open_streams
 
@@ -176,11 +177,7 @@ async def _request(cluster: Cluster, node: str, *words: str, seconds: float = AS
 
 
 def _value(text: str) -> int | None:
-    if not text:
-        return None
-    if not text.isdigit() or len(text) > 19:
-        raise Malformed(plain(f"not an integer: {text!r}"))
-    return int(text)
+    return stored_integer(text) if text else None
 
 
 def _elements(text: str) -> list[int]:

@@ -7,7 +7,7 @@
       Refusal       the system responded with an error
 
 A read-only request has no effect, so it counts as failed after any error except a malformed response, which is always
-indeterminate.
+indeterminate. A well-framed response with impossible content is none of these: a client raises `WrongAnswer` for it.
 """
 
 from __future__ import annotations

@@ -20,7 +20,7 @@ Anomaly Body Budget Bug Checker Claim Client Cluster ClusterError CommandService
 Effect FaultDescription ILLEGAL UNKNOWN FaultNotApplied Service System Servers WireProtocol
 Failed Fault FaultImpact Generator History HistoryError Host Indeterminate Injection Membership Model Nemesis Node
 NodeError NodeService Operation Outcome Replicated Result RpcError SplitbrainError Steps SyncClient Table Target Toll
-Toy Trial Type Unsupported UsageError Verdict Workload check generators run
+Toy Trial Type Unsupported UsageError Verdict Workload WrongAnswer check generators run
 """.split()  # noqa: SIM905  # one a line would be fifty lines
 """Never take one away. A new one is added here and in docs/api.md."""
 

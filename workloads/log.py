@@ -9,7 +9,7 @@ poll until the poll succeeds.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import ClassVar
+from typing import Any, ClassVar
 
 from splitbrain.harness.contracts.generators import Context, Generator, concat, each_thread
 from splitbrain.harness.contracts.generators.context import pick
@@ -50,6 +50,9 @@ class Log(BaseWorkload):
     commits = False
     """Whether consumers commit their offsets (see `workloads.commits`). Set by targets that support commits."""
 
+    from_start = False
+    """Whether every new consumer reads each log from its start. Set by targets whose clients do."""
+
     def __init__(
         self, *, keys: int = 5, rate: float = 50, mix: Mapping[str, int] | None = None, concurrency: int = 10
     ) -> None:
@@ -61,6 +64,10 @@ class Log(BaseWorkload):
         unassigned: Table[int | None] = Table.of([None] * self.concurrency)
         load = Load(self.keys, sends, 1, unassigned)
         return committing(load, self.keys, self.concurrency) if self.commits else load
+
+    def checker_options(self, expectation: str) -> Mapping[str, Any]:
+        options = super().checker_options(expectation)
+        return {**options, "every_node": True} if self.from_start and expectation == "log" else options
 
     def final(self) -> Generator:
         """Returns a generator in which every worker polls the messages that it has not yet received."""

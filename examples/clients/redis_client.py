@@ -4,6 +4,8 @@ from redis import Redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
+from splitbrain import WrongAnswer
+
 
 class Client:
     def __init__(self, host: str, port: int) -> None:
@@ -12,6 +14,8 @@ class Client:
 
     def read(self, key: int) -> int | None:
         found = self.redis.get(str(key))
+        if found is not None and not found.isdigit():
+            raise WrongAnswer(f"expected a number, got {found!r}")
         return None if found is None else int(found)
 
     def write(self, key: int, value: int) -> None:

@@ -89,6 +89,9 @@ class OfProtocol(_View):
     large_values: Sequence[str] = ()
     """The workloads whose clients accept the payloads of `harness.contracts.payloads`."""
 
+    starts_empty: bool = False
+    """Whether `prepare` refuses earlier data, so that a value which no client has sent is a wrong answer."""
+
     isolation: str | None = None
     """The isolation level that the clients request, if the protocol has transactions."""
 

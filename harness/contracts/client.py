@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from typing import Any, Protocol, runtime_checkable
 
+from splitbrain.harness.contracts._replies import WRONG_ANSWER
 from splitbrain.harness.contracts.operation import Operation
 
 
@@ -30,6 +31,17 @@ class Indeterminate(Exception):
     def __init__(self, error: Any) -> None:
         super().__init__(error)
         self.error = error
+
+
+class WrongAnswer(Indeterminate):
+    """A complete reply that no correct server sends, such as a value of the wrong type. `text` should quote the reply.
+
+    It violates every claim about data. Whether the operation took effect is unknown.
+    """
+
+    def __init__(self, text: str) -> None:
+        super().__init__({"type": WRONG_ANSWER, "text": str(text)})
+        self.args = (text,)
 
 
 @runtime_checkable

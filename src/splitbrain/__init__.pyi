@@ -20,6 +20,7 @@ from splitbrain.harness.contracts.client import Client as Client
 from splitbrain.harness.contracts.client import Failed as Failed
 from splitbrain.harness.contracts.client import Indeterminate as Indeterminate
 from splitbrain.harness.contracts.client import SyncClient as SyncClient
+from splitbrain.harness.contracts.client import WrongAnswer as WrongAnswer
 from splitbrain.harness.contracts.cluster import Cluster as Cluster
 from splitbrain.harness.contracts.cluster import Connection as Connection
 from splitbrain.harness.contracts.errors import ClusterError as ClusterError

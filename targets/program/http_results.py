@@ -1,7 +1,8 @@
 """Validation of the results in HTTP responses, so that checkers see only reliable values.
 
-A response is unusable if it is truncated or its result has the wrong type. An unusable response is no evidence about
-consistency, so the operation is indeterminate.
+A response is unusable if it is truncated, lacks its result, or has one of the wrong type. The last is a wrong answer,
+once a valid result has shown that the target file is right, unless it may be an error message. Otherwise the operation
+is only indeterminate.
 
 If one kind of operation gets only unusable responses, the target file is probably wrong. The run then ends with an
 error, because the run would otherwise pass without reading any value.
@@ -11,11 +12,13 @@ A well-formed result is always recorded, even if no client wrote that value.
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from contextlib import suppress
 from typing import Any
 
 from splitbrain.harness.contracts import payloads
+from splitbrain.harness.contracts.client import WrongAnswer
 from splitbrain.harness.contracts.errors import Unsupported
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.targets.program import encodings
@@ -31,6 +34,8 @@ Each kind of operation, such as `read`, is counted separately. Counting stops on
 returned a value.
 """
 
+_WORD = re.compile(r"[^\W\d_]{2}")
+
 
 class HttpResults:
     """Extracts the results of operations from the HTTP responses of one workload.
@@ -44,6 +49,8 @@ class HttpResults:
         self._prefixes: set[tuple[Any, int]] = set()
         self._updated: set[Any] = set()
         self._proven: set[str] = set()
+        self._blanks: set[tuple[str, str]] = set()
+        """The results of the wrong type, by operation, that may be the server's way to say that a key is empty."""
         self._unusable: Counter[str] = Counter()
 
     def sending(self, op: Operation) -> None:
@@ -60,13 +67,15 @@ class HttpResults:
         """Returns the result at `path` in the response. With `optional`, returns None if the result is absent.
 
         Raises `Broken` if the response may be truncated, and `Malformed` if the response is otherwise unusable. Raises
-        `Unsupported` if the responses show that the target file is wrong.
+        `Unsupported` if the responses show that the target file is wrong, and `WrongAnswer` if the server is.
         """
         try:
             return self.read(op, answer, path)
         except Malformed as problem:
             if optional and isinstance(problem, Absent):
                 return None
+            if not isinstance(problem, Absent) and self._is_wrong(op, answer, path):
+                raise WrongAnswer(f"{problem}; if the server reports an error in this way, add `cases`") from problem
             self._count(op, problem)
             raise
 
@@ -117,6 +126,20 @@ class HttpResults:
                     return name
         return None
 
+    def _is_wrong(self, op: Operation, answer: Answer, path: str) -> bool:
+        """Returns whether an unusable response certainly has something else in the place of its result."""
+        place = path.partition("|")[0].strip()
+        try:
+            found = result(answer, place, op.key)
+        except Malformed:
+            return False
+        if place == "body" and _may_be_an_error(found):
+            return False
+        undecoded = op.f, plain(repr(found))
+        if op.f in ("read", "dequeue") and op.key not in self._updated:
+            self._blanks.add(undecoded)
+        return answer.complete and op.f in self._proven and undecoded not in self._blanks
+
     def _count(self, op: Operation, problem: Malformed) -> None:
         may_be_empty = isinstance(problem, Absent) and op.key not in self._updated
         if op.f in self._proven or may_be_empty:
@@ -139,6 +162,11 @@ class HttpResults:
 
     def _field(self, op: Operation) -> str:
         return f"the target file's client.http.{self._workload}.{op.f}"
+
+
+def _may_be_an_error(body: Any) -> bool:
+    """Some servers send an error message or an error object with the status of a success."""
+    return isinstance(body, dict) or (isinstance(body, str) and bool(_WORD.search(body)))
 
 
 def _truncated(answer: Answer) -> Broken:

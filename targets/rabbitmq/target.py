@@ -20,6 +20,7 @@ from splitbrain.targets._protocols.amqp.plugin import AT_LEAST_ONCE, Amqp, queue
 from splitbrain.targets._protocols.amqp.plugin import FAULTS as FAULTS
 from splitbrain.targets._protocols.amqp.plugin import QUEUES_MAX as QUEUES_MAX
 from splitbrain.targets._protocols.amqp.protocol import Channel
+from splitbrain.targets._protocols.amqp.setup import quorum_queue
 from splitbrain.targets._protocols.nodes import equals
 from splitbrain.targets.line_membership import LineMembership
 from splitbrain.targets.rabbitmq.daemons import CLIENT_PORT, servers
@@ -90,7 +91,7 @@ class RabbitMQ:
         for node in nodes:
             with closing(await _channel(cluster, node)) as channel:
                 _check_release(channel.version, mirrored=self.mirrored, partitions=self.partitions)
-        quorum: dict[str, str | int] = {"x-queue-type": "quorum", "x-quorum-initial-group-size": len(nodes)}
+        quorum = quorum_queue(len(nodes))
         for key in range(self.queues):
             with closing(await _channel(cluster, nodes[key % len(nodes)])) as leader:
                 await leader.declare(queue_name(key), {} if self.mirrored else quorum)

@@ -227,7 +227,7 @@ def kvs(value: Any, /, key: str = "register/1", **more: Any) -> bytes:
 def test_an_answer_of_the_wrong_shape_leaves_the_operation_open(workload: str, op: Operation, answer: bytes) -> None:
     with pytest.raises(Indeterminate) as doubt:
         invoked(workload, op, answer)
-    assert doubt.value.error["type"] == "malformed"
+    assert doubt.value.error["type"] == ("malformed" if answer == http([]) else "wrong-answer")
     json.dumps(doubt.value.error).encode()
 
 

@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.contracts.client import Failed, Indeterminate
+from splitbrain.harness.contracts.client import Failed, Indeterminate, WrongAnswer
 from splitbrain.harness.contracts.errors import Unsupported
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.targets.program import encodings
@@ -106,7 +106,6 @@ def test_a_value_that_was_never_written_reaches_the_checker(response: bytes) -> 
         http(b"leader unknown"),
         http({"error": "busy"}),
         http(b'{"value": 12'),
-        http(b"true"),
         http(b"NaN"),
         http(gzip.compress(b"123", mtime=0)),
         http(gzip.compress(b"123", mtime=0)[:-4], head=GZIP),
@@ -120,6 +119,27 @@ def test_what_cannot_be_a_value_is_indeterminate_and_ends_a_run_that_has_read_no
     assert {never.invoke(READ, response) for _ in range(UNUSABLE_MAX - 1)} == {Indeterminate}
     with pytest.raises(Unsupported, match=r"client\.http\.register\.read: none of 5 responses held a result"):
         never.invoke(READ, response)
+
+
+@pytest.mark.parametrize(
+    ("path", "right", "wrong"),
+    [
+        ("body", b"123", bytes(3)),
+        ("body", b"123", b"true"),
+        ("body", b"123", b"[123]"),
+        ("body.value", {"value": 123}, {"value": "garbage"}),
+        ("body.value|base64", {"value": "MTIz"}, {"value": "!!"}),
+    ],
+)
+def test_a_result_of_the_wrong_type_is_a_wrong_answer_once_the_path_has_worked(path, right, wrong) -> None:
+    run = Run(path)
+    assert [run.invoke(READ, http(body)) for body in (wrong, right, wrong)] == [Indeterminate, 123, WrongAnswer]
+
+
+def test_what_a_server_returns_for_an_empty_key_is_no_wrong_answer() -> None:
+    run, blank = Run("body.value"), http({"value": ""})
+    assert run.invoke(READ, http({"value": 123})) == 123
+    assert [run.invoke(op, blank) for op in (Operation("read", 2), READ)] == [Indeterminate] * 2
 
 
 @pytest.mark.parametrize(("body", "encoding"), [(b"MTIz", "base64"), (b"313233", "hex")])

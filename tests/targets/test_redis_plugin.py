@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.contracts.claims import Claim
-from splitbrain.harness.contracts.client import Failed, Indeterminate
+from splitbrain.harness.contracts.client import Failed, Indeterminate, WrongAnswer
 from splitbrain.harness.contracts.errors import NodeError, UsageError
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.targets._protocols.redis.plugin import Redis
@@ -257,7 +257,8 @@ def test_no_command_follows_a_refused_multi() -> None:
 @pytest.mark.parametrize("reply", ["-ERR upstream", "-READONLY replica", "-EXECABORT errors", None, HANG_UP])
 def test_no_reply_of_a_possible_proxy_proves_that_a_write_failed(reply) -> None:
     cluster = ScriptedRedis(n1={"MULTI": "+OK", "RPUSH": "+QUEUED", "EXEC": reply, "SET": reply})
-    assert invoked(cluster, {}, APPEND) + invoked(cluster, {}, WRITE) == [Indeterminate, Indeterminate]
+    assert invoked(cluster, {}, APPEND) == [Indeterminate]
+    assert invoked(cluster, {}, WRITE) == [WrongAnswer if reply is None else Indeterminate]
 
 
 @pytest.mark.parametrize(

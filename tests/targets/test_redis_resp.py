@@ -164,7 +164,8 @@ def test_errors_are_bounded_and_their_first_word_is_their_code() -> None:
 def test_a_reply_of_the_wrong_shape_leaves_the_operation_open(workload: str, op: Operation, answer: bytes) -> None:
     with pytest.raises(Indeterminate) as doubt:
         invoked(workload, op, answer)
-    assert doubt.value.error["type"] == "malformed"
+    may_be_correct = op.f == "add" or b"-WRONGTYPE" in answer
+    assert doubt.value.error["type"] == ("malformed" if may_be_correct else "wrong-answer")
     json.dumps(doubt.value.error).encode()
 
 

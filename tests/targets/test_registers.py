@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.contracts.client import Failed, Indeterminate
+from splitbrain.harness.contracts.client import Failed, Indeterminate, WrongAnswer
 from splitbrain.harness.contracts.errors import NodeError, UnknownName, Unsupported, UsageError
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.plugins import load
@@ -123,7 +123,8 @@ def test_an_error_says_whether_a_write_may_have_happened(answer: bytes, write: t
 
 
 def test_a_value_that_is_no_number_is_not_believed() -> None:
-    assert answered(b"ok five\n", READ) == (Indeterminate, {"type": "malformed", "text": "not an integer: 'five'"})
+    error = {"type": "wrong-answer", "text": "expected a stored integer, got 'five'"}
+    assert answered(b"ok five\n", READ) == (WrongAnswer, error)
 
 
 def test_there_is_no_client_for_what_it_does_not_serve(tmp_path: Path) -> None:

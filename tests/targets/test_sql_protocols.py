@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.contracts.client import Failed, Indeterminate
+from splitbrain.harness.contracts.client import Failed, Indeterminate, WrongAnswer
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.targets._protocols.mysql.protocol import MysqlSession
 from splitbrain.targets._protocols.postgresql.protocol import PostgresSession
@@ -228,11 +228,11 @@ def test_errors_of_a_commit() -> None:
     assert certain(mariadb(), 1180, 1205, 2013, 1053) == [False] * 4
 
 
-@pytest.mark.parametrize("text", [None, "", "1.5", "x", "9" * 30, "1 2"])
+@pytest.mark.parametrize("text", [None, "", "1.5", "x", "9" * 30, "1 2", "07", "1_0", " 7"])
 def test_what_is_no_number(text: str | None) -> None:
-    with pytest.raises(Malformed):
+    with pytest.raises(WrongAnswer):
         integer(text)
-    with pytest.raises(Malformed):
+    with pytest.raises(WrongAnswer):
         integers(f"1,{text}")
 
 

@@ -51,6 +51,7 @@ from splitbrain.harness.contracts.units import format_duration
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._failures.start_errors import failed_starts
 from splitbrain.harness.judging._pass_rule import extra_reads
+from splitbrain.harness.judging._replies.verdicts import with_replies
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running.execution._clients import guessed_client
 from splitbrain.harness.running.execution._probes import probes
@@ -71,6 +72,8 @@ def judge(experiment: Experiment, history: History, logs: Path) -> tuple[list[Cl
     """Returns the verdicts on the experiment's claims and the default claims, and the accompanying notes."""
     defaults = applicable(experiment, history)
     verdicts = replace(experiment, claims=[*experiment.claims, *defaults]).judge(history, logs)
+    own = len(experiment.claims)
+    verdicts[:own] = [with_replies(verdict, history) for verdict in verdicts[:own]]
     target = experiment.target
     if advice := guessed_client.advice(target, history):
         verdicts = [
@@ -81,7 +84,6 @@ def judge(experiment: Experiment, history: History, logs: Path) -> tuple[list[Cl
     caveats += _unclaimed_replicas(experiment, history)
     if not experiment.plan.expect:
         return verdicts, caveats
-    own = len(experiment.claims)
     # A failed start that no expectation reports is a harness failure, whose message already quotes the log.
     quoted = {one.node for one in failed_starts(history, spans(history))} - crashed_nodes(verdicts[:own])
     notes = [

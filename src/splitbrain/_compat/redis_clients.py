@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.targets._protocols.answers import DIGITS_MAX as DIGITS_MAX
 from splitbrain.targets._protocols.redis import clients
 from splitbrain.targets._protocols.redis.clients import CAS as CAS
 from splitbrain.targets._protocols.redis.clients import COPIED_MS_MAX as COPIED_MS_MAX
-from splitbrain.targets._protocols.redis.clients import DIGITS_MAX as DIGITS_MAX
 from splitbrain.targets._protocols.redis.clients import FOLLOW_S_MAX as FOLLOW_S_MAX
 from splitbrain.targets._protocols.redis.clients import RELEASE as RELEASE
 from splitbrain.targets._protocols.redis.routes import FOLLOW_S as FOLLOW_S

@@ -4,14 +4,16 @@ After a message has been sent, the only definite failure is that the broker retu
 `nack`, the message may still be enqueued.
 
 A dequeue that ends in an error is indeterminate. The broker may have reserved a message for the client, and releases
-that message only after detecting the closed connection.
+that message only after detecting the closed connection. It cannot have consumed the message, though: the client sends
+its acknowledgment last, and then reports success at once. The error says so, and therefore excuses no loss.
 """
 
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 
-from splitbrain.harness.contracts.client import Failed
+from splitbrain.harness.contracts._replies import UNACKNOWLEDGED
+from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.targets._protocols.amqp.protocol import Channel
 from splitbrain.targets.request_errors import Unanswered, failure
@@ -36,6 +38,7 @@ class QueueClient:
         self._system = system
         self._connect = connect
         self._channel: Channel | None = None
+        self.timeout_details: dict[str, bool] = {}
 
     async def open(self) -> None:
         """Does nothing, because operations connect on demand."""
@@ -45,6 +48,7 @@ class QueueClient:
             raise Failed({"type": "unknown", "text": f"this client does not support the operation {op.f!r}"})
         definite, sent = NO_ROUTE if op.f == "enqueue" else NOT_FOUND, False
         queue = self._prefix + queue_name(op.key)
+        self.timeout_details = {UNACKNOWLEDGED: True} if op.f == "dequeue" else {}
         try:
             if self._channel is None or self._channel.ended:
                 await self.close()
@@ -55,9 +59,10 @@ class QueueClient:
             await self._channel.publish(queue, op.value)
             return op.ok(op.value)
         except Unanswered as problem:
-            raise failure(
-                problem, self._system, lambda refusal: refusal.code == definite, harmless=not sent
-            ) from problem
+            outcome = failure(problem, self._system, lambda refusal: refusal.code == definite, harmless=not sent)
+            if isinstance(outcome, Indeterminate):
+                outcome.error |= self.timeout_details
+            raise outcome from problem
 
     async def close(self) -> None:
         channel, self._channel = self._channel, None

@@ -10,6 +10,7 @@ from socket import socket
 from typing import Self
 
 from splitbrain.harness.contracts import payloads
+from splitbrain.targets._protocols.answers import instead_of, stored_value
 from splitbrain.targets.request_errors import Refusal, plain
 from splitbrain.targets.wire import Wire
 
@@ -21,6 +22,9 @@ CHANNEL_OPEN, CHANNEL_OPEN_OK, CHANNEL_CLOSE = (20, 10), (20, 11), (20, 40)
 DECLARE, DECLARE_OK = (50, 10), (50, 11)
 PUBLISH, RETURN, GET, GET_OK, GET_EMPTY, ACK, NACK = ((60, number) for number in (40, 50, 70, 71, 72, 80, 120))
 CONFIRM, CONFIRM_OK = (85, 10), (85, 11)
+
+_RESULTS = (ACK, GET_OK, GET_EMPTY)
+"""The replies to the operations of a load. A broker may send some other methods at any time."""
 
 PORT = 5672
 PROTOCOL_HEADER = b"AMQP\0\0\x09\1"
@@ -103,8 +107,8 @@ class Channel(Wire):
                 raise ValueError(f"the broker sent a message of {size:,} bytes")
             while len(body) < size:
                 body += await self._read(BODY)
-            element: int = payloads.value(body)
-            self._send(ACK, arguments[:8] + b"\0")
+            self._send(ACK, arguments[:8] + b"\0")  # also for a damaged message, which would block the queue
+            element: int = stored_value(body)
             return element
 
         return await self.whole(talk)
@@ -152,6 +156,8 @@ class Channel(Wire):
         if method in (CLOSE, CHANNEL_CLOSE, RETURN):
             code, size = struct.unpack_from(">HB", arguments)
             raise Refusal(code, plain(arguments[3 : 3 + size].decode(errors="replace")))
+        if method in _RESULTS and expected[0] in _RESULTS:
+            raise instead_of(f"the AMQP method {expected[0]}", method)
         raise ValueError(f"the broker sent the AMQP method {method} instead of {expected[0]}")
 
     async def _read(self, expected: int) -> bytes:

@@ -22,6 +22,9 @@ GREETING = Greeting([PROTOCOL_HEADER], lambda answer: answer[7:11] == _START)
 
 _USUAL_REPLICAS = 3
 
+_DELIVERIES_MAX = (1 << 31) - 1
+"""By default, RabbitMQ 4 drops a message after 20 redeliveries. Only that release takes -1 for no limit."""
+
 _LOGIN = "set `user`, `password` and `vhost`"
 _ADVICE = {
     402: _LOGIN,  # INVALID_PATH
@@ -34,16 +37,18 @@ _ADVICE = {
 """The errors that waiting rarely cures, each with its remedy."""
 
 
+def quorum_queue(replicas: int) -> dict[str, str | int]:
+    """Returns the arguments of a quorum queue that keeps a message however often its delivery is interrupted."""
+    return {"x-queue-type": "quorum", "x-quorum-initial-group-size": replicas, "x-delivery-limit": _DELIVERIES_MAX}
+
+
 async def declare(servers: Servers, login: Login, queues: Sequence[str], kind: str | None) -> None:
     """Declares empty queues once all nodes are up, so that each can get a replica. Raises `Unanswered` or `UsageError`.
 
     Without a `kind`, RabbitMQ gets quorum queues, and any other broker plain durable ones.
     """
     nodes = servers.nodes
-    quorum: dict[str, str | int] = {
-        "x-queue-type": "quorum",
-        "x-quorum-initial-group-size": max(len(nodes), _USUAL_REPLICAS),
-    }
+    quorum = quorum_queue(max(len(nodes), _USUAL_REPLICAS))
     node = nodes[0]
     try:
         for node in nodes:

@@ -16,14 +16,15 @@ from socket import socket
 from typing import Any, ClassVar
 
 from splitbrain.harness.contracts import payloads
-from splitbrain.harness.contracts.client import Failed, Indeterminate
+from splitbrain.harness.contracts.client import Failed, WrongAnswer
 from splitbrain.harness.contracts.operation import Operation
+from splitbrain.targets._protocols.answers import instead_of
 from splitbrain.targets._protocols.etcd import keys
 from splitbrain.targets._protocols.etcd.errors import failure
 from splitbrain.targets._protocols.etcd.gateway import Gateway
 from splitbrain.targets._protocols.etcd.keys import Entry, Keys
 from splitbrain.targets._protocols.etcd.watching import Watching
-from splitbrain.targets.request_errors import Malformed, Unanswered
+from splitbrain.targets.request_errors import Unanswered
 
 POLL_S = 0.1
 """The time in seconds that one `poll` operation waits for watch events.
@@ -69,10 +70,7 @@ class EtcdClient:
         function = self.does.get(op.f)
         if function is None:
             raise Failed({"type": "unknown", "text": f"this client does not support the operation {op.f!r}"})
-        try:
-            return op.ok(await function(self, op))
-        except Malformed as problem:
-            raise failure(problem, harmless=False) from problem
+        return op.ok(await function(self, op))
 
     async def close(self) -> None:
         self.gateway.drop()
@@ -117,10 +115,7 @@ class AppendClient(EtcdClient):
         writes = any(f == "append" for f, _, _ in op.value)
         stale = self.serializable and not writes
         found = await self.keys.snapshot([keys.get(f"{self.prefix}append/{key}", serializable=stale) for key in names])
-        try:
-            lists = {key: keys.integers(one[0]) if one else [] for key, one in zip(names, found, strict=True)}
-        except Malformed as problem:  # nothing was written yet
-            raise Indeterminate({"type": "malformed", "text": str(problem)}) from problem
+        lists = {key: keys.integers(one[0]) if one else [] for key, one in zip(names, found, strict=True)}
         done = [_step(lists, *step) for step in op.value]
         if not writes:
             return done
@@ -203,7 +198,7 @@ class FencedLockClient(EtcdClient):
         if not held:
             raise Failed({"current": _found(found)})
         if len(found) != 1 or len(found[0]) != 1:
-            raise Malformed("the lock was acquired, but its key does not exist")
+            raise WrongAnswer("the lock was acquired, but its key does not exist")
         return found[0][0].revision
 
     async def write(self, op: Operation) -> Any:
@@ -304,10 +299,10 @@ def _value(found: list[Entry]) -> Any:
 def _found(ranges: list[list[Entry]]) -> Any:
     """Returns the value that a failed compare-and-set found in the key.
 
-    Raises `Malformed` unless `ranges` holds exactly one range result.
+    Raises `WrongAnswer` unless `ranges` holds exactly one range result.
     """
     if len(ranges) != 1:
-        raise Malformed(f"expected the result of one range request, got {len(ranges)} results")
+        raise instead_of("the result of one range request", ranges)
     return _value(ranges[0])
 
 
@@ -317,7 +312,7 @@ def _pair(found: list[Entry]) -> list[int] | None:
         return None
     pair = keys.integers(found[0])
     if len(pair) != 2:
-        raise Malformed("the stored value is not a pair of a fencing token and a number")
+        raise instead_of("a fencing token and a number", pair)
     return pair
 
 
@@ -329,7 +324,7 @@ def _number(entry: Entry, prefix: str) -> int:
     """Returns the integer that follows `prefix` in the entry's key."""
     name = entry.key.removeprefix(prefix)
     if name == entry.key or not name.isascii() or not name.isdigit() or len(name) > 18:
-        raise Malformed(f"expected a key that consists of {prefix} and an integer, got {entry.key[:60]!r}")
+        raise instead_of(f"a key that consists of {prefix} and an integer", entry.key)
     return int(name)
 
 

@@ -1,7 +1,7 @@
 """Construction of etcd requests and parsing of etcd responses. Keys are text, and values are JSON.
 
-The class `Keys` sends the requests. The parsing functions raise `Malformed` for a stored value that no workload could
-have written.
+The class `Keys` sends the requests. The parsing functions raise `WrongAnswer` for a stored value that no workload
+could have written.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
+from splitbrain.targets._protocols.answers import instead_of, reading
 from splitbrain.targets._protocols.etcd.errors import failure
 from splitbrain.targets._protocols.etcd.gateway import Gateway
 from splitbrain.targets.request_errors import Malformed, Unanswered, plain
@@ -94,7 +95,7 @@ class Keys:
         request = {"success": [{"request_range": one} for one in ranges]}
         _, found = await self._send("/v3/kv/txn", request, harmless=True, read=outcome)
         if len(found) != len(ranges):
-            raise failure(Malformed(f"requested {len(ranges)} ranges, but got {len(found)} results"), harmless=True)
+            raise instead_of("one result for each range", found)
         return found
 
     async def txn(
@@ -116,9 +117,11 @@ class Keys:
 
     async def _send(self, path: str, request: Request, *, harmless: bool, read: Callable[[Mapping[str, Any]], T]) -> T:
         try:
-            return read(await self._gateway.call(path, request))
+            answer = await self._gateway.call(path, request)
         except Unanswered as problem:
             raise failure(problem, harmless=harmless) from problem
+        with reading(answer):
+            return read(answer)
 
 
 def entries(answer: Mapping[str, Any]) -> list[Entry]:
@@ -126,7 +129,7 @@ def entries(answer: Mapping[str, Any]) -> list[Entry]:
     try:
         return [
             Entry(
-                b64decode(one["key"], validate=True).decode(),
+                b64decode(one["key"], validate=True).decode(errors="replace"),
                 b64decode(one.get("value", ""), validate=True),
                 int(one["mod_revision"]),
             )
@@ -164,18 +167,18 @@ def outcome(answer: Mapping[str, Any]) -> tuple[bool, list[list[Entry]]]:
 
 
 def integer(entry: Entry) -> int:
-    """Returns the entry's value as an integer. Raises `Malformed`."""
+    """Returns the entry's value as an integer. Raises `WrongAnswer`."""
     value = _json(entry)
     if not _is_integer(value):
-        raise Malformed(f"the value of {plain(entry.key)} is not an integer")
+        raise instead_of(f"an integer in {entry.key!r:.80}", entry.value)
     return int(value)
 
 
 def integers(entry: Entry) -> list[int]:
-    """Returns the entry's value as a list of integers. Raises `Malformed`."""
+    """Returns the entry's value as a list of integers. Raises `WrongAnswer`."""
     value = _json(entry)
     if not isinstance(value, list) or not all(map(_is_integer, value)):
-        raise Malformed(f"the value of {plain(entry.key)} is not a list of integers")
+        raise instead_of(f"a list of integers in {entry.key!r:.80}", entry.value)
     return value
 
 
@@ -183,7 +186,7 @@ def _json(entry: Entry) -> Any:
     try:
         return json.loads(entry.value)
     except (ValueError, RecursionError) as problem:
-        raise Malformed(f"the value of {plain(entry.key)} is not JSON") from problem
+        raise instead_of(f"JSON in {entry.key!r:.80}", entry.value) from problem
 
 
 def _is_integer(value: Any) -> bool:

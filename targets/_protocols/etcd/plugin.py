@@ -36,6 +36,7 @@ class Etcd:
     port = PORT
     server_names = ("etcd",)
     proxy_ports: Mapping[str, int] = {}
+    starts_empty = True
     large_values = ("register",)
     prefix = "splitbrain/"
 

@@ -75,7 +75,7 @@ async def _node_serving_as(servers: Servers, leader: int) -> str | None:
         try:
             async with asyncio.timeout(ASK_S_MAX):
                 with closing(await connected(servers, node)) as broker:
-                    await broker.fetch(0, bytes_max=1)
+                    await broker.has_records()  # only a leader answers
                     return node if (await broker.partition()).leader == leader else None
         except (Unanswered, TimeoutError):
             return None

@@ -6,9 +6,12 @@ import struct
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from splitbrain.harness.contracts import payloads
+from splitbrain.targets._protocols.answers import stored_integer, stored_value
 
 CASTAGNOLI = 0x82F63B78
+
+_COMPRESSED_OR_CONTROL = 0x27
+"""The bits of a batch's attributes that give its codec, and that mark the broker's own records."""
 
 _BATCH = ">hiqqqhii"
 """The `struct` format of a record batch's header fields.
@@ -79,7 +82,7 @@ def records(batches: bytes) -> Iterator[Record]:
     """Decodes and yields the records in `batches`.
 
     If the broker has truncated the last batch, that batch is ignored. Raises `struct.error` or ValueError for invalid
-    data.
+    data, and `WrongAnswer` for a record that no client can have sent.
     """
     reader = Reader(batches)
     while reader.left >= 12:
@@ -87,10 +90,14 @@ def records(batches: bytes) -> Iterator[Record]:
         if size > reader.left:
             return
         one = Reader(reader.take(size)[9:])
-        for _ in range(one.fields(_BATCH)[-1]):
+        attributes, *_others, count = one.fields(_BATCH)
+        if attributes & _COMPRESSED_OR_CONTROL:
+            raise ValueError("the broker sent a compressed batch or a control batch, which the client cannot read")
+        for _ in range(count):
             record = Reader(one.take(one.varint())[1:])
             _, delta = record.varint(), record.varint()
-            yield Record(base + delta, int(record.take(record.varint())), payloads.value(record.take(record.varint())))
+            key, value = record.take(record.varint()), record.take(record.varint())
+            yield Record(base + delta, stored_integer(key), stored_value(value))
 
 
 def _crc_of_byte(crc: int) -> int:

@@ -9,11 +9,13 @@ from typing import Any
 from splitbrain.harness.contracts._deployment import Configured, Deployment
 from splitbrain.harness.contracts._wire_protocol import Servers
 from splitbrain.harness.contracts.options import choices, integer
+from splitbrain.harness.contracts.workload import Workload
 from splitbrain.targets._protocols.durability import except_under, lost_under
 from splitbrain.targets._protocols.kafka.brokers import PORT, connected_to_leader, leaders
 from splitbrain.targets._protocols.kafka.clients import LogClient
 from splitbrain.targets._protocols.kafka.setup import GREETING, NAME, count_brokers, create_topic
 from splitbrain.targets._protocols.preparing import prepared
+from splitbrain.workloads.log import Log
 
 FAULTS = ("partition", "kill", "pause", "clock", "packet", "membership")
 ALL = -1
@@ -87,6 +89,10 @@ class Kafka:
             "retention.ms": "-1",
             **({"flush.messages": "1"} if self.synced else {}),
         }
+
+    def meet(self, workload: Workload) -> None:
+        if isinstance(workload, Log):
+            workload.from_start = True
 
     async def prepare(self, workload: str, servers: Servers) -> None:
         await prepared(NAME, servers, GREETING, partial(self._create, servers))

@@ -19,6 +19,7 @@ from splitbrain.harness.contracts._wire_protocol import Servers
 from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.operation import Operation
+from splitbrain.targets._protocols.answers import instead_of, reading, stored_list
 from splitbrain.targets._protocols.mongodb.bson import Long
 from splitbrain.targets._protocols.mongodb.errors import STALE, check_written, failure
 from splitbrain.targets._protocols.mongodb.members import ask, connection, numbered, primary_of
@@ -171,8 +172,8 @@ class RegisterClient(MongoClient):
     async def read(self, op: Operation) -> Any:
         documents = await self.find("register", {"_id": op.key})
         if documents and payloads.in_use():
-            return documents[0].get("value", "")
-        return _whole(documents[0], "value") if documents else None
+            return _only(documents).get("value", "")
+        return _whole(_only(documents), "value") if documents else None
 
     async def write_value(self, op: Operation) -> Any:
         if op.value is None:
@@ -251,8 +252,10 @@ class AppendClient(MongoClient):
             reply = await self.call({**updating("append", key, {"$push": {"value": element}}), **transaction})
             check_written(reply)
             return element
-        documents = found(await self.call({**finding("append", {"_id": key}), **transaction}))
-        return documents[0]["value"] if documents else []
+        reply = await self.call({**finding("append", {"_id": key}), **transaction})
+        with reading(reply):
+            documents = found(reply)
+        return stored_list(_only(documents).get("value")) if documents else []
 
     does: ClassVar = {"txn": txn}
 
@@ -288,7 +291,8 @@ async def _all_batches(call: Call, command: Mapping[str, Any]) -> list[dict[str,
     documents: list[dict[str, Any]] = []
     for _ in range(BATCHES_MAX):
         reply = await call(command)
-        documents += found(reply)
+        with reading(reply):
+            documents += found(reply)
         cursor = reply["cursor"].get("id")
         if not isinstance(cursor, int):
             raise Malformed("the cursor in the reply has no ID")
@@ -298,8 +302,14 @@ async def _all_batches(call: Call, command: Mapping[str, Any]) -> list[dict[str,
     raise Malformed(f"the cursor returned more than {BATCHES_MAX:,} batches")
 
 
+def _only(documents: list[dict[str, Any]]) -> dict[str, Any]:
+    if len(documents) > 1:
+        raise instead_of("one document for an ID", documents)
+    return documents[0]
+
+
 def _whole(document: Mapping[str, Any], name: str) -> int:
     value = document.get(name)
     if type(value) is not int:
-        raise Malformed(f"the field {name} of a document is missing or is not an integer")
+        raise instead_of(f"a document with an integer in {name}", document)
     return value

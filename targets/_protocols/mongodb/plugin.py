@@ -47,6 +47,7 @@ class Mongodb:
     port = PORT
     server_names = ("mongo", "mongod", "mongodb", "mongodb-*-server", "percona-server-mongodb", "ferretdb")
     proxy_ports: Mapping[str, int] = {"mongos": 27017}
+    starts_empty = True
     large_values = ("register",)
 
     def __init__(

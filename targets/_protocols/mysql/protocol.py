@@ -180,7 +180,7 @@ def row(packet: bytes, columns: int) -> Row:
         size, at = number(packet, at)
         if at + size > len(packet):
             raise ValueError("a field extends past the end of its row")
-        fields.append(packet[at : at + size].decode())
+        fields.append(packet[at : at + size].decode(errors="replace"))
         at += size
     return fields
 

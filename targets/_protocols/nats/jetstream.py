@@ -13,7 +13,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from splitbrain.harness.contracts import payloads
+from splitbrain.targets._protocols.answers import instead_of, stored_value
 from splitbrain.targets._protocols.nats.errors import NO_RESPONDERS, NO_STREAM
 from splitbrain.targets._protocols.nats.protocol import Connection, Message
 from splitbrain.targets.request_errors import Broken, Malformed, Refusal, plain
@@ -165,7 +165,7 @@ def _parsed(answer: Message) -> dict[str, Any]:
 
 def _whole(payload: Mapping[str, Any], name: str) -> int:
     if not isinstance(number := payload.get(name), int):
-        raise Malformed(plain(f"the response lacks the integer field {name}: {payload!r}"))
+        raise instead_of(f"a response with the integer field {name}", payload)
     return number
 
 
@@ -176,9 +176,6 @@ def _delivery(message: Message) -> tuple[int, Stored]:
     `PLACE` is the delivery number. The subject has more fields if the servers belong to a JetStream domain.
     """
     words = message.reply.split(b".")
-    is_value = payloads.in_use() or message.body.isdigit()
-    if len(words) < 9 or not (words[-4].isdigit() and words[-3].isdigit() and is_value):
-        raise Malformed(plain(f"a delivered message has an invalid reply subject or payload: {message!r}"))
-    return int(words[-3]), Stored(
-        int(words[-4]), message.subject.decode(errors="replace"), payloads.value(message.body)
-    )
+    if len(words) < 9 or not (words[-4].isdigit() and words[-3].isdigit()):
+        raise Malformed(plain(f"a delivered message has an invalid reply subject: {message!r}"))
+    return int(words[-3]), Stored(int(words[-4]), message.subject.decode(errors="replace"), stored_value(message.body))

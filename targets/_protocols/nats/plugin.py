@@ -10,11 +10,13 @@ from typing import Any
 from splitbrain.harness.contracts._deployment import Deployment
 from splitbrain.harness.contracts._wire_protocol import Servers
 from splitbrain.harness.contracts.options import integer
+from splitbrain.harness.contracts.workload import Workload
 from splitbrain.targets._protocols.durability import lost_under
 from splitbrain.targets._protocols.nats.clients import CLIENTS, NatsClient
 from splitbrain.targets._protocols.nats.members import PORT, leaders, unique_name
 from splitbrain.targets._protocols.nats.setup import GREETING, NAME, create_stream
 from splitbrain.targets._protocols.preparing import prepared
+from splitbrain.workloads.log import Log
 
 FAULTS = ("partition", "kill", "pause", "clock", "packet", "membership")
 """The faults under which no acknowledged message may be lost. By default, servers sync only every two minutes."""
@@ -37,6 +39,7 @@ class Nats:
     port = PORT
     server_names = ("nats", "nats-server")
     proxy_ports: Mapping[str, int] = {}
+    starts_empty = True
     workloads = tuple(CLIENTS)
     large_values = tuple(CLIENTS)
     claims: Sequence[Mapping[str, Any]] = (
@@ -62,6 +65,10 @@ class Nats:
         if servers and all(server.sets(r"\bsync(?:_interval)?", "always") for server in servers):
             self.claims = [{**claim, "nemeses": [*FAULTS, "power"]} for claim in self.claims]
             self.claim_reasons = ()
+
+    def meet(self, workload: Workload) -> None:
+        if isinstance(workload, Log):
+            workload.from_start = True
 
     async def prepare(self, workload: str, servers: Servers) -> None:
         await prepared(NAME, servers, GREETING, partial(create_stream, servers, self._kept(servers), self._login))

@@ -166,7 +166,7 @@ def row(body: bytes) -> Row:
             continue
         if at + size > len(body):
             raise ValueError("a field extends past the end of its row")
-        fields.append(body[at : at + size].decode())
+        fields.append(body[at : at + size].decode(errors="replace"))
         at += size
     return fields
 

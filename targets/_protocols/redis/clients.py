@@ -10,10 +10,10 @@ import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, ClassVar
 
-from splitbrain.harness.contracts import payloads
 from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.targets import request_errors
+from splitbrain.targets._protocols.answers import instead_of, stored_value
 from splitbrain.targets._protocols.redis.dialect import Dialect
 from splitbrain.targets._protocols.redis.errors import failure
 from splitbrain.targets._protocols.redis.resp import ErrorReply, Reply, Word
@@ -28,8 +28,6 @@ FOLLOW_S_MAX = 2.0
 
 COPIED_MS_MAX = 1000
 """The timeout of Redis's `WAIT` command, in milliseconds."""
-
-DIGITS_MAX = 19
 
 CAS = """
 local found = redis.call('GET', KEYS[1])
@@ -166,8 +164,10 @@ class RedisClient:
         done = await self._transact([(command, name, *arguments)])
         if done is None:
             raise Failed({"type": "conflict", "text": "the key changed after WATCH"})
+        if not isinstance(done, list) or len(done) != 1:
+            raise instead_of("one result from EXEC", done)
         if done not in (["OK"], [1]):
-            raise Malformed("the reply to EXEC is invalid")
+            raise Malformed(f"a command failed inside a MULTI/EXEC block: {done!r:.200}")
 
     async def _copied(self) -> None:
         """Waits until `copies` replicas have acknowledged this client's writes.
@@ -195,8 +195,8 @@ class RegisterClient(RedisClient):
 
     async def write(self, op: Operation) -> Any:
         if op.value is None:
-            if await self.call("DEL", self._name(op)) not in (0, 1):
-                raise Malformed("the reply to DEL is invalid")
+            if (reply := await self.call("DEL", self._name(op))) not in (0, 1):
+                raise instead_of("0 or 1 from DEL", reply)
             return None
         _is_ok(await self.call("SET", self._name(op), op.value))
         return op.value
@@ -220,8 +220,10 @@ class AppendClient(RedisClient):
             name = self._dialect.name(self.kind, key)
             steps.append(("RPUSH", name, element) if f == "append" else ("LRANGE", name, 0, -1))
         done = await self._transact(steps)
+        if done is None:
+            raise Malformed("EXEC was aborted, although no key was watched")
         if not isinstance(done, list) or len(done) != len(steps):
-            raise Malformed("the reply to EXEC is invalid")
+            raise instead_of("one result for each command from EXEC", done)
         return [_step(reply, *step) for reply, step in zip(done, op.value, strict=True)]
 
     def _name(self, op: Operation) -> str:
@@ -234,8 +236,11 @@ class SetClient(RedisClient):
     kind = "set"
 
     async def add(self, op: Operation) -> Any:
-        if await self.call("SADD", self._name(op), op.value) != 1:
+        reply = await self.call("SADD", self._name(op), op.value)
+        if reply == 0:  # a proxy may have sent the command twice
             raise Malformed("the reply to SADD does not confirm that a new element was added")
+        if reply != 1:
+            raise instead_of("1 from SADD", reply)
         return op.value
 
     async def read(self, op: Operation) -> list[int]:
@@ -288,40 +293,36 @@ def _only_reads(op: Operation) -> bool:
 
 def _is_ok(reply: Reply) -> None:
     if reply != "OK":
-        raise Malformed("the reply to SET is invalid")
+        raise instead_of("OK from SET", reply)
 
 
 def _swapped(reply: Reply) -> None:
     """Checks that the compare-and-set script reports success.
 
-    Raises `Failed` with the current value if the comparison failed, and `Malformed` for any other reply.
+    Raises `Failed` with the current value if the comparison failed, and `WrongAnswer` for any other reply.
     """
     if reply == 1:
         return
     if isinstance(reply, list) and len(reply) <= 1:  # a nil terminates a Lua table
         raise Failed({"current": _integer(reply[0]) if reply else None})
-    raise Malformed("the reply of the compare-and-set script is invalid")
+    raise instead_of("1 or the current value from the compare-and-set script", reply)
 
 
 def _integer(reply: Reply) -> Any:
     """Parses a stored integer. If the run's values are payloads, returns the text instead."""
     if reply is None:
         return None
-    if isinstance(reply, bytes) and payloads.in_use():
-        return payloads.text(reply)
-    if not isinstance(reply, bytes) or not reply.isdigit() or len(reply) > DIGITS_MAX:
-        raise Malformed("the reply is not an integer")
-    return int(reply)
+    if isinstance(reply, Refusal):  # a proxy reports the failure of a part in this way
+        raise Malformed(f"the reply has an error in place of a value: {reply}")
+    if not isinstance(reply, bytes):
+        raise instead_of("a stored value", reply)
+    return stored_value(reply)
 
 
 def _integers(reply: Reply) -> list[int]:
-    if not isinstance(reply, list):
-        raise Malformed("the reply is not a list")
-    found = [_integer(one) for one in reply]
-    whole = [one for one in found if one is not None]
-    if len(whole) != len(found):
-        raise Malformed("the reply is not a list of integers")
-    return whole
+    if not isinstance(reply, list) or None in reply:
+        raise instead_of("a list of stored values", reply)
+    return list(map(_integer, reply))
 
 
 def _step(reply: Reply, f: str, key: Any, element: Any) -> list[Any]:
@@ -330,5 +331,5 @@ def _step(reply: Reply, f: str, key: Any, element: Any) -> list[Any]:
     if f != "append":
         return [f, key, _integers(reply)]
     if not isinstance(reply, int):
-        raise Malformed("the reply to RPUSH is invalid")
+        raise instead_of("a length from RPUSH", reply)
     return [f, key, element]

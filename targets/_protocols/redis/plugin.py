@@ -47,6 +47,7 @@ class Redis:
         "kvrocks",
     )
     proxy_ports: Mapping[str, int] = {"twemproxy": 22121, "nutcracker": 22121}
+    starts_empty = True
     large_values = ("set", "register", "read-write")
 
     def __init__(

@@ -9,7 +9,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from splitbrain.harness.contracts.client import Failed, Indeterminate
+from splitbrain.harness.contracts.client import Failed, Indeterminate, WrongAnswer
 from splitbrain.harness.contracts.errors import NodeError, UsageError
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.targets._protocols.redis.access import Access, text
@@ -169,7 +169,8 @@ async def _error(client: RedisClient, operations: Sequence[Operation]) -> str:
         except TimeoutError:
             return f"nothing within {ANSWER_S_MAX:g} s"
         except (Failed, Indeterminate) as problem:
-            if "current" not in problem.error:
+            is_wrong_read = isinstance(problem, WrongAnswer) and op.f in ("read", "txn")
+            if "current" not in problem.error and not is_wrong_read:
                 return str(problem.error["text"])
     return ""
 

@@ -292,8 +292,7 @@ class SetClient(SqlClient):
         return op.value
 
     async def read(self, op: Operation) -> list[int]:
-        found = await self.run(self.tables.range("members", _key(op)))
-        return sorted(integer(row[0]) for row in found.rows)
+        return _ids(await self.run(self.tables.range("members", _key(op))))
 
     does: ClassVar = {"add": add, "read": read}
 
@@ -326,7 +325,7 @@ class ExclusiveInsertsClient(SqlClient):
 
     async def insert(self, op: Operation) -> Any:
         for table in ("firsts", "seconds"):
-            if (await self.run(self.tables.range(table, _key(op), writes=True))).rows:
+            if _ids(await self.run(self.tables.range(table, _key(op), writes=True))):
                 raise Failed(ROW_EXISTS)
         first, second = op.value
         table, row = ("seconds", second) if first is None else ("firsts", first)
@@ -335,8 +334,7 @@ class ExclusiveInsertsClient(SqlClient):
 
     async def read(self, op: Operation) -> list[list[int]]:
         """Returns the key's rows in each table. Only the comparison of replicas reads them."""
-        answers = [await self.run(self.tables.range(table, _key(op))) for table in ("firsts", "seconds")]
-        return [sorted(integer(row[0]) for row in answer.rows) for answer in answers]
+        return [_ids(await self.run(self.tables.range(table, _key(op)))) for table in ("firsts", "seconds")]
 
     does: ClassVar = {"insert": insert, "read": read}
 
@@ -357,6 +355,10 @@ def client_class(system: str, workload: str) -> type[SqlClient]:
     if workload not in CLIENTS:
         raise UnknownName(f"{system} has no client for workload {workload!r}; supported: {', '.join(CLIENTS)}")
     return CLIENTS[workload]
+
+
+def _ids(answer: Answer) -> list[int]:
+    return sorted(integer(row[0]) for row in answer.rows)
 
 
 def _key(op: Operation) -> int:

@@ -39,6 +39,7 @@ class SqlProtocol:
 
     _flavor: Flavor
     proxy_ports: Mapping[str, int] = {}
+    starts_empty = True
 
     def __init__(
         self,

@@ -7,13 +7,13 @@ from dataclasses import dataclass, field
 from socket import socket
 from typing import Protocol
 
+from splitbrain.targets._protocols.answers import DIGITS_MAX as DIGITS_MAX
+from splitbrain.targets._protocols.answers import instead_of, stored_integer
 from splitbrain.targets._protocols.tls import Tls
 from splitbrain.targets.request_errors import Malformed, Refusal
 
 Row = Sequence[str | None]
 Dial = Callable[[], Awaitable[socket]]
-
-DIGITS_MAX = 19
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,19 +70,17 @@ class Session(Protocol):
 
 
 def integer(text: str | None) -> int:
-    """Parses a field as an integer. Raises `Malformed`."""
-    if text is None or not text.removeprefix("-").isdecimal() or len(text) > DIGITS_MAX:
-        raise Malformed("a field of the result is not an integer")
-    return int(text)
+    """Parses a field as an integer. Raises `WrongAnswer`."""
+    return stored_integer(text)
 
 
 def integers(text: str | None) -> list[int]:
-    """Parses a field as a comma-separated list of integers. Raises `Malformed`."""
+    """Parses a field as a comma-separated list of integers. Raises `WrongAnswer`."""
     return [integer(one) for one in (text or "").split(",")]
 
 
 def only(answer: Answer) -> Row | None:
-    """Returns the single row of a result, or None if there are no rows. Raises `Malformed` if there are several."""
+    """Returns the single row of a result, or None if there are no rows. Raises `WrongAnswer` if there are several."""
     if len(answer.rows) > 1:
-        raise Malformed(f"the query returned {len(answer.rows)} rows for a unique key")
+        raise instead_of("one row for a unique key", answer.rows)
     return answer.rows[0] if answer.rows else None

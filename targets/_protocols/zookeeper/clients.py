@@ -19,11 +19,12 @@ from typing import Any, ClassVar
 from splitbrain.harness.contracts import payloads
 from splitbrain.harness.contracts.client import Failed
 from splitbrain.harness.contracts.operation import Operation
+from splitbrain.targets._protocols.answers import instead_of, reading, stored_integer, stored_list
 from splitbrain.targets._protocols.zookeeper import records
 from splitbrain.targets._protocols.zookeeper.errors import BAD_VERSION, NO_NODE, NODE_EXISTS, failure
 from splitbrain.targets._protocols.zookeeper.records import ANY_VERSION
 from splitbrain.targets._protocols.zookeeper.session import Session
-from splitbrain.targets.request_errors import Malformed, Refusal, Unanswered, plain
+from splitbrain.targets.request_errors import Malformed, Refusal, Unanswered
 
 QUORUM, SYNC, LOCAL = READS = ("quorum", "sync", "local")
 
@@ -76,7 +77,8 @@ class ZooKeeperClient:
         """Returns a znode's data and version, or None and -1 if the znode does not exist."""
         try:
             answer = await self.session.call(records.GET_DATA, records.without_watch(path))
-            return _value(answer.buffer()), answer.version()
+            with reading(answer.data):
+                return _value(answer.buffer()), answer.version()
         except Refusal as refusal:
             if refusal.code == NO_NODE:
                 return None, ANY_VERSION
@@ -171,16 +173,15 @@ class SetClient(ZooKeeperClient):
         folder = f"{self._prefix}/set-{op.key}"
         await self.catch_up(folder)
         try:
-            names = (await self.session.call(records.GET_CHILDREN, records.without_watch(folder))).texts()
-            if not all(name.isascii() and name.isdigit() for name in names):
-                raise Malformed(plain(f"a set has elements that are not integers: {names}"))
+            answer = await self.session.call(records.GET_CHILDREN, records.without_watch(folder))
         except Refusal as refusal:
             if refusal.code == NO_NODE:
                 return []
             raise failure(refusal, harmless=True) from refusal
         except Unanswered as problem:
             raise failure(problem, harmless=True) from problem
-        return sorted(map(int, names))
+        with reading(answer.data):
+            return sorted(map(stored_integer, answer.texts()))
 
     does: ClassVar = {"add": add, "read": read}
 
@@ -201,9 +202,9 @@ class AppendClient(ZooKeeperClient):
             if version == ANY_VERSION:
                 await self.create(self._list(key), [])
                 found, version = await self.get(self._list(key))
-            if not isinstance(found, list):
+            if version == ANY_VERSION:  # the node has yet to learn that another client has created it
                 raise failure(Malformed(f"{self._list(key)} holds no list"), harmless=True)
-            lists[key], versions[key] = found, version
+            lists[key], versions[key] = stored_list(found), version
         done = [_step(lists, *step) for step in op.value]
         appended = {key for f, key, _ in op.value if f == "append"}
         steps = [
@@ -247,4 +248,4 @@ def _value(data: bytes) -> Any:
     try:
         return json.loads(data) if data else None
     except (ValueError, RecursionError) as problem:
-        raise Malformed(plain(f"the data of a znode is not JSON: {data[:60]!r}")) from problem
+        raise instead_of("JSON in a znode", data) from problem

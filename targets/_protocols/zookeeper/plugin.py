@@ -41,6 +41,7 @@ class Zookeeper:
     port = PORT
     server_names = ("zookeeper", "cp-zookeeper", "clickhouse-keeper")
     proxy_ports: Mapping[str, int] = {}
+    starts_empty = True
     workloads = tuple(CLIENTS)
     large_values = ("register",)
     root = "/splitbrain"

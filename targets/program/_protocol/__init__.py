@@ -2,4 +2,5 @@
 
 settings.py   the options that follow the protocol's name
 service.py    the protocol's clients, claims and preparation for one target
+written.py    the check that reads return only values which clients have sent
 """

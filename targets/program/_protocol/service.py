@@ -16,6 +16,7 @@ from splitbrain.harness.contracts._wire_protocol import (
     FindsLogin,
     FindsPrimaries,
     KnowsImages,
+    OfProtocol,
     Probes,
     Servers,
 )
@@ -25,7 +26,7 @@ from splitbrain.harness.contracts.errors import SplitbrainError
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.system import System
 from splitbrain.harness.running.planning._secrets.logins import Logins
-from splitbrain.targets.program._protocol import settings
+from splitbrain.targets.program._protocol import settings, written
 
 
 class ProtocolService:
@@ -50,15 +51,20 @@ class ProtocolService:
         self.needs_probe = isinstance(self.protocol, Probes) and ACCEPTED not in options
         self._system = system
         self._port_of = port_of
+        self._written = written.Written()
 
     def client(self, workload: str, cluster: Cluster, node: str) -> Client | SyncClient:
         servers = self._servers(cluster)
         if workload == PROBE and isinstance(self.protocol, Probes):
             return _Prober(self.protocol, servers)
-        return self.protocol.client(workload, servers, node)
+        client = self.protocol.client(workload, servers, node)
+        if OfProtocol(self.protocol).starts_empty and workload in written.WORKLOADS:
+            return written.WatchfulClient(client, node, self._written)
+        return client
 
     async def prepare(self, workload: str, cluster: Cluster) -> None:
         """Prepares the servers, unless this is the run that probes them."""
+        self._written = written.Written()
         if not self.needs_probe:
             await self.protocol.prepare(workload, self._servers(cluster))
 

@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from splitbrain.harness.contracts import payloads
+from splitbrain.harness.contracts._replies import OfClient
 from splitbrain.harness.contracts.client import Client, Failed, SyncClient
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.running.execution.interpreter.workers import asynchronous
@@ -19,6 +20,10 @@ class PayloadClient:
 
     def __init__(self, client: Client | SyncClient, node: str) -> None:
         self._client = asynchronous(client, name=f"client of {node}", loop=asyncio.get_running_loop())
+
+    @property
+    def timeout_details(self) -> Mapping[str, Any]:
+        return OfClient(self._client).timeout_details
 
     async def open(self) -> None:
         await self._client.open()

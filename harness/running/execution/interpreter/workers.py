@@ -13,6 +13,7 @@ from collections.abc import Awaitable, Callable
 from typing import Any, Protocol, cast
 
 from splitbrain.harness.clusters.sim.loop import VirtualLoop
+from splitbrain.harness.contracts._replies import OfClient
 from splitbrain.harness.contracts.client import Client, Failed, Indeterminate, SyncClient
 from splitbrain.harness.contracts.errors import HarnessError, Unsupported
 from splitbrain.harness.contracts.operation import Operation, Type
@@ -135,7 +136,7 @@ class ClientWorker(Worker):
     def timed_out(self, after_ms: float) -> tuple[Type, Any]:
         if self._client is None:  # still opening: nothing was sent
             return _FAIL, {"type": "no-client", "class": "TimeoutError", "message": f"not open after {after_ms} ms"}
-        return _INFO, {"type": "timeout", "after_ms": after_ms}
+        return _INFO, {"type": "timeout", "after_ms": after_ms, **OfClient(self._client).timeout_details}
 
     async def _perform(self) -> None:
         op = self.op

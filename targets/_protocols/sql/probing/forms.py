@@ -10,6 +10,7 @@ from itertools import count
 from typing import Any, TypeVar
 
 from splitbrain.checkers._refusals.reasons import ROW_EXISTS
+from splitbrain.harness.contracts.client import WrongAnswer
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.targets._protocols.sql.accepted import NO_LEVEL, Forms, Layout, Level
@@ -243,7 +244,7 @@ class Trials:
                 if refusal in self._flavor.passing or refusal in self._flavor.read_only:
                     raise NotSent(f"{self._node} answers {quoted(refusal)}") from refusal
                 why = f"it answers {quoted(refusal)}"
-            except (Broken, Malformed, Unfit) as problem:
+            except (Broken, Malformed, WrongAnswer, Unfit) as problem:
                 why = str(problem)
         raise Unfit(why)
 

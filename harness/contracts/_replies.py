@@ -1,0 +1,22 @@
+"""What a client can record about a reply, beyond the outcome of its operation."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from types import MappingProxyType
+from typing import Any
+
+from splitbrain.harness.contracts.optional_attributes import _View
+
+WRONG_ANSWER = "wrong-answer"
+"""The `type` of the error that `WrongAnswer` records, and of the resulting anomaly."""
+
+UNACKNOWLEDGED = "unacknowledged"
+"""The field of an indeterminate dequeue's error that is true if the broker must deliver the message again."""
+
+
+class OfClient(_View):
+    """The optional attributes of an asynchronous client."""
+
+    timeout_details: Mapping[str, Any] = MappingProxyType({})
+    """Further fields for the error of the current operation, if it times out now."""

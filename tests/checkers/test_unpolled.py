@@ -1,0 +1,48 @@
+"""With `every_node`, the consumers of each node must receive the whole log, however slowly."""
+
+from __future__ import annotations
+
+import pytest
+
+from splitbrain import Budget, History, Type, Verdict
+from splitbrain.checkers.log import Log
+from splitbrain.harness._core import Recorder
+from splitbrain.harness.contracts.operation import NEMESIS, PHASE
+
+
+def history(rounds: list[list[int]]) -> History:
+    """Messages 0 to 2 reach n1. Each round has the messages of one final poll on n2."""
+    recorder, times = Recorder(), iter(range(1000))
+
+    def record(process, f, asked, result):
+        invocation = recorder.invoke(next(times), process, f, None, asked, f"n{process}")
+        recorder.complete(invocation, next(times), Type.INFO if process == NEMESIS else Type.OK, result, None)
+
+    def poll(process, messages):
+        record(process, "poll", [["poll"]], [["poll", {"0": [[message, message] for message in messages]}]])
+
+    for process in (1, 2):
+        record(process, "assign", [0], [0])
+    for message in range(3):
+        record(1, "send", [["send", 0, message]], [["send", 0, [message, message]]])
+    poll(1, range(3))
+    for messages in rounds:
+        record(NEMESIS, PHASE, "final", "final")
+        poll(2, messages)
+    return History(recorder.history())
+
+
+@pytest.mark.parametrize(
+    ("rounds", "verdict", "unseen"),
+    [
+        ([[0], [], [1, 2]], Verdict.PASS, 0),
+        ([[]], Verdict.INCONCLUSIVE, 3),
+        ([[0], [1]], Verdict.INCONCLUSIVE, 1),
+        ([[0, 1], []], Verdict.FAIL, 1),
+        ([[1, 2], []], Verdict.FAIL, 1),
+    ],
+)
+def test_a_node_lacks_messages_only_if_waiting_brings_no_more(rounds, verdict: Verdict, unseen: int) -> None:
+    result = Log(every_node=True).check(history(rounds), budget=Budget())
+    assert (result.verdict, result.stats["unseen"]) == (verdict, unseen)
+    assert Log().check(history(rounds), budget=Budget()).verdict is Verdict.PASS
