@@ -1,14 +1,13 @@
-"""A faulty proxy for a Redis server on loopback. Usage: redis_proxy.py ADDRESS PORT SERVER_PORT MODE.
+"""A faulty proxy for a Redis server on loopback. Usage: redis_proxy.py ADDRESS PORT SERVER_PORT.
 
-`falsify` loses, delays or replaces the replies to some writes, which the server has executed. `drop` acknowledges some
-writes without passing them on.
+It loses, delays or replaces the replies to some writes, which the server has executed.
 """
 
 import asyncio
 import itertools
 import sys
 
-address, port, server_port, mode = sys.argv[1:]
+address, port, server_port = sys.argv[1:]
 writes = itertools.count(1)
 lies = itertools.cycle([b"-ERR upstream\r\n", None, b"-READONLY replica\r\n", b"-EXECABORT errors\r\n", "late"])
 
@@ -27,12 +26,9 @@ async def relay(requests, client):
         while True:
             request = await message(requests)
             is_chosen = request.split()[2] in (b"SADD", b"SET", b"EXEC", b"EVAL") and next(writes) % 10 == 0
-            if is_chosen and mode == "drop" and b"SADD" in request:
-                client.write(b":1\r\n")
-                continue
             server.write(request)
             reply = await message(replies)
-            lie = next(lies) if is_chosen and mode == "falsify" else reply
+            lie = next(lies) if is_chosen else reply
             if lie is None:
                 break
             if lie == "late":

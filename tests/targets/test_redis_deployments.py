@@ -41,8 +41,8 @@ def server(*settings: str, **options: Any) -> dict[str, Any]:
     return {"command": SERVER, "files": {"redis.conf": "\n".join(settings) + "\n"}, "client": {"redis": options}}
 
 
-def behind_proxy(mode: str) -> dict[str, Any]:
-    proxy = f"{sys.executable} -S {PROXY} {{address}} 6379 7000 {mode}"
+def behind_proxy() -> dict[str, Any]:
+    proxy = f"{sys.executable} -S {PROXY} {{address}} 6379 7000"
     return {"command": ["sh", "-c", f"redis-server --port 7000 --dir {{data}} & exec {proxy}"], "client": "redis"}
 
 
@@ -145,15 +145,9 @@ def test_mutual_tls_works_before_the_certificates_are_valid(tmp_path: Path) -> N
 @needs("redis-server")
 @pytest.mark.parametrize("workload", ["register", "append"])
 def test_a_proxy_that_falsifies_replies_does_not_make_the_server_fail(tmp_path: Path, workload: str) -> None:
-    outcome = run(tmp_path, behind_proxy("falsify"), workload=workload, time=3)
+    outcome = run(tmp_path, behind_proxy(), workload=workload, time=3)
     assert_passes(outcome)
     assert completions(outcome)[Type.INFO] >= 5
-
-
-@needs("redis-server")
-def test_a_server_that_drops_acknowledged_writes_fails(tmp_path: Path) -> None:
-    outcome = run(tmp_path, behind_proxy("drop"), patience=5)
-    assert (outcome.claims[0].id, outcome.claims[0].verdict) == ("set-full", Verdict.FAIL)
 
 
 @needs("redis-server")

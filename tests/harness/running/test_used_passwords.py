@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import json
 import shlex
+import sys
 import zipfile
 from collections.abc import Iterator
 from pathlib import Path
@@ -299,7 +300,24 @@ COMMANDS = {
 def test_no_file_of_a_failure_has_the_password(tmp_path: Path, command: str) -> None:
     (tmp_path / "db.yaml").write_text(FORGETFUL)
     (tmp_path / "claims.yaml").write_text(CLAIMS)
-    done = forking.run("splitbrain", command, *shlex.split(COMMANDS[command]), cwd=tmp_path)
+    assert_fails_without_the_password(tmp_path, command, COMMANDS[command])
+
+
+@needs_namespaces
+@pytest.mark.parametrize("protocol", ["mysql"])
+def test_no_file_has_the_password_that_a_protocol_sends_in_clear(tmp_path: Path, protocol: str) -> None:
+    target = {
+        "count": 1,
+        "command": [sys.executable, "-B", "-m", "tests.saboteurs.program", protocol, "{address}", "{port}"],
+        "environment": {"PYTHONPATH": str(Path(__file__).parents[3])},
+        "client": {protocol: {"user": "app", "password": PASSWORD}},
+    }
+    (tmp_path / "db.yaml").write_text(json.dumps(target))
+    assert_fails_without_the_password(tmp_path, "run", "db.yaml --time 1s --rate 50 --concurrency 2 --seed 1")
+
+
+def assert_fails_without_the_password(tmp_path: Path, command: str, arguments: str) -> None:
+    done = forking.run("splitbrain", command, *shlex.split(arguments), cwd=tmp_path)
     assert done.returncode == 1, done.stdout + done.stderr
     run = min(tmp_path.glob("runs/**/history.arrow")).parent
     assert forking.run("splitbrain", "export", str(run), "-o", "run.zip", cwd=tmp_path).returncode == 0

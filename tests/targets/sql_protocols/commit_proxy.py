@@ -1,7 +1,6 @@
-"""A proxy that interferes with commits: `commit_proxy.py PROTOCOL MODE ADDRESS PORT SERVER SERVER_PORT`.
+"""A proxy that interferes with commits: `commit_proxy.py PROTOCOL ADDRESS PORT SERVER SERVER_PORT`.
 
-In the mode `replies`, it loses, delays or falsifies the reply to some commits. In the mode `drops`, it turns some
-commits into rollbacks, and acknowledges them.
+It loses, delays or falsifies the reply to some commits.
 """
 
 import asyncio
@@ -10,7 +9,7 @@ import struct
 import sys
 from contextlib import suppress
 
-PROTOCOL, MODE, ADDRESS, PORT, SERVER, SERVER_PORT = sys.argv[1:]
+PROTOCOL, ADDRESS, PORT, SERVER, SERVER_PORT = sys.argv[1:]
 
 IDLE = b"Z\0\0\0\5I"
 
@@ -24,14 +23,12 @@ def packet(body: bytes) -> bytes:
 
 
 if PROTOCOL == "postgresql":
-    COMMIT, ROLLBACK = message(b"Q", b"COMMIT\0"), message(b"Q", b"ROLLBACK\0")
-    DONE = message(b"C", b"COMMIT\0") + IDLE
+    COMMIT = message(b"Q", b"COMMIT\0")
     CODES = (b"40001", b"40P01", b"23505", b"25P02", b"25006", b"08P01", b"XX000")
     ERRORS = [message(b"E", b"SERROR\0C%b\0Mfalse\0\0" % code) + IDLE for code in CODES]
     ERRORS.append(message(b"C", b"ROLLBACK\0") + IDLE)
 else:
-    COMMIT, ROLLBACK = b"\7\0\0\0\3COMMIT", b"\x09\0\0\0\3ROLLBACK"
-    DONE = packet(b"\0\0\0\2\0\0\0")
+    COMMIT = b"\7\0\0\0\3COMMIT"
     ERRORS = [
         packet(b"\xff" + struct.pack("<H", code) + b"#40001false") for code in (1213, 1047, 1290, 1205, 3100, 3101)
     ]
@@ -63,14 +60,13 @@ async def serve(from_client: asyncio.StreamReader, to_client: asyncio.StreamWrit
         while data := await from_client.read(1 << 16):
             if data == COMMIT and (number := next(commits)) % 4 == 0:
                 victims.append(number // 4)
-                data = ROLLBACK if MODE == "drops" else data
             to_server.write(data)
 
     async def replies() -> None:
         while data := await from_server.read(1 << 16):
             if victims:
                 number = victims.pop()
-                delay_s, data = (0, DONE) if MODE == "drops" else falsified(data, number)
+                delay_s, data = falsified(data, number)
                 await asyncio.sleep(delay_s)
             if data is None:
                 return

@@ -119,7 +119,7 @@ def test_logins_to_mariadb(tmp_path: Path, pem: dict[str, Path]) -> None:
     asyncio.run(main())
 
 
-def behind_a_proxy(folder: Path, protocol: str, mode: str) -> Outcome:
+def behind_a_proxy(folder: Path, protocol: str) -> Outcome:
     """Runs a target file that names only the protocol and the user."""
     target = postgresql() if protocol == "postgresql" else mariadb()
     [daemon] = target.service.daemons("db", {"db": "0.0.0.0"}, "")
@@ -133,7 +133,7 @@ def behind_a_proxy(folder: Path, protocol: str, mode: str) -> Outcome:
         "proxy": {
             "port": 7000,
             "after": ["db"],
-            "command": f"{SYSTEM_PYTHON} proxy.py {protocol} {mode} {{address}} {{port}} db {daemon.port}",
+            "command": f"{SYSTEM_PYTHON} proxy.py {protocol} {{address}} {{port}} db {daemon.port}",
             "files": {"proxy.py": {"from": str(Path(__file__).with_name("commit_proxy.py"))}},
         },
     }
@@ -154,16 +154,7 @@ PROTOCOLS = [pytest.param("postgresql", marks=NEEDS["postgresql"]), pytest.param
 @needs(SYSTEM_PYTHON)
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_false_replies_to_commits_do_not_fail_a_correct_server(tmp_path: Path, protocol: str) -> None:
-    outcome = behind_a_proxy(tmp_path, protocol, "replies")
+    outcome = behind_a_proxy(tmp_path, protocol)
     assert outcome.verdict is Verdict.PASS, outcome
     doubts = {op.error["type"] for op in outcome.history if op.type is Type.INFO and op.f == "txn"}
     assert doubts >= {protocol, "broken", "timeout"}
-
-
-@needs_supervisor
-@needs(SYSTEM_PYTHON)
-@pytest.mark.parametrize("protocol", PROTOCOLS)
-def test_a_server_that_drops_acknowledged_writes_fails(tmp_path: Path, protocol: str) -> None:
-    outcome = behind_a_proxy(tmp_path, protocol, "drops")
-    assert outcome.verdict is Verdict.FAIL, outcome
-    assert any(anomaly.type == "lost-write" for claim in outcome.claims for anomaly in claim.anomalies)

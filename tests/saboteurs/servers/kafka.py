@@ -1,0 +1,58 @@
+"""Kafka brokers over shared storage, each of which calls itself the leader. Offsets have gaps."""
+
+from __future__ import annotations
+
+import struct
+from functools import lru_cache
+
+from splitbrain.targets._protocols.kafka import protocol
+from splitbrain.targets._protocols.kafka.brokers import PORT
+from splitbrain.targets._protocols.kafka.encoding import Reader, batch, records, string
+from tests.saboteurs.servers.session import Session
+
+_NOT_ENOUGH_REPLICAS = 19
+_THROTTLE = bytes(4)
+_TOPIC = struct.pack(">i", 1) + string(protocol.TOPIC)
+_PARTITION = _TOPIC + struct.pack(">ii", 1, 0)
+_OFFERED = (protocol.PRODUCE, protocol.FETCH, protocol.METADATA, protocol.CREATE_TOPICS)
+
+_batch = lru_cache(maxsize=4096)(batch)
+
+
+class Server(Session):
+    def answer(self, request):
+        return _framed(self._execute(_kind(request), Reader(request.partition(_PARTITION)[2])))
+
+    def refusal(self, request, reason):
+        throttle = _THROTTLE if _kind(request) == protocol.FETCH else b""
+        return _framed(throttle + _PARTITION + struct.pack(">h", _NOT_ENOUGH_REPLICAS))
+
+    def _execute(self, kind, partition):
+        match kind:
+            case protocol.PRODUCE:
+                [record] = records(partition.take(partition.number()))
+                return _PARTITION + struct.pack(">hq", 0, self.view.append(str(record.key), str(record.value)))
+            case protocol.FETCH:
+                return self._fetch(partition.number(">q"))
+            case protocol.METADATA:
+                broker = struct.pack(">ii", 1, 0) + string(self.view.node) + struct.pack(">ih", PORT, -1)
+                topic = struct.pack(">hiih", -1, 0, 1, 0) + string(protocol.TOPIC)
+                return _THROTTLE + broker + topic + struct.pack(">?ih6i", False, 1, 0, 0, 0, 1, 0, 1, 0)
+            case protocol.CREATE_TOPICS:
+                return _THROTTLE + _TOPIC + struct.pack(">hh", 0, -1)
+        versions = b"".join(struct.pack(">hhh", key, version, version) for key, version in _OFFERED)
+        return struct.pack(">hi", 0, len(_OFFERED)) + versions
+
+    def _fetch(self, offset):
+        stored = self.view.since(offset, self.view.keys(""))
+        batches = b"".join(struct.pack(">q", item.revision) + _batch(int(key), item.text)[8:] for item, key in stored)
+        end = self.view.store.revision if self.view.store.items else 0
+        return _THROTTLE + _PARTITION + struct.pack(">hqqii", 0, end, end, 0, len(batches)) + batches
+
+
+def _kind(request):
+    return struct.unpack_from(">hh", request, 4)
+
+
+def _framed(body):
+    return struct.pack(">ii", len(body) + 4, 0) + body

@@ -1,0 +1,117 @@
+"""The cells of the table: every bundled protocol, every workload that it offers, every act and every scope.
+
+A new protocol needs a module in `servers`. Every cell must be detected, unless it is listed here.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Collection
+from random import Random
+from typing import NamedTuple
+
+from splitbrain.harness.contracts import plugins
+from tests.saboteurs.saboteur import HARMFUL, HARMLESS, SCOPES, Scope
+
+_FACTORIES = {name: plugins.load("protocols", name) for name in plugins.names("protocols")}
+
+PROTOCOLS = [name for name, factory in _FACTORIES.items() if factory.__module__.startswith("splitbrain.")]
+LOADS = [(protocol, workload) for protocol in PROTOCOLS for workload in _FACTORIES[protocol]().workloads]
+
+_SQL = ("mysql", "postgresql")
+
+
+class Row(NamedTuple):
+    protocol: str
+    workload: str
+    act: str
+
+    def __str__(self) -> str:
+        return "-".join(self)
+
+
+class BlindSpot(NamedTuple):
+    """Cells that a gate may pass. The manual must have the `reason`."""
+
+    reason: str
+    acts: Collection[str]
+    workloads: Collection[str]
+    protocols: Collection[str] = PROTOCOLS
+    applies: Callable[[Scope], bool] = lambda _: True
+
+    def covers(self, row: Row, scope: Scope) -> bool:
+        is_listed = row.act in self.acts and row.workload in self.workloads and row.protocol in self.protocols
+        return is_listed and self.applies(scope)
+
+
+BLIND_SPOTS = [
+    BlindSpot(
+        "Storing a single value twice changes nothing.",
+        ["duplicate"],
+        ["register", "read-write", "txn", "bank", "long-fork", "lock", "fenced-lock"],
+    ),
+    BlindSpot(
+        "The workload never overwrites or removes anything.",
+        ["revive"],
+        ["set", "append", "log", "watch", "long-fork", "exclusive-inserts"],
+    ),
+    BlindSpot("AMQP promises delivery at least once.", ["duplicate", "revive"], ["queue"], ["amqp"]),
+    BlindSpot(
+        "The other nodes deliver the message.", ["hide"], ["queue"], applies=lambda scope: scope.nodes == "one node"
+    ),
+    BlindSpot(
+        "No isolation level forbids stale reads, and a later write covers up the loss.",
+        ["drop", "revive", "hide"],
+        ["register", "txn"],
+        _SQL,
+        lambda scope: scope != Scope(phase="after the first fault"),
+    ),
+    BlindSpot("The workload compares only the order of the writes that reads see.", ["drop"], ["long-fork"]),
+    BlindSpot(
+        "The workload compares only the order of the writes that reads see.",
+        ["hide"],
+        ["long-fork"],
+        applies=lambda scope: scope.nodes == "all nodes",
+    ),
+    BlindSpot(
+        "A lock may expire at any time, and the claim concerns only the order of the tokens.",
+        ["drop", "revive", "hide"],
+        ["fenced-lock"],
+        applies=lambda scope: (scope.frequency, scope.keys) != ("always", "all keys"),
+    ),
+    BlindSpot(
+        "A transfer that is dropped whole keeps the total.",
+        ["drop"],
+        ["bank"],
+        applies=lambda scope: (scope.frequency, scope.keys) == ("always", "all keys"),
+    ),
+    BlindSpot("The workload asks only whether a row exists.", ["duplicate", "forge"], ["exclusive-inserts"]),
+]
+
+
+def may_be_late(row: Row, scope: Scope) -> bool:
+    """Returns whether a log ends early on every node. Its end may yet appear, so the gate may be inconclusive."""
+    is_total = (scope.frequency, scope.nodes, scope.phase) == ("always", "all nodes", "after the first fault")
+    return is_total and row.workload in ("log", "watch") and row.act in ("drop", "hide")
+
+
+def decidable_scopes(row: Row) -> list[Scope]:
+    return [scope for scope in SCOPES if not any(spot.covers(row, scope) for spot in BLIND_SPOTS)]
+
+
+def tested_scopes(row: Row) -> list[Scope]:
+    """Returns the scopes of the long tier, which are all of them with `SPLITBRAIN_TEST_ALL_SCOPES`.
+
+    Otherwise a harmful act gets the half that has every combination of any three dimensions.
+    A harmless one gets two opposite scopes.
+    """
+    scopes = decidable_scopes(row)
+    if os.environ.get("SPLITBRAIN_TEST_ALL_SCOPES"):
+        return scopes
+    if row.act in HARMFUL:
+        return [scope for scope in scopes if SCOPES.index(scope).bit_count() % 2]
+    place = Random(str(row)).randrange(len(SCOPES))
+    return [SCOPES[place], SCOPES[-1 - place]]
+
+
+ROWS = [row for load in LOADS for act in (*HARMFUL, *HARMLESS) if decidable_scopes(row := Row(*load, act))]

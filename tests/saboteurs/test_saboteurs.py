@@ -1,0 +1,60 @@
+"""No protocol's default claims pass a server that damages data, and none fails a server that is only a nuisance."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from random import Random
+
+import pytest
+
+from splitbrain import Verdict
+from tests.saboteurs import table
+from tests.saboteurs.gating import Gate
+from tests.saboteurs.saboteur import HARMFUL, HARMLESS, Scope
+from tests.saboteurs.table import Row
+
+SEEDS = 40
+"""A rare act can be overwritten before a read sees it. All these short runs have less load than a default gate."""
+
+
+def mistake(gate: Gate, row: Row, scope: Scope) -> str:
+    """Describes the gate's result if it is wrong."""
+    if row.act in HARMLESS:
+        gated = gate.run(row.workload, row.act, scope, seeds=1)
+        is_right = gated.verdicts <= {Verdict.PASS, Verdict.INCONCLUSIVE}
+    elif table.may_be_late(row, scope):
+        gated = gate.run(row.workload, row.act, scope, seeds=1)
+        is_right = gated.verdicts <= {Verdict.FAIL, Verdict.INCONCLUSIVE}
+    else:
+        gated = gate.run(row.workload, row.act, scope, seeds=SEEDS)
+        is_right = Verdict.FAIL in gated.verdicts
+    return "" if is_right and gated.strikes else f"{row}, {', '.join(scope)}: {gated.strikes} strikes\n{gated.why}\n"
+
+
+@pytest.mark.parametrize("row", table.ROWS, ids=str)
+def test_row(gate_of, row: Row) -> None:
+    mistakes = "".join(mistake(gate_of(row.protocol), row, scope) for scope in table.tested_scopes(row))
+    if mistakes:
+        pytest.fail(mistakes)
+
+
+@pytest.mark.parametrize("protocol", table.PROTOCOLS)
+def test_a_seeded_sample(gate_of, protocol: str) -> None:
+    random = Random(protocol)
+    for acts in (HARMFUL, HARMFUL, HARMLESS):
+        row = random.choice([row for row in table.ROWS if row.protocol == protocol and row.act in acts])
+        assert not mistake(gate_of(protocol), row, random.choice(table.decidable_scopes(row)))
+
+
+@pytest.mark.parametrize("protocol", table.PROTOCOLS)
+def test_correct_servers_pass(gate_of, protocol: str) -> None:
+    for workload in (workload for name, workload in table.LOADS if name == protocol):
+        gated = gate_of(protocol).run(workload, None, Scope(), seeds=1)
+        assert gated.verdicts == {Verdict.PASS}, gated.why
+
+
+def test_the_manual_explains_every_blind_spot() -> None:
+    lines = (Path(__file__).parents[2] / "docs/databases.md").read_text().splitlines()
+    for spot in table.BLIND_SPOTS:
+        [line] = [line for line in lines if spot.reason in line]
+        assert all(f"`{workload}`" in line for workload in spot.workloads)
