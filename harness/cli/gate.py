@@ -18,8 +18,7 @@ from splitbrain.harness.batch._gate.baseline import Accepted
 from splitbrain.harness.batch._gate.case_status import CaseStatus
 from splitbrain.harness.batch._gate.claims_file import Case
 from splitbrain.harness.batch._gate.memory import Memory
-from splitbrain.harness.batch._workers import machines
-from splitbrain.harness.batch._workers.spending import process_cpu_s
+from splitbrain.harness.batch._workers import cpu_time, machines
 from splitbrain.harness.cli import gate_table
 from splitbrain.harness.cli._options.batch_options import limit_s
 from splitbrain.harness.cli._options.plan_from_options import quotas_from
@@ -99,7 +98,7 @@ def run_gate(path: Path, budget: str | None, jobs: int | None, as_json: bool, **
     began = time.monotonic()
     standings, is_interrupted = _run(cases, settings)
     result = answer.document(str(path), standings, accepted, date.today(), time.monotonic() - began, not_run)
-    result["cpu_s"] = round(process_cpu_s(), 3)
+    result["cpu_s"] = round(cpu_time.total_s(), 3)
     result["earlier_failures"] += memory.without_runs(not_run)
     conclusion.conclude(
         result, is_baseline_strict=given["strict_baseline"], tolerates_inconclusive=given["inconclusive"] == "warn"

@@ -40,13 +40,13 @@ def test_a_gate_that_has_spent_its_cpu_budget_is_inconclusive(splitbrain: Splitb
     result = splitbrain.json("gate", "claims.yaml", "--jobs", "1", "--cpu-budget", "1ms")
     assert result["cpu_s"] > 0.001
     [case] = result["cases"]
-    assert case["verdict"] == "inconclusive" and "the CPU budget of 0.001 s ended after 1 of" in case["why"]
+    assert case["verdict"] == "inconclusive" and "the CPU budget of 0.001 s ended after 0 of" in case["why"]
 
 
 def test_a_selftest_that_has_spent_its_cpu_budget_is_inconclusive(splitbrain: Splitbrain) -> None:
     words = ("--repeat", "0", "--clean-seeds", "3", "--jobs", "1", "--cpu-budget", "1ms")
     found = splitbrain.json("selftest", "crdt", *words)
-    assert found["exit_code"] == 3 and "in 1 runs" in found["told"] and "the budget ran out" in found["told"]
+    assert found["exit_code"] == 3 and "the budget ran out" in found["told"]
 
 
 @pytest.mark.parametrize("budget", ["--budget", "--cpu-budget"])

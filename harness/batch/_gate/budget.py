@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 
 from splitbrain.harness.batch._gate.series import StartedRun
 from splitbrain.harness.batch._known_failures.run_results import JudgedRun
+from splitbrain.harness.batch._workers.cpu_time import CpuMeter
 
 _USERS_MAX = 3
 """The number of cases that fit into a message."""
@@ -35,6 +36,7 @@ class _Account:
 class Budget:
     def __init__(self, wall_s: float, cpu_s: float) -> None:
         self._began = time.monotonic()
+        self._meter = CpuMeter()
         self._wall = _Account("budget", wall_s)
         self._cpu = _Account("CPU budget", cpu_s)
 
@@ -53,7 +55,7 @@ class Budget:
         return has_time and self._has_cpu(uses_reserve=uses_reserve)
 
     def _has_cpu(self, *, uses_reserve: bool) -> bool:
-        return self._cpu.allows(sum(self._cpu.users_s.values()), uses_reserve=uses_reserve)
+        return self._cpu.allows(self._meter.used_s(), uses_reserve=uses_reserve)
 
     @property
     def _ended(self) -> _Account:

@@ -68,7 +68,7 @@ class Settings:
     today: date = field(default_factory=date.today)
     pool: Callable[[int], Pool] = WorkerPool
     cpu_budget_s: float = float("inf")
-    """No run starts after the finished runs have used this much CPU time."""
+    """No run starts after the gate has used this much CPU time."""
     remembered_choices: Mapping[str, SearchChoice] = field(default_factory=dict)
     """What the search chose for the runs in `remembered`."""
     collects: bool = False

@@ -20,7 +20,7 @@ from splitbrain.harness.batch._known_failures.evidence import Shown, evidence
 from splitbrain.harness.batch._known_failures.failed_tests import without_failures
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure, subject_of
 from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun, Violation
-from splitbrain.harness.batch._workers.spending import process_cpu_s
+from splitbrain.harness.batch._workers.cpu_time import process_cpu_s
 from splitbrain.harness.contracts._load.learning import OUTDATED
 from splitbrain.harness.contracts.checker import EXCUSED, Anomaly
 from splitbrain.harness.contracts.explaining import explaining

@@ -13,8 +13,8 @@ from splitbrain.harness.batch._known_failures import log_patterns, objections
 from splitbrain.harness.batch._known_failures.evidence import Shown, evidence
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun
+from splitbrain.harness.batch._workers.cpu_time import CpuMeter, process_cpu_s
 from splitbrain.harness.batch._workers.parallel import processors
-from splitbrain.harness.batch._workers.spending import process_cpu_s
 from splitbrain.harness.batch._workers.worker_processes import Done, WorkerPool
 from splitbrain.harness.contracts._documents.fields import Json
 from splitbrain.harness.contracts._documents.run import FaultDocument
@@ -139,7 +139,7 @@ def jobs_for(plan: Plan, jobs: int | None = None) -> int:
 class Attempts:
     """A pool of workers that try plans. `begun` receives each plan before it runs.
 
-    `cpu_s` is the CPU time of the runs that have ended, and `last_failure` is the latest failing result of `of`.
+    `cpu_s` is the CPU time that counts towards a budget, and `last_failure` is the latest failing result of `of`.
     """
 
     def __init__(
@@ -151,6 +151,7 @@ class Attempts:
         others: Sequence[Json] | None = None,
     ) -> None:
         self.cpu_s = 0.0
+        self._meter = CpuMeter()
         self.last_failure: Attempt | None = None
         self._workers = workers
         self._arguments = (failure, with_patterns, others)
@@ -183,7 +184,7 @@ class Attempts:
                 yield done.result
             elif started or has_more:  # the workers may still be busy with plans that an earlier caller abandoned
                 ended = list(workers.done())
-                self.cpu_s += sum(done.result.cpu_s for done in ended if done.result)
+                self.cpu_s = self._meter.used_s()
                 started |= {done.tag: done for done in ended if done.tag in started}
 
     def first_failure(self, plans: Iterable[Plan]) -> Attempt | None:

@@ -36,6 +36,7 @@ from socket import socketpair
 from types import TracebackType
 from typing import Any, NoReturn, Self
 
+from splitbrain.harness.batch._workers import cpu_time
 from splitbrain.harness.clusters.linux.interruption import repeat_lost_interrupts, undisturbed
 from splitbrain.harness.contracts._signals import signal_name
 from splitbrain.harness.contracts.errors import HarnessError
@@ -123,7 +124,13 @@ class Pool(ABC):
             waits()
             if not self.busy:
                 return
-            yield from self.done()
+            for done in self.done():
+                self._count_cpu_time(done)
+                yield done
+
+    def _count_cpu_time(self, done: Done) -> None:
+        """Counts the CPU time that a result states. A pool whose workers are elsewhere has no other measure."""
+        cpu_time.report(getattr(done.result, "cpu_s", 0.0))
 
 
 class WorkerPool(Pool):
@@ -200,6 +207,9 @@ class WorkerPool(Pool):
                 self._workers.remove(worker)
             yield message
 
+    def _count_cpu_time(self, done: Done) -> None:
+        """Does nothing, because each worker has reported all of its CPU time, including its start."""
+
 
 class _Worker:
     def __init__(self, folder: str | None, cleanup_s: float, *, shares_path: bool) -> None:
@@ -217,6 +227,7 @@ class _Worker:
         self.connection = Connection(ours.detach())
         self.busy = False
         self.tag: Any = None
+        self._reported_s = 0.0
 
     def begin(self, tag: Any, function: Callable[..., Any], args: tuple[Any, ...], *, with_progress: bool) -> None:
         """Sends a task to the worker. A dead worker is not detected until `receive` is called."""
@@ -231,19 +242,31 @@ class _Worker:
         except (EOFError, OSError):
             self.busy = False
             self.connection.close()
-            return Done(self.tag, failure=WorkerDied(_end(self._process.wait())))
+            return Done(self.tag, failure=WorkerDied(_end(self._reap())))
         if isinstance(message, _Progress):
             return _Progress(self.tag, message.what)
         self.busy = False
-        return Done(self.tag, *message)
+        answer, used_s = message
+        self._report(used_s)
+        return Done(self.tag, *answer)
 
     def end(self, patience_s: float) -> None:
         """Waits up to `patience_s` for the worker to exit, then kills it. The caller must close the socket first."""
         try:
-            self._process.wait(max(patience_s, 0.1))
+            self._reap(max(patience_s, 0.1))
         except subprocess.TimeoutExpired:
             self._process.kill()
-            self._process.wait()
+            self._reap()
+
+    def _reap(self, timeout_s: float | None = None) -> int:
+        """Waits for the process, and returns its exit code. The kernel then counts its CPU time for this process."""
+        code = self._process.wait(timeout_s)
+        self._report(0.0)
+        return code
+
+    def _report(self, used_s: float) -> None:
+        cpu_time.report(used_s - self._reported_s)
+        self._reported_s = used_s
 
 
 def _start_python(code: str, descriptor: int, env: dict[str, str]) -> subprocess.Popen[bytes]:
@@ -283,7 +306,8 @@ def serve(number: int, folder: str | None, cleanup_s: float) -> NoReturn:
     try:
         threading.Thread(target=_listen, args=(connection, calls, folder, cleanup_s), daemon=True).start()
         while True:
-            connection.send(_answer(calls.get(), connection))
+            answer = _answer(calls.get(), connection)
+            connection.send((answer, cpu_time.total_s()))
     except (KeyboardInterrupt, OSError):
         _remove(folder)
         os._exit(1)  # cleanup is complete, so skip the traceback and interpreter shutdown

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Collection
 from pathlib import Path
 
+from splitbrain.harness.batch._workers.cpu_time import process_cpu_s
 from splitbrain.harness.batch._workers.parallel import Task, perform
-from splitbrain.harness.batch._workers.spending import process_cpu_s
 from splitbrain.harness.batch.campaign._recording.record import Record
 from splitbrain.harness.batch.campaign._results.findings import findings
 from splitbrain.harness.running._launch.assessment import assess

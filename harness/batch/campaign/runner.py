@@ -91,7 +91,7 @@ class _FirstPlans(Protocol):
 class Settings:
     """The limits for one `splitbrain campaign` command, and the policy for saving runs.
 
-    No run starts after `budget_s` seconds of wall time, or after finished runs have used `cpu_budget_s` seconds of CPU
+    No run starts after `budget_s` seconds of wall time, or after the campaign has used `cpu_budget_s` seconds of CPU
     time. A run on real nodes starts only if enough of `budget_s` is left to finish the run. `recovery_s` is the
     `recovery` of every plan; by default, it depends on the target.
     """
@@ -189,8 +189,6 @@ class Runner:
         """The number of measuring runs that yielded nothing, because of a limit or an error."""
         self.unrecorded = 0
         """The number of measuring runs that ended, but are not in the record."""
-        self.foreign_cpu_s = 0.0
-        """The CPU time of the runs whose workers are not children of this process."""
         self.runs_left = settings.runs_max
         self._errors = 0
         self._has_violation = False
@@ -372,10 +370,7 @@ class Runner:
             self._watch(self.ended, [one.plan for one in self._workers.tags])
 
         for done in () if self._is_stopped else self._workers.results(begin_next, waits):
-            cpu_s = done.result.cpu_s if done.result else 0
-            self.cpu.spend(cpu_s)
-            if not isinstance(self._workers, WorkerPool):
-                self.foreign_cpu_s += cpu_s
+            self.cpu.spend(done.result.cpu_s if done.result else 0)
             if done.result and done.result.is_abandoned:
                 self._has_abandoned = True
                 continue

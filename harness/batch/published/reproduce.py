@@ -8,7 +8,7 @@ import time
 from collections.abc import Generator, Iterable, Iterator
 from contextlib import closing
 from dataclasses import dataclass, replace
-from itertools import chain, takewhile
+from itertools import takewhile
 from pathlib import Path
 
 from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
@@ -110,7 +110,7 @@ def reproduce(
     tried: dict[str, list[SeedResult]] = {"broken": [], "repaired": []}
     _download(bug, bug.broken)
     began = time.monotonic()
-    spending = Spending(budget_s, cpu_budget_s, lambda: sum(run.cpu_s for run in chain(*tried.values())))
+    spending = Spending(budget_s, cpu_budget_s)
 
     def affordable(seeds: range) -> Iterator[int]:
         return takewhile(lambda _: spending.within(), seeds)

@@ -16,8 +16,7 @@ from zlib import crc32
 
 from splitbrain.harness.batch._judged_runs.judged_run import Keep
 from splitbrain.harness.batch._overload.subject import Subject
-from splitbrain.harness.batch._workers import machines
-from splitbrain.harness.batch._workers.spending import process_cpu_s
+from splitbrain.harness.batch._workers import cpu_time, machines
 from splitbrain.harness.batch.campaign import runner
 from splitbrain.harness.batch.campaign._isolation.survey import Survey
 from splitbrain.harness.batch.campaign._profiling import stored_profiles
@@ -189,7 +188,7 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
     missing = {menu.target.name: menu.missing for menu in menus}
     found = findings.document(name, record, len(record.calls) - 1, time.monotonic() - began, missing)
     if running:  # the record lacks some runs, the replays, the start of the workers, and this process
-        found["cpu_s"] = round(process_cpu_s() + running.foreign_cpu_s, 3)
+        found["cpu_s"] = round(cpu_time.total_s(), 3)
         found["measuring"]["unrecorded"] = running.unrecorded
     measured = {} if given["blind"] else stored_profiles.stored(menus, record)
     found["profiles"] = {target: profile.to_json() for target, profile in measured.items()}

@@ -13,7 +13,7 @@ from splitbrain.harness.batch._comparing import comparison, extra_runs, tipping
 from splitbrain.harness.batch._comparing.all_runs import ExtraRuns
 from splitbrain.harness.batch._overload.tipping_point import TippingPoint
 from splitbrain.harness.batch._workers import parallel
-from splitbrain.harness.batch._workers.spending import Spending, _with_cpu_time
+from splitbrain.harness.batch._workers.spending import Spending
 from splitbrain.harness.cli.live import Live, Overview
 from splitbrain.harness.contracts._documents.comparison import RunFigures
 from splitbrain.harness.running._launch.run import execute
@@ -37,8 +37,7 @@ class Runner:
         self._runs_root = runs_root
         self._jobs = jobs
         self._is_simulated = all(plan.cluster.name == "sim" for plan in plans.values())
-        self._cpu_s = 0.0
-        self._spending = Spending(budget_s, cpu_budget_s, lambda: self._cpu_s)
+        self._spending = Spending(budget_s, cpu_budget_s)
 
     def measure(self, seeds: Sequence[int]) -> dict[str, list[RunFigures]]:
         """Measures each target with each seed.
@@ -49,11 +48,10 @@ class Runner:
         if self._is_simulated and (len(seeds) > 1 or (self._jobs > 1 and len(self._plans) > 1)):
             results = _in_workers(runs, list(self._plans), seeds, self._runs_root, self._jobs)
         else:
-            results = ((label, *_with_cpu_time(_measured_here, plan, self._runs_root)) for label, plan in runs)
+            results = ((label, _measured_here(plan, self._runs_root)) for label, plan in runs)
         found: dict[str, list[RunFigures]] = {label: [] for label in self._plans}
         with closing(results):
-            for label, figures, used_s in results:
-                self._cpu_s += used_s
+            for label, figures in results:
                 found[label].append(figures)
         return {label: sorted(own, key=lambda run: seeds.index(run["seed"])) for label, own in found.items()}
 
@@ -107,24 +105,24 @@ def _runs(plans: Mapping[str, Plan], seeds: Sequence[int], spending: Spending) -
 
 def _in_workers(
     runs: Iterable[Run], labels: Sequence[str], seeds: Sequence[int], runs_root: Path, jobs: int
-) -> Generator[tuple[str, RunFigures, float], None, None]:
-    """Yields the label, the figures and the CPU time of each run as it ends."""
+) -> Generator[tuple[str, RunFigures], None, None]:
+    """Yields the label and the figures of each run as it ends."""
 
     def name(label: str, seed: int) -> str:
         return label if len(seeds) == 1 else f"{label}, seed {seed}"
 
     def task(label: str, plan: Plan) -> parallel.Task:
         function = comparison.measured if plan.seed == seeds[0] else comparison.measured_again
-        return parallel.Task(name(label, plan.seed), _with_cpu_time, (function, plan, runs_root))
+        return parallel.Task(name(label, plan.seed), function, (plan, runs_root))
 
     label_of = {name(label, seed): label for seed in seeds for label in labels}
     with (
         Overview(list(label_of)) as overview,
         closing(parallel._spreading((task(*run) for run in runs), jobs, overview.hear)) as finished,
     ):
-        for ended, (figures, used_s) in finished:
+        for ended, figures in finished:
             overview.done(ended)
-            yield label_of[ended], figures, used_s
+            yield label_of[ended], figures
 
 
 def _measured_here(plan: Plan, runs_root: Path) -> RunFigures:

@@ -26,8 +26,8 @@ def batch_options(budget: str | None = None, scope: str = "") -> Callable[[Comma
         click.option(
             "--cpu-budget",
             metavar="DURATION",
-            help="Start no more runs after they have used this much CPU time, such as 300s. Real nodes do not count. "
-            f"{scope} [default: no limit]",
+            help="Start no more runs after the command has used this much CPU time, such as 300s. "
+            f"Real nodes may not count. {scope} [default: no limit]",
         ),
     )
 

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import math
-import time
 from collections.abc import Sequence
+
+from splitbrain.harness.batch._workers.cpu_time import CpuMeter
 
 _OVERSHOOT = 0.05
 """The share by which the runs may exceed the budget. As much again is left for the checks, which no quota limits."""
@@ -14,18 +15,18 @@ _LONG_RUN = 3.0
 
 
 class CpuBudget:
-    """The CPU time of one invocation of a campaign: that of its runs, and its own."""
+    """The CPU time of one invocation of a campaign, including its preparations."""
 
     def __init__(self, budget_s: float, workers: int) -> None:
         self._budget_s = budget_s
         self._workers = workers
-        self._began_s = time.process_time()
+        self._meter = CpuMeter()
         self._runs_s = 0.0
         self._runs = 0
 
     @property
     def used_s(self) -> float:
-        return self._runs_s + time.process_time() - self._began_s
+        return self._meter.used_s()
 
     @property
     def left_s(self) -> float:
@@ -36,7 +37,7 @@ class CpuBudget:
         return self.used_s / self._budget_s if self._budget_s else 1.0
 
     def spend(self, cpu_s: float) -> None:
-        """Counts a run that has ended."""
+        """Notes the cost of a run that has ended, from which the limits of later runs follow."""
         self._runs_s += cpu_s
         self._runs += 1
 

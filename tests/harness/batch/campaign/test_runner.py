@@ -12,6 +12,7 @@ from typing import Any, Self
 import pytest
 
 from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun, Violation
+from splitbrain.harness.batch._workers import cpu_time
 from splitbrain.harness.batch._workers.worker_processes import Done, Pool
 from splitbrain.harness.batch.campaign._costs.cpu_budget import CpuBudget
 from splitbrain.harness.batch.campaign._recording.record import Record, Recorder
@@ -115,7 +116,9 @@ def test_parallel_runs_of_any_cost_stay_within_a_tenth_of_the_cpu_budget() -> No
                 reserved_s.append(limit_s)
             if not reserved_s:
                 break
-            budget.spend(min(reserved_s.pop(random.randrange(len(reserved_s))), random.expovariate(1 / 15)))
+            run_s = min(reserved_s.pop(random.randrange(len(reserved_s))), random.expovariate(1 / 15))
+            cpu_time.report(run_s)
+            budget.spend(run_s)
         assert 100 <= budget.used_s < 110, seed
 
 

@@ -13,7 +13,7 @@ from splitbrain.harness.batch._gate.remembered import VARIATIONS
 from splitbrain.harness.batch._gate.wording import earlier_failure
 from splitbrain.harness.batch._known_failures.failed_tests import Identification
 from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun, Violation
-from splitbrain.harness.batch._workers import machines
+from splitbrain.harness.batch._workers import cpu_time, machines
 from splitbrain.harness.batch._workers.worker_processes import Done, Pool
 from splitbrain.harness.cli.gate_command import command
 from splitbrain.harness.cli.gate_progress import GateProgress
@@ -99,6 +99,9 @@ def gate(build, tmp_path, monkeypatch):
     """Returns a function that runs the command, and returns its JSON."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(machines, "workers", lambda _ray, jobs, _plans: (jobs or 1, lambda n: Builder(n, build)))
+    # Only the scripted runs cost CPU time, so a budget is an exact number of runs.
+    monkeypatch.setattr(cpu_time, "process_cpu_s", lambda: 0.0)
+    monkeypatch.setattr(cpu_time, "_account", cpu_time._Account())
     Path("claims.yaml").write_text(CLAIMS)
     Path("known.yaml").write_text("accepted: []\n")
 
