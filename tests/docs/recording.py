@@ -1,0 +1,116 @@
+"""Runs the README's example with a planted bug, and draws docs/recording.svg and docs/report.png from that run.
+
+python -m tests.docs.recording
+
+The recording is an animated SVG file, which GitHub shows without a player. Only its timing is invented.
+"""
+
+from __future__ import annotations
+
+import html
+import os
+import re
+import subprocess
+import sys
+import tempfile
+import textwrap
+from collections.abc import Iterator, Sequence
+from itertools import groupby
+from pathlib import Path
+from typing import NamedTuple
+
+from tests.docs import pages
+from tests.reports.chromium import Chromium
+
+ROOT = Path(__file__).parents[2]
+RECORDING = ROOT / "docs" / "recording.svg"
+REPORT = ROOT / "docs" / "report.png"
+
+COLUMNS = 112
+"""The most that GitHub shows without shrinking the text."""
+
+SHOWN = {
+    "splitbrain new": r"wrote kv",
+    "splitbrain run": r" *(✗|Likely cause|What happened|\d+\.\d+ s )",
+    "splitbrain replay": r"✗|  the history",
+}
+"""The lines that are shown of each command's output, so that the recording fits on a screen. `…` marks the others."""
+
+COLUMN_PX, ROW_PX, MARGIN_PX = 7.3, 17, 14
+PAUSE_S = 0.9
+COLOURS = {"$": "#8ab4f8", "✗": "#ff8a80", "✓": "#81c995"}
+"""The colour of a line, by its first character."""
+
+
+class Step(NamedTuple):
+    command: str
+    output: str
+
+
+def commands() -> list[str]:
+    [example] = [command for command in pages.read(ROOT / "README.md").commands if "new target kv" in command.script]
+    return [*example.script.splitlines(), "splitbrain replay runs/kv/*"]
+
+
+def execute(command: str, folder: Path) -> Step:
+    path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
+    done = subprocess.run(
+        command, shell=True, cwd=folder, env=os.environ | {"PATH": path}, capture_output=True, text=True, timeout=600
+    )
+    is_violation_expected = command.startswith(("splitbrain run", "splitbrain replay"))
+    if done.returncode != int(is_violation_expected):
+        sys.exit(f"`{command}` exited with {done.returncode}:\n{done.stdout}{done.stderr}")
+    return Step(command, done.stdout)
+
+
+def frames(steps: Sequence[Step]) -> Iterator[list[str]]:
+    """Yields the lines that appear together."""
+    for step in steps:
+        yield [f"$ {step.command}"]
+        if step.output:
+            yield list(abridged(step))
+
+
+def abridged(step: Step) -> Iterator[str]:
+    [pattern] = [pattern for start, pattern in SHOWN.items() if step.command.startswith(start)]
+    for is_shown, lines in groupby(step.output.splitlines(), key=lambda line: bool(re.match(pattern, line))):
+        yield from lines if is_shown else ["  …"]
+
+
+def wrapped(line: str) -> list[str]:
+    indent = " " * (len(line) - len(line.lstrip()) + 2)
+    return textwrap.wrap(line, COLUMNS, subsequent_indent=indent, break_on_hyphens=False) or [""]
+
+
+def animation(steps: Sequence[Step]) -> str:
+    """Returns the SVG file. It plays once, and a viewer without animations sees its end."""
+    rows: list[str] = []
+    for number, lines in enumerate(frames(steps)):
+        for line in lines:
+            style = f"fill: {COLOURS.get(line.lstrip()[:1], '#e8eaed')}; animation-duration: {number * PAUSE_S:.1f}s"
+            for row in wrapped(line):
+                baseline = MARGIN_PX + ROW_PX * (len(rows) + 1)
+                rows.append(f'<text x="{MARGIN_PX}" y="{baseline}" style="{style}">{html.escape(row)}</text>\n')
+    width = round(COLUMNS * COLUMN_PX) + 2 * MARGIN_PX
+    height = len(rows) * ROW_PX + 3 * MARGIN_PX
+    return f"""<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" viewBox="0 0 {width} {height}">
+<style>
+text {{ font: 12px Menlo, Consolas, "DejaVu Sans Mono", monospace; white-space: pre; animation-name: hidden }}
+@keyframes hidden {{ from, to {{ opacity: 0 }} }}
+@media (prefers-reduced-motion) {{ text {{ animation-name: none }} }}
+</style>
+<rect width="100%" height="100%" rx="8" fill="#1b1d21"/>
+{"".join(rows)}</svg>
+"""
+
+
+def main() -> None:
+    with tempfile.TemporaryDirectory() as folder, Chromium() as browser:
+        steps = [execute(command, Path(folder)) for command in commands()]
+        RECORDING.write_text(animation(steps), encoding="utf-8")
+        browser.open(min(Path(folder).glob("runs/kv/*/report.html")), height=1200)
+        browser.screenshot(REPORT, whole=False)
+
+
+if __name__ == "__main__":
+    main()
