@@ -15,7 +15,7 @@ import pytest
 
 from splitbrain.harness.running.execution.gc_tuning import collect_rarely
 from tests import forking
-from tests.tiers import CLUSTERS, tier_of
+from tests.tiers import CLUSTERS, SYSTEM, tier_of
 
 # No deadline: on a busy machine, any example may stall for longer than the default 200 ms.
 hypothesis.settings.register_profile(
@@ -49,9 +49,10 @@ def _fork_server() -> Iterator[None]:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_protocol(item: pytest.Item) -> Iterator[None]:
-    """Forks the workers of quick tests. The slower tiers and the tests of the pool start them as users do."""
-    is_quick = item.config.pluginmanager.has_plugin("tests.tiers") and tier_of(item) == "quick"
-    if not is_quick or item.get_closest_marker("spawned_workers"):
+    """Forks the workers of tests without prerequisites. The others and the long tier start them as users do."""
+    markers = {marker.name for marker in item.iter_markers()}
+    is_short = item.config.pluginmanager.has_plugin("tests.tiers") and tier_of(item) != "long"
+    if not is_short or markers & {*SYSTEM, "spawned_workers"}:
         return (yield)
     with forking.forked_workers():
         return (yield)

@@ -33,7 +33,7 @@ def test_the_runs_of_make_check_exist(pytestconfig: pytest.Config, case: str) ->
 
 @pytest.mark.parametrize(
     ("allowed", "seconds", "placed"),
-    [("quick", 5, "quick"), ("quick", 6, "system"), ("quick", 21, "long"), ("system", 0.1, "system")],
+    [("quick", 2, "quick"), ("quick", 3, "system"), ("quick", 21, "long"), ("system", 0.1, "system")],
 )
 def test_cost_places_a_new_case_and_never_moves_it_again(allowed: str, seconds: float, placed: str) -> None:
     durations = Durations({tier: {} for tier in TIERS})

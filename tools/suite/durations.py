@@ -16,8 +16,8 @@ TIERS = ("quick", "system", "long")
 REST = "*"
 """The name of the entry that holds the sum of a file's unlisted quick cases."""
 
-QUICK_S_MAX = 5.0
-"""The limit for a new case in the quick tier: enough for a few simulated runs from the command line."""
+QUICK_S_MAX = 2.0
+"""The limit for a new case in the quick tier: enough for a simulated run from the command line."""
 
 SYSTEM_S_MAX = 20.0
 """The limit for a new case in the system tier: enough for one short run on real nodes."""
