@@ -14,7 +14,7 @@ from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._shrink.ddmin import fewest_of
 from splitbrain.harness.batch._verify.failure_rate import FailureRate
 from splitbrain.harness.batch._workers.spending import Spending
-from splitbrain.harness.batch.explain.contrast import Contrast
+from splitbrain.harness.batch.explain._contrast import Contrast
 from splitbrain.harness.batch.explain.sentences import sentences
 from splitbrain.harness.contracts._documents import reading
 from splitbrain.harness.contracts._documents.run import RunDocument
