@@ -13,7 +13,8 @@ from dataclasses import replace
 from typing import Any, ClassVar
 
 from splitbrain.harness.contracts import options
-from splitbrain.harness.contracts._abilities.simulated_disks import FILLING
+from splitbrain.harness.contracts._abilities.simulated_disks import AIMED_FAULTS, FILLING
+from splitbrain.harness.contracts._draws.outcomes import FAILED_CALL
 from splitbrain.harness.contracts._draws.unused_options import Source, unless_chosen, unless_scheduled
 from splitbrain.harness.contracts.cluster import IMPAIRMENTS, Cluster, Disks, Impairment
 from splitbrain.harness.contracts.errors import UsageError
@@ -25,13 +26,21 @@ from splitbrain.nemeses.victims import resolve
 
 TARGETS = Targeted.usual_targets
 
+_OF_FAILED_CALL = FaultDescription(
+    {Effect.IMPAIRS, Effect.EXCUSES_EXIT, Effect.RESTARTS},
+    "Fail one disk call of {nodes}",
+    "cut the power and restart",
+    like=["disk"],
+)
+
 
 class Disk(Targeted):
     """Disk faults: the data directories of some nodes become full, read-only or slow, hang, or fail to sync.
 
     Args:
         kinds: one or more of `full`, `read-only`, `hang`, `slow` and `error`; all by default. For real programs in the
-            simulator also `filling`, with which the disk becomes full in the middle of a write.
+            simulator also `filling`, with which the disk becomes full in the middle of a write, and `failed-call`,
+            with which one write or sync fails with `EIO`, and the node loses power when the fault ends.
         delay: latency added to each sync on a slow disk, such as `200ms`; from 1 ms to 60 s.
         error: errno name of the error with which a sync fails, such as `EIO` or `ENOSPC`.
     """
@@ -50,13 +59,15 @@ class Disk(Targeted):
     ) -> None:
         own = self.family
         super().__init__(interval=interval, targets=targets)
-        known = (*IMPAIRMENTS, FILLING)
+        known = (*IMPAIRMENTS, FILLING, FAILED_CALL)
         self.kinds = options.choices(own, "kinds", list(IMPAIRMENTS) if kinds is None else kinds, known)
         self.delay_ms = options.duration(own, "delay", delay, min_s=0.001, max_s=60) * 1000
         if error not in errno.errorcode.values():
             raise UsageError(f"{own}: error must be an errno name such as EIO or ENOSPC, not {error!r}")
         self.error = error
-        self.needs = frozenset({"kill", *(f"disk-{kind}" for kind in self.kinds)})
+        capabilities = (AIMED_FAULTS if kind == FAILED_CALL else f"disk-{kind}" for kind in self.kinds)
+        self.needs = frozenset({"kill", *capabilities})
+        self.outcomes = FAILED_CALL if set(self.kinds) == {FAILED_CALL} else ""
         self._hit: dict[str, list[str]] = {}
 
     def unused_options(self, source: Source) -> Mapping[str, str]:
@@ -73,6 +84,8 @@ class Disk(Targeted):
 
     def describe(self, draw: Mapping[str, Any]) -> FaultDescription:
         """Allows a service to exit when its disk fails, but not when the disk is only slow."""
+        if draw["kind"] == FAILED_CALL:
+            return _OF_FAILED_CALL
         excuses = [Effect.EXCUSES_EXIT] if draw["kind"] != "slow" else []
         return replace(self.description, effects=[*self.description.effects, *excuses])
 

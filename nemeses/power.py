@@ -12,6 +12,7 @@ from typing import Any, ClassVar
 
 from splitbrain.harness.contracts import options
 from splitbrain.harness.contracts._abilities.simulated_disks import SimulatedDisks
+from splitbrain.harness.contracts._draws.outcomes import POWER_LOSS
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection
 from splitbrain.nemeses import down
@@ -51,6 +52,7 @@ class Power(Stopping):
     ) -> None:
         super().__init__(interval=interval, targets=targets, when=when, aim=aim)
         [self.loses] = options.choices(self.family, "loses", [loses], ("some", "all"))
+        self.outcomes = POWER_LOSS if self.loses == "some" else ""
         self.sync_setup = options.flag(self.family, "sync_setup", sync_setup)
 
     async def setup(self, cluster: Cluster) -> None:

@@ -53,6 +53,7 @@ _DESCRIBED = (
     "callee_role",
     "point",
     "point_role",
+    "outcome",
 )
 """The fault parameters that the report describes in words. `_step` omits them when it lists the other parameters."""
 

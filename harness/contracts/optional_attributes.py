@@ -78,6 +78,9 @@ class OfTarget(_View):
     large_values: Sequence[str] = ()
     """The workloads whose clients accept the payloads of `harness.contracts.payloads`."""
 
+    deletions: Sequence[str] = ()
+    """The workloads whose clients are known to delete a key at a `write` of null."""
+
     claim_reasons: Sequence[str] = ()
     """Sentences that say why the claims are weak, or what they assume. Every command that judges runs prints them."""
 
@@ -138,6 +141,9 @@ class OfNemesis(_View):
 
     load_factor: float = 1.0
     """The most by which a fault multiplies the rate of requests. The run gets as many more clients."""
+
+    outcomes: str = ""
+    """`power-loss` or `failed-call` if a sweep of crash points has to try the outcomes of such a fault."""
 
 
 class OfChecker(_View):

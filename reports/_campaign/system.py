@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 
 from splitbrain.harness.batch.campaign._profiling.profile import Profile, RoleDependency
-from splitbrain.harness.batch.campaign._search.experiments import Place, PlaceKind
+from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Place, PlaceKind
 from splitbrain.harness.contracts._draws.points import in_words
 from splitbrain.harness.contracts.units import format_duration
 from splitbrain.reports._campaign.tallies import Entry, Grid, Sum
@@ -40,9 +40,7 @@ class Part:
                 Grid.of("Kind of request", requests, lambda entry: (entry.place.name, entry.result["variant"]))
             )
         if points := [entry for entry in self.entries if entry.place.kind is PlaceKind.CRASH_POINT]:
-            grids.append(
-                Grid.of("Crash point", points, lambda entry: (in_words(entry.place.name), entry.result["family"]))
-            )
+            grids.append(Grid.of("Crash point", points, lambda entry: (in_words(entry.place.name), _outcome(entry))))
         return grids
 
 
@@ -133,3 +131,8 @@ def _timeout(dependency: RoleDependency) -> str:
     if dependency.timeout_s is None or dependency.is_guess:
         return "timeout unknown"
     return f"timeout {format_duration(dependency.timeout_s)}"
+
+
+def _outcome(entry: Entry) -> str:
+    disturbance = Disturbance(entry.result["family"], entry.result["variant"], entry.place)
+    return f"{disturbance.family}: {disturbance.outcome}" if disturbance.outcome else disturbance.family

@@ -126,6 +126,7 @@ class Described:
         self._workload = self.workloads[0]
         self._has_clients = self._workload != WORKLOAD
         self.large_values = [name for name in self.workloads if name != API]
+        self.deletions = [name for name, requests in (self._fields.client.http or {}).items() if DELETE in requests]
         if self._protocol:
             optional = OfProtocol(self._protocol.protocol)
             self.large_values = list(optional.large_values)

@@ -1,7 +1,7 @@
 """compacting_store.py PORT DIRECTORY: sets in a log, which a snapshot replaces after every 40 records.
 
-With `BUG=early-truncate`, the log is emptied before the snapshot has its name. `WARM_UP_S` is the time after a start
-in which requests are refused.
+With `BUG=early-truncate`, the log is emptied before the snapshot has its name. With `BUG=version-in-place`, the first
+start writes a file that a crash can leave empty. `WARM_UP_S` is the time after a start in which requests are refused.
 """
 
 import json
@@ -14,6 +14,10 @@ from socketserver import StreamRequestHandler, ThreadingTCPServer
 
 os.chdir(sys.argv[2])
 READY_AT = time.monotonic() + float(os.environ["WARM_UP_S"])
+if os.environ["BUG"] == "version-in-place":
+    if not Path("version").exists():
+        Path("version").write_text("1")
+    int(Path("version").read_text())
 log, directory = os.open("log", os.O_WRONLY | os.O_CREAT | os.O_APPEND), os.open(".", os.O_RDONLY)
 lock = threading.Lock()
 

@@ -100,7 +100,7 @@ def test_a_log_fails_under_a_schedule_until_it_is_repaired(
         monkeypatch.setenv("BUG", planted)
         space = menu(PluginSpec.of(target_files.expanded({"name": str(LOG)}, tmp_path)), Bounds())
         plans = plans_named("crash-points", space, Profile(syncing=("",), large_values=("set",)))
-        [plan] = [plan for plan in plans if family in plan.families]
+        plan = next(plan for plan in plans if family in plan.families)
         assert PAGE < plan.value_size < 4 * PAGE
         result = run_and_judge(with_deadline(plan, None), [], tmp_path, Keep.NONE)
         assert Verdict.worst(claim.verdict for claim in result.judged) is expected, result

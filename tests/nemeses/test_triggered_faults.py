@@ -72,10 +72,24 @@ def test_a_sweep_counts_its_hits_and_a_script_of_them_repeats_its_run(tmp_path: 
 
 @needs_supervisor
 def test_a_sweep_prefers_the_points_that_earlier_runs_left_untried(tmp_path: Path) -> None:
-    earlier = {"after-append log": 10**6, "after-sync log": 10**6, "during-sync log": 0, "after-sync .": 0}
+    earlier = {"after-append log": 1, "after-sync log": 1, "during-sync log": 0}
     tried = [{"role": "nodes", "point": point, "hits": {"kill": hits}} for point, hits in earlier.items()]
-    hit = points_hit(run(tmp_path, time=2, nemeses=[sweep("kill", tried=tried)]))
-    assert len(hit) >= 3 and not any(map(earlier.get, hit))
+    hit = points_hit(run(tmp_path, time=1, nemeses=[sweep("kill", tried=tried)]))
+    assert next(point for point in hit if point in earlier) == "during-sync log"
+
+
+@needs_supervisor
+def test_a_sweep_hits_the_first_start(tmp_path: Path) -> None:
+    outcome = run(tmp_path, bug="version-in-place", time=0.2, recovery=0, nemeses=[sweep("kill")])
+    assert outcome.verdict is Verdict.FAIL
+    assert points_hit(outcome) == ["after-create version, in the first start"]
+
+
+@needs_supervisor
+def test_the_sweep_of_a_stored_plan_has_neither_outcomes_nor_a_first_start(tmp_path: Path) -> None:
+    outcome = run(tmp_path, time=1, systematic_crashes=False, nemeses=[sweep("power")])
+    assert points_hit(outcome) and not any("outcome" in fault["resolved"] for fault in outcome.faults)
+    assert not points.extent(outcome.stats["crash_points"]).has_first_start
 
 
 @needs_supervisor
@@ -102,7 +116,7 @@ def test_a_store_that_is_slow_to_recover_gets_time_to_serve(tmp_path: Path) -> N
     nemeses = [sweep("power") | {"interval": 0.01}]
     outcome = run(tmp_path, warm_up_s=1, time=5, settle=1.5, nemeses=nemeses)
     assert outcome.verdict is Verdict.PASS
-    starts_s = [fault["start_ns"] / 1e9 for fault in outcome.faults]
+    starts_s = [fault["start_ns"] / 1e9 for fault in outcome.faults if fault["draw"]["at_s"]]
     assert len(starts_s) >= 4
     assert all(third - first > 1 for first, third in zip(starts_s, starts_s[2:], strict=False))
 
@@ -203,6 +217,10 @@ def test_lasts_shortens_the_faults_but_not_the_pauses(tmp_path: Path) -> None:
         ({"trigger": ANY | {"node": "n1"}}, "unknown field 'node'"),
         ({"trigger": ANY | {"nodes": "n9"}}, "no role or node 'n9'"),
         ({"trigger": ANY | {"tried": [{"point": "x"}]}}, "tried: expected a list"),
+        ({"trigger": ANY | {"then": [{"point": "x"}]}}, "then: expected a list"),
+        ({"trigger": {"point": "after-sync x", "outcome": "names"}}, "`outcome` needs"),
+        ({"name": "power", "trigger": {"point": "after-sync x", "outcome": "only"}}, "outcome: expected one of"),
+        ({"name": "disk", "kinds": "failed-call", "trigger": {"point": "after-sync x"}}, "only a write or a sync"),
         ({"trigger": {"point": "rename x"}}, "The events are after-create"),
         ({"trigger": {"log": "a\nb"}}, "expected a part of a line"),
         ({"trigger": {"log": "a", "tried": [{}]}}, "`tried` has no effect"),
@@ -242,4 +260,5 @@ def test_points_are_put_into_words_and_added_up() -> None:
     assert points.in_words("after-grow data.db") == "just after `data.db` grew, before its sync"
     assert points.in_words("during-sync a b, after-grow c") == "during a sync of `a b`, soon after `c` grew"
     first = [{"role": "db", "point": point, "hits": {"kill": 0}} for point in ("after-sync a", "after-sync b")]
-    assert points.extent(points.merged(first, [{**first[0], "hits": {"power": 1}}])) == "1 of 2 crash points tried"
+    extent = points.extent(points.merged(first, [{**first[0], "outcome": "names", "hits": {"power": 1}}]))
+    assert str(extent) == "1 of 3 known crash outcomes tried (without the first start)"

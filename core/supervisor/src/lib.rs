@@ -37,6 +37,7 @@
 //! | `namespaces` | If `false`, namespaces are not used even where they are available. |
 //! | `shortcuts` | If `false`, Go programs do not skip the reads and polls that would find no data. This affects only performance, except that shortcuts send consecutive output lines together. |
 //! | `split_input` | If `true`, a read of a Maelstrom program's standard input may return part of a line or several lines. |
+//! | `systematic_crashes` | If `true`, sweeps try the outcomes of each crash point in turn, and a power loss also deletes the directories in `/dev/shm`. |
 //! | `keep_owners` | If `true`, the owners of the files that containers create outlive the simulation. |
 //! | `lookups` | If `true`, the report has the field `lookups`. The history is the same. |
 //! | `trace` | The path of a file in which every emulated system call is logged. |
@@ -101,14 +102,16 @@
 //! | `{"do": "sweep-hits"}` | Lists the hits that were not released. `held_ms` is null until a hit has ended. |
 //! | `{"do": "sweep-release", "key": 1}` | Ends a hit, forgets it, and returns it. A node that was paused for a kill stays paused. |
 //! | `{"do": "clock", "node": "n1", "offset_ms": 200.5}` | Sets the wall-clock offset and returns `{"offset_ms": 200.5}`. `"drift_ppm": 1000` makes the clock drift from its current value until the next offset, and with `"monotonic": true` also the monotonic clock and all timers. With neither field, only reads the offset. |
-//! | `{"do": "trigger-arm", "roles": {"n1": "db"}, "orders": [{"name": "o1", "group": "kill", "nodes": ["n1"], "point": "any"}]}` | Places orders to hold a node at a crash `point`, or after it has logged the text `log`, between `from_ns` and `until_ns`. Hits are numbered from `first`. An order ends with its first hit, unless it has `interval_ns`; it then also takes `seed`, `tried` and `only`. Like all `trigger-` commands, returns the hits that were not released; `trigger-hits` does nothing else. See `engine::triggers`. |
+//! | `{"do": "trigger-arm", "roles": {"n1": "db"}, "orders": [{"name": "o1", "group": "kill", "nodes": ["n1"], "point": "any"}]}` | Places orders to hold a node at a crash `point`, or after it has logged the text `log`, between `from_ns` and `until_ns`. Hits are numbered from `first`. An order ends with its first hit, unless it has `interval_ns`; it then also takes `seed`, `tried`, `then` and `only`. `outcomes` may be `power-loss` or `failed-call`, and `outcome` selects one of a power loss. Like most `trigger-` commands, returns the hits that were not released; `trigger-hits` does nothing else. See `engine::triggers`. |
+//! | `{"do": "trigger-first-points", "node": "n1", "role": "db", "group": "kill", "outcomes": ""}` | Returns each point and outcome of the node's first start, and adds them to the report. |
+//! | `{"do": "trigger-first-start", "node": "n1"}` | Deletes the temporary files of a stopped node, whose next start counts as its first. `trigger-starting` returns whether a node is still starting. |
 //! | `{"do": "trigger-renew", "names": ["o1"]}` | Allows each order two more hits. `trigger-disarm` removes the orders instead. |
 //! | `{"do": "trigger-resume", "key": 1, "is_alone": true}` | Ends the hold of a hit. With `is_alone`, a node that was stopped may be hit again as it recovers. `trigger-release` also forgets the hit. |
 //! | `{"do": "power", "node": "n1", "loses": "some"}` | Cuts power until the next program starts on the node. The disk loses `some` or `all` of its unsynced changes. In the reply, `bytes` and `names` count what was lost, and `kept_bytes` and `kept_names` count what survived. The reply also has the fields `file_system`, `torn_pages`, `reordered`, `reverted` and `files`. |
 //! | `{"do": "replaced", "path": "/host/volume"}` | Reports that the harness has replaced the files in a directory, whose owners and times are then read again. |
 //! | `{"do": "aim", "fault": "f4", "node": "n1", "at": "during-sync", "selective_ms": 0, "sync_delay_ms": 0}` | Pauses the node when it reaches the event. Returns `false` if another fault is already aimed at the node. |
 //! | `{"do": "hits", "fault": "f4"}`, `disarm` | Returns the file at which each node was paused. `disarm` also removes the fault, but leaves the nodes paused. |
-//! | `{"do": "impair", "fault": "f3", "node": "n1", "kind": "slow", "delay_ms": 200}` | Injects a disk fault: `full`, `filling`, `read-only`, `hang`, `slow`, or `error` with `"error": "EIO"`. A disk can have one fault at a time. |
+//! | `{"do": "impair", "fault": "f3", "node": "n1", "kind": "slow", "delay_ms": 200}` | Injects a disk fault: `full`, `filling`, `read-only`, `hang`, `slow`, `failed-call`, or `error` with `"error": "EIO"`. A disk can have one fault at a time. |
 //! | `{"do": "repair", "fault": "f3"}` | Removes a disk fault. Returns `{"hits": 3}`, the number of affected calls. |
 //! | `{"do": "capacity", "nodes": {"db": 50}}` | Sets the number of requests that each node answers in a second; null removes the limit. Returns the nanoseconds for which each has been busy. From then on, replies are counted. The optional `rejections` maps nodes to lists of texts that mark a reply as a rejection. See `engine::capacity`. |
 //! | `{"do": "traffic"}` | Returns `dependencies`, each with a `caller`, a `callee` and its `sent`, `answered`, `late` and `rejected` requests, and the `busy_ns` of each node with a capacity. All are objects whose keys are seconds since the wall-clock time `origin_ns`. `assumed` names the assumptions behind each node's prices. |
@@ -151,7 +154,7 @@
 //! | `lookups` | Like `paths`, but also with working directories, symbolic links and their destinations, and files that were opened for an update. Containers are omitted. It is `null` if a node has too many paths. |
 //! | `waits` | `{"found": [...], "omitted": 0}`: the waits of a second or more on TCP connections. Each has `node`, `pid`, `command`, `peer`, `port`, `is_caller`, `keepalive_s`, and the wall-clock times `since_ns` and `until_ns`. `awaited` is `connection`, `reply`, `data` or `room`. `limit` is `timeout` (with `timeout_ns`), `none`, `loop` or `loop-without-timer`. `peer_states` lists `[ns, state]`, where the state is `gone`, `unreachable`, `paused`, `not-reading` or `silent`. |
 //! | `traffic` | The result of the command `traffic`, for the first five minutes. |
-//! | `crash_points` | `[{"role", "point", "seen", "groups"}]`: the crash points that the nodes passed, and the groups of the orders that swept each. |
+//! | `crash_points` | `[{"role", "point", "outcome", "seen", "groups"}]`: the outcomes of the crash points that the nodes passed, and the groups of the orders that swept each. |
 //! | `request_kinds` | `[{"caller", "callee", "request", "seen", "is_rare", "changes_data", "behaviours"}]`: the kinds of request that an order selected, in the order of their first requests, and the behaviours that could apply to each. |
 //! | `programs` | `[{"name", "node", "pid", "alive", "status", "cpu_s"}]` |
 #![deny(clippy::undocumented_unsafe_blocks)]

@@ -158,6 +158,8 @@ def _case(standing: CaseStatus) -> CaseDocument:
     }
     if standing.experiments.test_faults:
         result["test_faults"] = sorted(standing.experiments.test_faults)
+    if outcomes := standing.experiments.crash_outcomes:
+        result["crash_points"] = outcomes
     if tried := standing.experiments.tried:
         result["tried"] = tried
     if untried := standing.experiments.untried:

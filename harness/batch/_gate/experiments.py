@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from splitbrain.harness.batch._gate.runs import PlannedRun, Purpose
+from splitbrain.harness.batch.campaign._overview import crash_points
+from splitbrain.harness.batch.campaign._search.experiments import Disturbance
+from splitbrain.harness.contracts._documents.experiments import CrashPoints
 
 _NO_FAULTS = "no-faults"
 
@@ -23,6 +27,7 @@ class Experiments:
         families: The fault families of the clean runs.
         test_faults: The kinds of fault that the tests themselves have applied, in any run.
         effort: The share of the default effort that the runs have made.
+        sweep_hits: What the sweeps of all runs have seen, with the hits of the clean ones.
     """
 
     schedules: Sequence[str] = ()
@@ -33,12 +38,21 @@ class Experiments:
     families: set[str] = field(default_factory=set)
     effort: float = 0.0
     test_faults: set[str] = field(default_factory=set)
+    sweep_hits: Counter[Disturbance] = field(default_factory=Counter)
 
     @property
     def has_ended(self) -> bool:
         return self.effort >= 1
 
+    @property
+    def crash_outcomes(self) -> CrashPoints | None:
+        return crash_points.counted(self.sweep_hits)
+
+    def add_seen(self, run: PlannedRun) -> None:
+        self.sweep_hits.update(dict.fromkeys(run.sweep_hits, 0))
+
     def add_clean(self, run: PlannedRun) -> None:
+        self.sweep_hits.update(run.sweep_hits)
         self.families.update(run.plan.families)
         if run.purpose is Purpose.SEARCHED:
             self.searched.append(run.schedule)
@@ -67,6 +81,8 @@ class Experiments:
         if has_faults and with_faults:
             noun = "fault pattern" if len(with_faults) == 1 else "fault patterns"
             clauses.append(f"tried {len(with_faults.intersection(self.tried))} of {len(with_faults)} {noun}")
+        if outcomes := self.crash_outcomes:
+            clauses.append(crash_points.in_words(outcomes))
         if self.no_failover:
             clauses.append(self.no_failover)
         elif lacking := len(set(self.searched) - self.whole):

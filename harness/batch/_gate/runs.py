@@ -5,9 +5,11 @@ from __future__ import annotations
 
 import hashlib
 import json
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 from enum import Enum, auto
 
+from splitbrain.harness.batch.campaign._search.experiments import Disturbance
 from splitbrain.harness.contracts._documents.gate import SearchChoice
 from splitbrain.harness.running.planning.plan import Plan
 
@@ -59,6 +61,7 @@ class PlannedRun:
         choice: What the search chose, as JSON, so that the next gate can replay it.
         effort: The share of the claim's default effort that has been made with this run.
         lacks_failover: Whether the run has ended without the change of the primary that its schedule needs.
+        sweep_hits: How often the run has hit each kind of request and each crash outcome that its sweeps saw.
     """
 
     purpose: Purpose
@@ -68,6 +71,7 @@ class PlannedRun:
     choice: SearchChoice | None = None
     effort: float = 0.0
     lacks_failover: bool = False
+    sweep_hits: Mapping[Disturbance, int] = field(default_factory=dict, compare=False)
 
     @property
     def digest(self) -> str:

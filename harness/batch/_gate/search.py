@@ -69,7 +69,7 @@ class Search:
         self._stated = stated
         self._space = space
         self._profile = profile
-        self._chooser = Chooser([space], {space.target.name: profile})
+        self._chooser = Chooser([space], {space.target.name: profile}, sweep_period=1)
         self._effort_left = _WRITTEN_RUNS * self._cost(stated.plan)
         self._unfinished: set[int] = set()
 
@@ -108,9 +108,10 @@ class Search:
         """Notes that a run has ended, and returns it with what the search has learned about it."""
         without_verdicts = replace(result, judged=(Judged(_CLAIM, False, Verdict.PASS, ""),), folder="")
         recorded = summary(run.seed, run.plan, Done(run, without_verdicts), Path())
-        attempt = self._chooser.accounted(recorded, result.seen or Effects()).attempt
+        effects = result.seen or Effects()
+        attempt = self._chooser.accounted(recorded, effects).attempt
         self._unfinished.remove(run.seed)
-        return replace(run, lacks_failover=bool(attempt and attempt.lacks_failover))
+        return replace(run, lacks_failover=bool(attempt and attempt.lacks_failover), sweep_hits=effects.sweep_hits)
 
     def _cost(self, plan: Plan) -> float:
         if plan.cluster.name == "sim":

@@ -177,6 +177,7 @@ class ClaimSeries(Series):
     def _count(self, run: PlannedRun, result: JudgedRun) -> None:
         for place, standing in enumerate(self.standings):
             if demand.for_claim(standing) > 0:  # with one worker, the run would not have started otherwise
+                standing.experiments.add_seen(run)
                 standing.note(result, result.judged[place] if place < len(result.judged) else None, run)
 
     def _all_runs(self) -> _Runs:

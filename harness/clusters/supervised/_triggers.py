@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import time
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -9,7 +10,10 @@ from typing import Any
 from splitbrain.harness.clusters.supervised.control import Control
 from splitbrain.harness.contracts._draws.points import Trigger, TriggerHit
 from splitbrain.harness.contracts._draws.requests import NODES
-from splitbrain.harness.contracts.system import System
+from splitbrain.harness.contracts.system import System, SystemNode
+
+_POLL_S, _POLLS_MAX = 0.01, 300
+"""A program that listens accepts a connection within seconds. One that never does shows no end of its start."""
 
 
 class SimulatedTriggers:
@@ -51,6 +55,21 @@ class SimulatedTriggers:
     def release(self, key: int) -> None:
         self._ask("release", key=key)
 
+    def first_points(self, node: SystemNode, sweep: Trigger) -> list[tuple[str, str]]:
+        fields = {"node": node.name, "role": node.role or NODES, "group": sweep.group, "outcomes": sweep.outcomes}
+        return [(point, outcome) for point, outcome in self._control.ask("trigger-first-points", **fields)]
+
+    def repeat_first_start(self, node: str) -> None:
+        self._ask("first-start", node=node)
+
+    async def await_start(self, node: str) -> None:
+        for _ in range(_POLLS_MAX):
+            self._ask("hits")
+            is_running = self._control.ask("state")[node] == "running" and not self.holds(node)
+            if not (is_running and self._control.ask("trigger-starting", node=node)):
+                return
+            await asyncio.sleep(_POLL_S)
+
     def _ask(self, command: str, **fields: Any) -> None:
         self._known_notices = self._control.subscription.hit_notices
         self._hits = [TriggerHit(**hit) for hit in self._control.ask(f"trigger-{command}", **fields)]
@@ -64,6 +83,8 @@ def _order(name: str, trigger: Trigger) -> dict[str, Any]:
         "nodes": list(trigger.nodes),
         "point": trigger.point,
         "log": trigger.log,
+        "outcomes": trigger.outcomes,
+        "outcome": trigger.outcome,
         "first": trigger.number,
         "from_ns": from_ns,
         "until_ns": until_ns,
@@ -74,5 +95,6 @@ def _order(name: str, trigger: Trigger) -> dict[str, Any]:
         "interval_ns": round(repetition.interval_s * 1e9),
         "seed": repetition.seed,
         "tried": list(repetition.tried),
+        "then": list(trigger.departures),
         "only": list(repetition.only),
     }

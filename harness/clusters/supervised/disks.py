@@ -15,6 +15,7 @@ from splitbrain.harness.clusters.supervised.nodes import Node
 from splitbrain.harness.clusters.supervised.processes import PAUSED, STOPPED, Processes
 from splitbrain.harness.contracts._abilities.simulated_disks import FILLING, Aim
 from splitbrain.harness.contracts._abilities.volumes import Volumes
+from splitbrain.harness.contracts._draws.outcomes import FAILED_CALL
 from splitbrain.harness.contracts.cluster import IMPAIRMENTS, Corruption, Impairment
 from splitbrain.harness.contracts.errors import UsageError, check_nodes
 from splitbrain.harness.contracts.faults import Evidence, Status
@@ -38,6 +39,7 @@ class Disks:
         self._control = control
         self._processes = processes
         self._impaired: dict[str, str] = {}
+        self._failing_calls: set[str] = set()
         self._damaged: set[str] = set()
         self._kept: dict[str, dict[Place, bytes]] = {}
         processes.allowed_failure = self.allowed_failure
@@ -66,14 +68,17 @@ class Disks:
         for node in check_nodes(self._processes.nodes, nodes):
             if self._processes.states()[node] == STOPPED:
                 evidence[node] = Evidence(Status.SKIPPED, why="the node was not running")
-                continue
-            lost = self._control.ask("power", node=node, loses=loses)
-            self._processes.killed(node)
-            state = self._processes.states()[node]
-            measured = {"state": state, "lost_bytes": lost["bytes"], "lost_names": lost["names"]}
-            measured |= {name: lost[name] for name in _DETAILS if lost.get(name)}
-            evidence[node] = Evidence(Status.APPLIED if state == STOPPED else Status.INDETERMINATE, measured)
+            else:
+                evidence[node] = self._power_off(node, loses)
         return evidence
+
+    def _power_off(self, node: str, loses: str) -> Evidence:
+        lost = self._control.ask("power", node=node, loses=loses)
+        self._processes.killed(node)
+        state = self._processes.states()[node]
+        measured = {"state": state, "lost_bytes": lost["bytes"], "lost_names": lost["names"]}
+        measured |= {name: lost[name] for name in _DETAILS if lost.get(name)}
+        return Evidence(Status.APPLIED if state == STOPPED else Status.INDETERMINATE, measured)
 
     async def pause_at(self, fault: str, nodes: Sequence[str], aim: Aim) -> Mapping[str, str]:
         """See `harness.contracts._abilities.simulated_disks.SimulatedDisks`."""
@@ -95,7 +100,7 @@ class Disks:
 
     async def impair(self, fault: str, nodes: Sequence[str], impairment: Impairment) -> Mapping[str, Evidence]:
         """See `harness.contracts.cluster.Disks`."""
-        if impairment.kind not in (*IMPAIRMENTS, FILLING):
+        if impairment.kind not in (*IMPAIRMENTS, FILLING, FAILED_CALL):
             raise UsageError(f"unknown disk fault {impairment.kind!r}; expected one of {', '.join(IMPAIRMENTS)}")
         evidence: dict[str, Evidence] = {}
         for node in check_nodes(self._processes.nodes, nodes):
@@ -104,16 +109,23 @@ class Disks:
                 continue
             self._control.ask("impair", fault=f"{fault}@{node}", node=node, **asdict(impairment))
             self._impaired[node] = fault
+            if impairment.kind == FAILED_CALL:
+                self._failing_calls.add(fault)
             evidence[node] = Evidence(Status.APPLIED, {"impairment": impairment.kind})
         return evidence
 
     async def repair(self, fault: str) -> Mapping[str, Evidence]:
-        """See `harness.contracts.cluster.Disks`. Counts the accesses that the fault affected."""
+        """See `harness.contracts.cluster.Disks`. Counts the accesses that the fault affected.
+
+        A failed call ends with a power loss, even if the node has exited. The page cache would hide its damage.
+        """
         evidence: dict[str, Evidence] = {}
         for node in [node for node, held in self._impaired.items() if held == fault]:
             found = self._control.ask("repair", fault=f"{fault}@{node}")
             del self._impaired[node]
-            evidence[node] = Evidence(Status.APPLIED, {"affected_accesses": found["hits"]})
+            lost = self._power_off(node, "all").measured if fault in self._failing_calls and found["hits"] else {}
+            evidence[node] = Evidence(Status.APPLIED, {"affected_accesses": found["hits"], **lost})
+        self._failing_calls.discard(fault)
         return evidence
 
     async def corrupt(self, nodes: Sequence[str], corruption: Corruption) -> Mapping[str, Evidence]:

@@ -88,12 +88,17 @@ class ExperimentDocument(TypedDict):
 class CrashPoint(TypedDict):
     role: str
     point: str
+    fault: NotRequired[str]
+    outcome: NotRequired[str]
     text: str
 
 
 class CrashPoints(TypedDict):
+    """The outcomes at crash points: how many are known, and how many were tried."""
+
     total: int
     tried: int
+    has_first_start: NotRequired[bool]
     untried: list[CrashPoint]
 
 

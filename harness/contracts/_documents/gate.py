@@ -7,6 +7,7 @@ from typing import Annotated, Literal, NotRequired, TypeAlias
 
 from typing_extensions import TypedDict
 
+from splitbrain.harness.contracts._documents.experiments import CrashPoints
 from splitbrain.harness.contracts._documents.fields import Json, JsonObject, VerdictName, between, checked_by
 
 _NUMBER_MAX = (1 << 63) - 1
@@ -104,6 +105,7 @@ class CaseDocument(TypedDict):
     shown: ViolationDocument | None
     """The violation that decided the case."""
     known: list[KnownViolation]
+    crash_points: NotRequired[CrashPoints]
     test_faults: NotRequired[list[str]]
     """The kinds of fault that the tests themselves have applied."""
     tried: NotRequired[list[str]]

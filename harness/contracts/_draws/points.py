@@ -1,6 +1,6 @@
 """Faults with a trigger, which begin at a crash point or when a node logs a text. One such fault is a *hit*.
 
-A crash point is an event on a file, and optionally a rare event shortly before it, as in
+A crash point is an event on a file, and optionally a telling event shortly before it, as in
 `during-sync data.db, after-grow data.db`. The simulator names the points (`core/supervisor/src/engine/triggers`).
 """
 
@@ -11,10 +11,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple, Protocol, cast
 
+from splitbrain.harness.contracts._draws.outcomes import FAILED_CALL, survivors
 from splitbrain.harness.contracts._draws.requests import Repetition, added_up
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.faults import Status
-from splitbrain.harness.contracts.system import System
+from splitbrain.harness.contracts.system import System, SystemNode
 
 TRIGGER = "trigger"
 """The option that gives a nemesis a trigger, and the value of the parameter `when` of its faults."""
@@ -26,7 +27,13 @@ OF_A_HIT = ("key", "trigger_node", "at_s", "lasts_s")
 """The parameters that a hit adds to the draw of its fault."""
 
 Row = Mapping[str, Any]
-"""A crash point: `role`, `point`, `seen`, and the number of `hits` by each fault family that swept it."""
+"""An outcome at a crash point: `role`, `point`, `outcome`, `seen`, and the `hits` of each fault family with it.
+
+The outcome is empty for a fault that has only one, such as a kill.
+"""
+
+IN_RECOVERY, IN_FIRST_START = ", in recovery", ", in the first start"
+"""The endings of the points that a node passes before it serves."""
 
 
 class _Words(NamedTuple):
@@ -54,13 +61,21 @@ EVENTS = {
     "after-remove": _after("`{}` was removed"),
 }
 
+_CALLS = {
+    "after-append": "an append to `{}`",
+    "after-write": "a write within `{}`",
+    "during-sync": "a sync of `{}`",
+    "sync-across-pages": "a sync of several pages of `{}`",
+}
+
 
 @dataclass(frozen=True, slots=True)
 class Trigger:
     """An order to hold one of `nodes` at `point`, or after it has logged `log`; many times if it has a `repetition`.
 
     The orders of one `group` have their hits one after another. `number` is that of the first hit, and selects what a
-    power loss discards. `lasts_s` is the duration of the faults of a repetition.
+    power loss discards. `lasts_s` is the duration of the faults of a repetition. `outcomes` is the nemesis's
+    attribute of that name, and `outcome` is the only one to hit. `departures` is the field `then` of a trigger.
     """
 
     nodes: Sequence[str]
@@ -71,6 +86,9 @@ class Trigger:
     repetition: Repetition | None
     number: int = 1
     period_ns: tuple[int, int] | None = None
+    outcomes: str = ""
+    outcome: str = ""
+    departures: Sequence[Mapping[str, Any]] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,6 +102,7 @@ class TriggerHit:
     role: str
     point: str
     file: str
+    outcome: str
     at_ns: int
     is_held: bool
 
@@ -127,6 +146,18 @@ class Triggers(Protocol):
         """Ends the hold of a hit, and forgets the hit."""
         ...
 
+    def first_points(self, node: SystemNode, sweep: Trigger) -> list[tuple[str, str]]:
+        """Returns each point and outcome of a node's first start, and counts them as known to a sweep."""
+        ...
+
+    def repeat_first_start(self, node: str) -> None:
+        """Deletes the temporary files of a stopped node whose disk was erased. Its next start counts as its first."""
+        ...
+
+    async def await_start(self, node: str) -> None:
+        """Waits until a node that listens on its port serves, is held or has stopped."""
+        ...
+
 
 def triggers_of(cluster: Cluster) -> Triggers:
     triggers: Triggers = cast(Any, cluster.processes).triggers  # a run on any other cluster is refused before it starts
@@ -138,33 +169,60 @@ def is_name(point: Any) -> bool:
     return 1 <= len(events) <= 2 and all(kind in EVENTS and file for kind, file in events)
 
 
-def in_words(point: str) -> str:
+def in_words(point: str, outcome: str = "") -> str:
     """Returns a phrase such as "just after `data.db` grew, before its sync". An unknown name is quoted."""
     if not is_name(point):
         return f"at `{point}`"
     (kind, file), *earlier = _events(point)
     context = "".join(f", soon after {EVENTS[kind].past.format(file)}" for kind, file in earlier)
-    return EVENTS[kind].moment.format(file) + context
+    context += point.removeprefix(_without_phase(point))
+    if outcome == FAILED_CALL and kind in _CALLS:
+        return f"at {_CALLS[kind].format(file)} that failed{context}"
+    kept = f" (the disk kept {survivors(outcome)})" if survivors(outcome) else ""
+    return EVENTS[kind].moment.format(file) + context + kept
+
+
+def can_fail(point: str) -> bool:
+    """Returns whether a point is a call that a disk fault can make fail."""
+    return _events(point)[0][0] in _CALLS
 
 
 def counted(points: Iterable[Mapping[str, Any]], spans: Iterable[Mapping[str, Any]]) -> list[Row]:
-    """Returns the crash points in a simulator's report, with the hits that were applied to the node at the point."""
-    hits = Counter(
-        (span["resolved"]["point_role"], span["resolved"]["point"], span["family"]) for span in spans if _tries(span)
-    )
-    return merged(
-        {**row, "hits": {family: hits[row["role"], row["point"], family] for family in row["groups"]}} for row in points
-    )
+    """Returns the outcomes in a simulator's report, with the hits that were applied to the node at the point."""
+    applied = [(span["resolved"], span["family"]) for span in spans if _tries(span)]
+    hits = Counter((hit["point_role"], hit["point"], hit.get("outcome", ""), family) for hit, family in applied)
+
+    def hits_of(row: Row) -> dict[str, int]:
+        return {family: hits[row["role"], row["point"], row.get("outcome", ""), family] for family in row["groups"]}
+
+    return merged({**row, "hits": hits_of(row)} for row in points)
 
 
 def merged(*runs: Iterable[Row]) -> list[Row]:
-    """Adds up the crash points of several runs. The result is sorted, and suits the field `tried` of a trigger."""
-    return added_up(runs, ("role", "point"))
+    """Adds up the outcomes of several runs. The result is sorted, and suits the field `tried` of a trigger."""
+    return added_up((({"outcome": "", **row} for row in run) for run in runs), ("role", "point", "outcome"))
 
 
-def extent(rows: Sequence[Row]) -> str:
-    """Says how many of the crash points were tried."""
-    return f"{sum(any(row['hits'].values()) for row in rows)} of {len(rows)} crash points tried"
+class Extent(NamedTuple):
+    """How many outcomes were tried, of those known. Runs, gates and campaigns all say it in these words."""
+
+    tried: int
+    total: int
+    has_first_start: bool
+
+    @classmethod
+    def of(cls, outcomes: Sequence[tuple[str, bool]]) -> Extent:
+        """Counts outcomes, each given as its point and whether it was tried."""
+        has_first_start = any(point.endswith(IN_FIRST_START) for point, _ in outcomes)
+        return cls(sum(is_tried for _, is_tried in outcomes), len(outcomes), has_first_start)
+
+    def __str__(self) -> str:
+        omission = "" if self.has_first_start else " (without the first start)"
+        return f"{self.tried:,} of {self.total:,} known crash outcomes tried{omission}"
+
+
+def extent(rows: Sequence[Row]) -> Extent:
+    return Extent.of([(row["point"], hits > 0) for row in rows for hits in row["hits"].values()])
 
 
 def _tries(span: Mapping[str, Any]) -> bool:
@@ -173,5 +231,9 @@ def _tries(span: Mapping[str, Any]) -> bool:
 
 
 def _events(point: str) -> list[tuple[str, str]]:
-    parts = (event.partition(" ") for event in point.split(", "))
+    parts = (event.partition(" ") for event in _without_phase(point).split(", "))
     return [(kind, file) for kind, _, file in parts]
+
+
+def _without_phase(point: str) -> str:
+    return point.removesuffix(IN_RECOVERY).removesuffix(IN_FIRST_START)

@@ -109,7 +109,8 @@ def _foreign_files(changes: Mapping[str, Sequence[Sequence[str]]]) -> str:
     extent = (" and changed more files" if more else "") + (f" (so did {', '.join(others)})" if others else "")
     return (
         f"{node} {verb} {path}{extent} outside its own directories. Such changes outlive the run, so runs can affect "
-        "each other and may not replay. Keep the node's files in {data} or /tmp, and copy links with `cp -rL`"
+        "each other and may not replay, and no power loss or disk fault reaches them. Keep the node's files in {data}, "
+        "and copy links with `cp -rL`"
     )
 
 

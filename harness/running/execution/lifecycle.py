@@ -139,7 +139,7 @@ class _Lifecycle:
             async with within(self.experiment.plan.quotas, self.cluster):
                 await running.start(self.experiment.needs)
                 primaries = PrimaryWatch(self.experiment, self.cluster, running.in_force)
-                injectors += injectors_of(self.experiment, self.cluster, running.in_force, primaries)
+                injectors += injectors_of(self.experiment, self.cluster, running.in_force, primaries, running.set_up)
                 for injector in injectors:
                     await injector.nemesis.setup(self.cluster)
                 await self._run_phases(injectors, running.in_force, primaries)

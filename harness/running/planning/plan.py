@@ -124,6 +124,8 @@ class Plan(Strict):
       Unlike `recovery`, it claims nothing about the service. By default, it is 90 s, or more for a slow target.
     - `extra_reads`: reads what the load does not: every standby at the end, and the sets before the first fault if a
       claim judges only that time.
+    - `systematic_crashes`: false in the plans of earlier releases, whose sweeps of crash points choose by chance, and
+      whose power losses spare temporary files.
     - `served_min`: the share of operations that must succeed for a pass, of those that have no known reason to fail.
     - `keep_quorum`: skips any fault that would leave no quorum, taking the active faults into account. A quorum exists
       while more than half of the nodes are up and can reach a majority.
@@ -166,6 +168,7 @@ class Plan(Strict):
     recovery: Duration = 0.0
     patience: Duration | None = None
     extra_reads: bool = True
+    systematic_crashes: bool = True
     served_min: float = Field(_SERVED_MIN, ge=0, le=1)
     seed: int = Field(ge=0, lt=1 << 63)
     load_seed: int | None = Field(None, ge=0, lt=1 << 63)

@@ -20,6 +20,7 @@ from splitbrain.harness.clusters.supervised import refusals
 from splitbrain.harness.clusters.supervised._layers import storage as layer_storage
 from splitbrain.harness.clusters.supervised.cluster import collect_logs
 from splitbrain.harness.clusters.supervised.supervisor import Supervisor
+from splitbrain.harness.clusters.supervised.view import TEMPORARY
 from splitbrain.harness.contracts._load.command_suite import HasCommandSuite
 from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.errors import ClusterError
@@ -202,7 +203,25 @@ def _configuration(experiment: Experiment, home: Path, *arguments: str) -> Mappi
     )
     absent = plan._absent_bytecode
     nodes = [{**node, "absent_bytecode": absent.get(node["name"], [])} for node in configuration["nodes"]]
-    return {**configuration, "nodes": nodes, "jar_times": plan._jar_times}
+    if plan.systematic_crashes:
+        nodes = [_with_temporary_files_on_disk(node, experiment.needs) for node in nodes]
+    return {
+        **configuration,
+        "nodes": nodes,
+        "jar_times": plan._jar_times,
+        "systematic_crashes": plan.systematic_crashes,
+    }
+
+
+def _with_temporary_files_on_disk(node: dict[str, Any], needs: frozenset[str]) -> dict[str, Any]:
+    """Adds a node's own /tmp and /var/tmp to its disk. Those of a container are there already, or in memory."""
+    if not node.get("disk") or "own" not in node:
+        return node
+    if mounted := [mount["at"] for mount in node.get("mounts", ()) if mount["at"] in TEMPORARY]:
+        return node | {"disk": [*node["disk"], *mounted]}
+    # Without namespaces, they are the host's. The run then warns of the files that a power loss could not reach.
+    unreachable = TEMPORARY if "power-loss" in needs else ()
+    return node | {"own": [path for path in node["own"] if path not in unreachable]}
 
 
 def _commands_s(experiment: Experiment) -> float:

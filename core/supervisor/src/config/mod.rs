@@ -44,6 +44,8 @@ pub struct Config {
     pub shortcuts: bool,
     /// Whether a Maelstrom program may read partial lines, or several lines at once, from its standard input.
     pub split_input: bool,
+    /// False for the plans of earlier releases, whose sweeps of crash points choose by chance.
+    pub systematic_crashes: bool,
     /// Whether the owner of every new file is stored on the host, so that a later simulation can use the file.
     pub keep_owners: bool,
     /// Whether the report lists every path of the host on which the simulation may depend.
@@ -150,6 +152,7 @@ impl Config {
             namespaces: value["namespaces"] != false,
             shortcuts: value["shortcuts"] != false,
             split_input: value["split_input"] == true,
+            systematic_crashes: value["systematic_crashes"] == true,
             keep_owners: value["keep_owners"] == true,
             lookups: value["lookups"] == true,
             trace: value["trace"].as_str().map(String::from),

@@ -1,5 +1,5 @@
 //! The parts of the configuration that describe a node's file system.
-use super::{integer, required_text, texts, Container};
+use super::{integer, required_text, texts, Container, Node};
 use serde_json::Value;
 
 /// A root file system that consists of read-only layers and a writable layer. All paths are on the host.
@@ -74,5 +74,13 @@ impl Mount {
             }
         };
         Ok(Mount { at, source })
+    }
+}
+
+impl Node {
+    /// Returns the directories of the disk that were mounted empty, such as `/tmp`.
+    pub fn temporary_directories(&self) -> impl Iterator<Item = &String> {
+        let empty = self.mounts.iter().filter(|mount| matches!(mount.source, MountSource::Temporary(_)));
+        empty.map(|mount| &mount.at).filter(|at| self.disk.contains(at))
     }
 }

@@ -1,17 +1,20 @@
 //! Isolation of nodes from the host and from each other. The final report lists any isolation that was unavailable.
+use super::disk::handles::{link_to, mount_of, pin};
 use super::kernel::{filter, root::Root};
 use super::record::Record;
 use super::syscalls::table::{self, Treatment};
 use super::zygote::{self, view::View, Zygote};
 use super::Engine;
 use crate::config::Config;
-use std::fs;
-use std::os::fd::AsRawFd;
+use std::fs::{self, File};
 use std::rc::Rc;
 
 /// The warning that a simulation ran without namespaces. It appears in the report's `chance` field.
 pub const NO_NAMESPACES: &str =
     "namespaces are unavailable, so nodes see the host's process IDs and paths, and share its /tmp";
+
+/// The depth to which directories are emptied. Each level keeps two descriptors open.
+const DEPTH_MAX: u32 = 32;
 
 /// Starts the zygote (the process that launches all programs). Also returns whether namespaces could be used.
 pub fn start_zygote(config: &Config) -> Result<(Zygote, bool), String> {
@@ -63,10 +66,34 @@ impl Engine {
         if !self.has_namespaces(node) {
             return;
         }
-        let Ok(directory) = self.root(node).open("/dev/shm", libc::O_PATH) else { return };
-        for entry in fs::read_dir(format!("/proc/self/fd/{}", directory.as_raw_fd())).into_iter().flatten().flatten() {
-            // Subdirectories stay, because they may lead to the host's files.
+        if let Ok(directory) = self.root(node).open("/dev/shm", libc::O_PATH) {
+            empty(&directory, if self.config.systematic_crashes { DEPTH_MAX } else { 0 });
+        }
+    }
+
+    /// Deletes all files of a stopped node outside its data directory. Its disk must have no unsynced changes.
+    pub(super) fn empty_temporary_directories(&mut self, node: usize) {
+        self.clear_memory_files(node);
+        let described = node.checked_sub(1).and_then(|place| self.config.nodes.get(place));
+        for path in described.into_iter().flat_map(|node| node.temporary_directories()) {
+            if let Ok(directory) = self.root(node).open(path.as_bytes(), libc::O_PATH) {
+                empty(&directory, DEPTH_MAX);
+            }
+        }
+    }
+}
+
+/// Deletes the contents of a directory, down to `depth` levels below it. Mounts stay, because they have the host's files.
+fn empty(directory: &File, depth: u32) {
+    let mount = mount_of(directory); // 0 if it is unknown
+    for entry in fs::read_dir(link_to(directory)).into_iter().flatten().flatten() {
+        let own = pin(entry.path(), libc::O_NOFOLLOW).ok().filter(|file| mount != 0 && mount_of(file) == mount);
+        let Some(file) = own else { continue };
+        if !file.metadata().is_ok_and(|data| data.is_dir()) {
             let _ = fs::remove_file(entry.path());
+        } else if depth > 0 {
+            empty(&file, depth - 1);
+            let _ = fs::remove_dir(entry.path());
         }
     }
 }

@@ -10,7 +10,7 @@ use super::Engine;
 impl Engine {
     pub(super) fn log_start(&mut self, program: &Program) {
         if !program.name.starts_with(COMMAND) {
-            self.triggers.forget_trail(program.node);
+            self.begin_start(program.node);
         }
         let (Some(log), Some(name)) = (&mut self.world.output, &program.log_name) else { return };
         log.open(&program.name, &self.world.nodes[program.node].name, name);

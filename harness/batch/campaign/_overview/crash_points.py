@@ -1,31 +1,55 @@
 # mypy: disallow-any-explicit
-"""Counts the crash points of a target. One is tried once any claim was judged after any fault at it."""
+"""Counts the outcomes at the crash points of a target. One is tried once any claim was judged after it."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
 from splitbrain.harness.batch.campaign._search.account import State, Tally
-from splitbrain.harness.batch.campaign._search.experiments import Experiment, PlaceKind
-from splitbrain.harness.contracts._documents.experiments import AccountDocument, CrashPoints
+from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Experiment, PlaceKind
+from splitbrain.harness.contracts._documents.experiments import AccountDocument, CrashPoint, CrashPoints
+from splitbrain.harness.contracts._draws.points import Extent
 
 
 def crash_points(tallies: Mapping[Experiment, Tally]) -> CrashPoints | None:
     """Returns the item `crash_points` of an account's JSON, or None if no sweep has revealed a point."""
-    states = [(experiment.disturbance.place, tally.state) for experiment, tally in tallies.items()]
-    points = {place for place, _ in states if place.kind is PlaceKind.CRASH_POINT}
-    if not points:
+    tried = {experiment.disturbance for experiment, tally in tallies.items() if tally.state is not State.UNTRIED}
+    return counted({experiment.disturbance: experiment.disturbance in tried for experiment in tallies})
+
+
+def counted(hits: Mapping[Disturbance, int]) -> CrashPoints | None:
+    """Counts those of some disturbances that are at crash points. Returns None if there is none."""
+    outcomes = [outcome for outcome in hits if outcome.place.kind is PlaceKind.CRASH_POINT]
+    if not outcomes:
         return None
-    untried = points - {place for place, state in states if state is not State.UNTRIED}
+    outcomes.sort(key=lambda outcome: (outcome.place, outcome))
+    extent = Extent.of([(outcome.place.name, hits[outcome] > 0) for outcome in outcomes])
     return {
-        "total": len(points),
-        "tried": len(points) - len(untried),
-        "untried": [{"role": place.role, "point": place.name, "text": str(place)} for place in sorted(untried)],
+        "total": extent.total,
+        "tried": extent.tried,
+        "has_first_start": extent.has_first_start,
+        "untried": [_described(outcome) for outcome in outcomes if not hits[outcome]],
+    }
+
+
+def _described(outcome: Disturbance) -> CrashPoint:
+    place = outcome.place
+    fault = f"{outcome.family} ({outcome.outcome})" if outcome.outcome else outcome.family
+    return {
+        "role": place.role,
+        "point": place.name,
+        "fault": outcome.family,
+        "outcome": outcome.outcome,
+        "text": f"{place}: {fault}",
     }
 
 
 def points_tried(accounts: Iterable[AccountDocument]) -> str:
-    """Says how many crash points were tried, given items of the JSON's `experiments`. Returns "" if none is known."""
+    """Says how many outcomes were tried, given items of the JSON's `experiments`. Returns "" if none is known."""
     counts = [points for account in accounts if (points := account.get("crash_points"))]
+    return in_words(*counts) if counts else ""
+
+
+def in_words(*counts: CrashPoints) -> str:
     tried, total = (sum(count[name] for count in counts) for name in ("tried", "total"))
-    return f"{tried:,} of {total:,} crash points tried" if total else ""
+    return str(Extent(tried, total, all(count.get("has_first_start") for count in counts)))

@@ -104,6 +104,10 @@ class Candidates:
         return list(self._latest)
 
     @property
+    def is_single_server(self) -> bool:
+        return self._kind == "server"
+
+    @property
     def is_slow(self) -> bool:
         """Whether a short campaign has too few runs to reach every fault family in the order of the priors."""
         if self.space.bounds.cluster != "sim":

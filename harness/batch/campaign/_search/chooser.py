@@ -2,6 +2,9 @@
 
 The plan for a seed depends only on the profile and on the runs with lower seeds. The results of the latest of those
 runs are not used (`lag`), so that the plans are the same for any number of workers, and after an interruption.
+
+The sweep of a single server's crash points goes first. Each of its runs continues the previous one, so the lag is short
+until the sweep is over.
 """
 
 from __future__ import annotations
@@ -15,9 +18,11 @@ from typing import Any
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.batch.campaign._results.unchecked import unchecked
+from splitbrain.harness.batch.campaign._schedules.crash_points import CRASH_POINTS
 from splitbrain.harness.batch.campaign._schedules.sweeps import RARE_REQUESTS, SWEEP
 from splitbrain.harness.batch.campaign._search import sweeping
 from splitbrain.harness.batch.campaign._search.candidates import Candidate, Candidates, Part, claimed_families
+from splitbrain.harness.batch.campaign._search.crash_sweeps import CrashSweeps, goes_first
 from splitbrain.harness.batch.campaign._search.effects import Effects
 from splitbrain.harness.batch.campaign._search.known_failures import KnownFailures
 from splitbrain.harness.batch.campaign._search.ledger import Ledger
@@ -62,15 +67,33 @@ class _Target:
         self.owed = owed
         self.failures = KnownFailures()
         self.rare = RareRequests()
+        self.crashes = CrashSweeps()
         self._parts = [part for part in self.candidates.parts if only in (None, part[0])]
         if not self._parts:
             raise ValueError(f"no schedule called {only!r} suits {space.target.name}")
+        self._first_sweeps = [
+            part
+            for part in self._parts
+            if self.candidates.is_single_server and any(map(goes_first, self.candidates.first[part]))
+        ]
         self._rationed = set(claimed_families(space)) if self.candidates.is_slow else set()
 
-    def best(self, families: Collection[str]) -> Candidate:
+    def open_sweeps(self) -> list[Part]:
+        """Returns the sweeps of crash points that go before other schedules."""
+        return [part for part in self._first_sweeps if not self.crashes.is_over(part[1])]
+
+    def _parts_in_turn(self, sweep_period: int) -> list[Part]:
+        """Returns an open sweep for one run in every `sweep_period`, and otherwise the other schedules."""
+        sweeps = self.open_sweeps()
+        if sweeps and self.ledger.runs_of_schedule.total() % sweep_period == 0:
+            return [min(sweeps, key=self.ledger.runs_of_part.__getitem__)]
+        return [part for part in self._parts if part not in sweeps] or self._parts
+
+    def best(self, families: Collection[str], sweep_period: int) -> Candidate:
         """Returns the candidate of the highest value. One with an owed claim or one of `families` goes first."""
+        parts = self._parts if families else self._parts_in_turn(sweep_period)
         candidates = [
-            candidate for part in self._parts for candidate in self.candidates.of(part, self.ledger.runs_of_part[part])
+            candidate for part in parts for candidate in self.candidates.of(part, self.ledger.runs_of_part[part])
         ]
         owed = self.owed.claims()
         if owed:
@@ -150,6 +173,7 @@ class Chooser:
         earlier: The runs in the campaign's record.
         call: The number of this invocation.
         only: The name of the one schedule to use, for benchmarks. Raises ValueError if it does not suit a target.
+        sweep_period: One run in this many continues an open sweep of crash points.
     """
 
     observe = None
@@ -161,7 +185,9 @@ class Chooser:
         earlier: Sequence[Run] = (),
         call: int = 0,
         only: str | None = None,
+        sweep_period: int = 2,
     ) -> None:
+        self._sweep_period = sweep_period
         self._targets: list[_Target] = []
         for space in spaces:
             profile = (profiles or {}).get(space.target.name) or Profile()
@@ -187,7 +213,7 @@ class Chooser:
     def needs(self, seed: int) -> int:
         """Returns a seed `n` such that every run with a seed below `n` must finish before `plan(seed)` is called."""
         self._count_earlier_runs(below=seed)
-        due = len(self._unsettled) - lag(self._place)
+        due = len(self._unsettled) - self._lag()
         return self._unsettled[due - 1][0] + 1 if due > 0 and seed not in self._chosen else 0
 
     def plan(self, seed: int, families: Collection[str] = ()) -> tuple[Plan, None]:
@@ -222,13 +248,20 @@ class Chooser:
     def learn(self, seed: int, seen: Any) -> None:
         """Does nothing, because the chooser has no observer. It learns from `accounted`."""
 
+    def _lag(self) -> int:
+        if any(target.open_sweeps() for target in self._targets):
+            return min(self._sweep_period * len(self._targets) - 1, lag(self._place))
+        return lag(self._place)
+
     def _choose(self, seed: int, families: Collection[str]) -> None:
         target = self._targets[seed % len(self._targets)]
-        candidate = target.best(families)
+        candidate = target.best(families, self._sweep_period)
         draft, candidates = candidate.draft, target.candidates
         plan = plan_of(candidates.space, candidates.profile, draft, seed, candidate.depth)
         if candidate.part[0] == RARE_REQUESTS:
             plan = target.rare.plan(candidate, plan)
+        elif candidate.part[0] == CRASH_POINTS:
+            plan = target.crashes.plan(candidate, plan)
         else:
             plan = sweeping.with_earlier_hits(plan, target.ledger.sweep_hits)
         target.ledger.begin(candidate.part[0], draft.workload, _attempt(candidate, Effects()))
@@ -248,11 +281,14 @@ class Chooser:
 
     def _settle(self) -> None:
         """Begins to use the results of all but the latest runs. A plan that was never executed stays presumed."""
-        while len(self._unsettled) > lag(self._place):
+        while len(self._unsettled) > self._lag():
             seed, oldest = self._unsettled.popleft()
             if oldest.run:
                 oldest.target.ledger.settle(oldest.run)
                 oldest.target.rare.learn(oldest.run, oldest.plan)
+                oldest.target.crashes.learn(oldest.run, oldest.plan)
+            elif oldest.candidate:
+                oldest.target.crashes.abandon(oldest.candidate)
             if self._chosen.get(seed) is oldest:
                 del self._chosen[seed]
                 if oldest.run:

@@ -13,7 +13,9 @@ from splitbrain.harness.batch.campaign._search.schedule import (
 )
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace, measures_time
 from splitbrain.harness.contracts import payloads
+from splitbrain.harness.contracts.observations import DEFAULT_CLAIMS
 from splitbrain.harness.contracts.workload import LOST_WRITES
+from splitbrain.harness.running.execution._loads.rereading import REGISTERS
 from splitbrain.harness.running.planning.plan import PluginSpec
 
 CLIENTS = (5, 10, 15)
@@ -45,11 +47,23 @@ def plan_fields(
         options = {**options, **random.choice(revealing)}
     if load.writes_only and not any(map(measures_time, draft.checked)):
         options = {**options, **_without_reads(space, draft.workload)}
+    if load.churns and draft.workload in REGISTERS:
+        options = {"mix": _churning_mix(space, draft)}
     clients = random.choice(CROWDS if is_crowded else load.clients or CLIENTS)
     return {
         "workload": PluginSpec(name=draft.workload, options={**options, "rate": rate}),
         "concurrency": max(clients, len(space.system_with(draft.nodes).serving)),
     }
+
+
+def _churning_mix(space: SearchSpace, draft: Draft) -> dict[str, int]:
+    """Returns a mix with few reads, which suffice because each key is read after a crash.
+
+    A read of null does not show which deletion it saw, so deletions would weaken the checks below linearizability.
+    """
+    checkers = {claim.expect.name for claim in draft.checked}
+    deletes = draft.workload in space.deletions and checkers <= {"linearizable", *DEFAULT_CLAIMS}
+    return {"read": 1, "write": 7, "cas": int(draft.workload == "register"), "delete": 2 if deletes else 0}
 
 
 def _without_reads(space: SearchSpace, workload: str) -> dict[str, Any]:

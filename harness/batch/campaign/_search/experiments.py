@@ -94,6 +94,15 @@ class Disturbance(NamedTuple):
         """The fault and its variant in words."""
         return f"{self.family or 'no faults'} ({self.variant})"
 
+    @classmethod
+    def at_point(cls, family: str, outcome: str, place: Place) -> Disturbance:
+        return cls(family, f"{AT_CRASH_POINTS}: {outcome}" if outcome else AT_CRASH_POINTS, place)
+
+    @property
+    def outcome(self) -> str:
+        """The outcome of a disturbance at a crash point, or "" if its fault has only one."""
+        return self.variant.partition(": ")[2]
+
 
 AT_CRASH_POINTS = "at crash points"
 """The variant of a fault that sweeps crash points."""

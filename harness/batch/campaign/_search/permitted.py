@@ -8,6 +8,7 @@ from typing import Any
 
 from splitbrain.harness.batch.campaign._search.schedule import Alternatives
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
+from splitbrain.harness.contracts._draws.outcomes import FAILED_CALL
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.faults.description import covers, installed_description
 from splitbrain.harness.running.planning.plan import PluginSpec
@@ -55,7 +56,7 @@ class Permitted:
         return next((form for form in forms if self.space.can_inject(form, self.nodes)), None)
 
     def _filtered(self, faults: Alternatives) -> list[PluginSpec]:
-        forms = [self.injectable(fault) for fault in faults if self._allows(fault.name)]
+        forms = [self.injectable(fault) for fault in faults if all(map(self._allows, _families_in(fault)))]
         return [form for form in forms if form]
 
     def _allows(self, family: str) -> bool:
@@ -64,6 +65,11 @@ class Permitted:
         if any(family in families for families in self.space.regimes[self.workload]):
             return True
         return self.space.bounds.families is None and installed_description(family).on_request
+
+
+def _families_in(fault: PluginSpec) -> list[str]:
+    """Returns the families that a claim must cover. A failed call ends with a power loss."""
+    return [fault.name, "power"] if fault.options.get("kinds") == FAILED_CALL else [fault.name]
 
 
 def _stand_in(fault: PluginSpec) -> PluginSpec:

@@ -56,6 +56,7 @@ class Load:
         symptom: What the workload should be able to detect, if anything in particular.
         reveals: The probability of the options that the workload recommends. By default, it depends on `symptom`.
         writes_only: Whether the load has no reads before the final ones, if the workload allows that.
+        churns: Whether a load of registers mostly overwrites and deletes, so that the store has garbage to collect.
         sizes: The possible sizes of values, if the target accepts large ones. By default, most runs have small ones.
         clients: The possible numbers of clients outside a crowd, if not the usual ones.
     """
@@ -71,6 +72,7 @@ class Load:
     writes_only: bool = False
     sizes: Sequence[str] = ()
     clients: Sequence[int] = ()
+    churns: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -85,6 +85,7 @@ class SearchSpace:
     caller has left open what a fault's options choose. `has_capacity` and `of_overload` say what the plans must leave
     to the search for a tipping point: the target's capacity, and its claims about a share. `has_programs` is false
     if the nodes are Python objects, and `has_promotion` is true if the target can promote a standby.
+    `deletions` has the workloads whose clients can delete keys.
     """
 
     target: PluginSpec
@@ -113,6 +114,7 @@ class SearchSpace:
     of_overload: Sequence[Claim] = ()
     has_programs: bool = False
     has_promotion: bool = False
+    deletions: Sequence[str] = ()
 
     @property
     def runs_programs(self) -> bool:
@@ -217,6 +219,7 @@ def menu(
         has_capacity=is_limited,
         of_overload=of_overload,
         has_programs=not isinstance(target.service, NodeService),
+        deletions=OfTarget(target).deletions,
         has_promotion=OfTarget(target).promotion is not None,
     )
 

@@ -21,11 +21,12 @@ def hits(request_kinds: Iterable[Mapping[str, Any]], roles: Collection[str]) -> 
 
 
 def point_hits(crash_points: Iterable[Mapping[str, Any]], roles: Collection[str]) -> dict[Disturbance, int]:
-    """Returns how often a run hit each crash point with each fault family that swept it, or 0."""
+    """Returns how often a run tried each outcome of each crash point, or 0."""
     counts: dict[Disturbance, int] = {}
     for point in crash_points:
         place = Place(PlaceKind.CRASH_POINT, _role(point["role"], roles), name=point["point"])
-        counts |= {Disturbance(family, AT_CRASH_POINTS, place): times for family, times in point["hits"].items()}
+        for family, times in point["hits"].items():
+            counts[Disturbance.at_point(family, point.get("outcome", ""), place)] = times
     return counts
 
 
@@ -48,13 +49,10 @@ def rare_places(reported: Sequence[Mapping[str, Any]], roles: Collection[str]) -
 
 
 def with_earlier_hits(plan: Plan, earlier: Mapping[Disturbance, int]) -> Plan:
-    """Returns a plan whose sweeps begin with the pairs that earlier runs have hit least."""
+    """Returns a plan whose sweeps of requests begin with the pairs that earlier runs have hit least."""
     made = {disturbance: times for disturbance, times in earlier.items() if times}
     for nemesis in plan.nemeses:
-        tried = rows(made, nemesis.name)
-        if tried and is_sweep_of_points(nemesis):
-            plan = with_options(plan, nemesis.name, trigger=nemesis.options[TRIGGER] | {"tried": tried})
-        elif tried and nemesis.name in FAMILY_OF.values():
+        if nemesis.name in FAMILY_OF.values() and (tried := rows(made, nemesis.name)):
             plan = with_options(plan, nemesis.name, tried=tried)
     return plan
 
@@ -73,15 +71,23 @@ def rows(counts: Mapping[Disturbance, int], family: str) -> list[dict[str, Any]]
     by_place: dict[Place, dict[str, int]] = {}
     for disturbance, times in sorted(counts.items()):
         if disturbance.family == family:
-            action = family if disturbance.place.kind is PlaceKind.CRASH_POINT else disturbance.variant
-            by_place.setdefault(disturbance.place, {})[action] = times
+            by_place.setdefault(disturbance.place, {})[disturbance.variant] = times
     return [kind_of(place) | {"hits": of_place} for place, of_place in sorted(by_place.items())]
 
 
+def point_rows(counts: Mapping[Disturbance, int], family: str) -> list[dict[str, Any]]:
+    """Returns the known outcomes of a fault family as the field `tried` of its trigger."""
+    own = sorted(outcome for outcome in counts if outcome.family == family)
+    return [point_of(outcome) | {"hits": {family: counts[outcome]}} for outcome in own]
+
+
+def point_of(outcome: Disturbance) -> dict[str, Any]:
+    """Returns the fields by which a sweep names an outcome at a crash point."""
+    return {"role": outcome.place.role or NODES, "point": outcome.place.name, "outcome": outcome.outcome}
+
+
 def kind_of(place: Place) -> dict[str, Any]:
-    """Returns the fields by which a sweep names a kind of request or a crash point."""
-    if place.kind is PlaceKind.CRASH_POINT:
-        return {"role": place.role or NODES, "point": place.name}
+    """Returns the fields by which a sweep names a kind of request."""
     return {"caller": place.role or NODES, "callee": place.callee or NODES, "request": place.name}
 
 

@@ -86,10 +86,10 @@ class HitInjector(FaultInjector, ABC):
 
     def stops(self) -> Sequence[Liftable]:
         """Returns the operations that end the sweep. The newest hit ends first, so the oldest has the last word."""
-        heals = _Later(lambda: FaultInjector.stops(self)[::-1])
+        heals = Later(lambda: FaultInjector.stops(self)[::-1])
         if not self._is_armed:
             return [heals]
-        return [Operation(f"disarm-{self.nemesis.family}"), _Later(self._unrecorded), heals]
+        return [Operation(f"disarm-{self.nemesis.family}"), Later(self._unrecorded), heals]
 
     async def perform(self, op: Operation) -> dict[str, Any]:
         step = op.f.partition("-")[0]
@@ -271,7 +271,7 @@ class _Following(Generator):
 
 
 @node
-class _Later(Generator):
+class Later(Generator):
     """A generator of the operations that `make` returns when the earlier operations have completed."""
 
     make: Callable[[], Sequence[Liftable]]

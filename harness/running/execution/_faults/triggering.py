@@ -166,7 +166,8 @@ class TriggerInjector(HitInjector):
         for hit in self._new_hits():
             order = self._orders[hit.order]
             order.is_recorded = True
-            times = {"at_s": (hit.at_ns - self._clock_ns(0)) / NS, "lasts_s": self._lasts_s(order)}
+            at_s = 0.0 if self._origin_ns is None else (hit.at_ns - self._origin_ns) / NS  # 0 in the first start
+            times = {"at_s": at_s, "lasts_s": self._lasts_s(order)}
             draw = {**draw_of(self.nemesis, self._experiment.streams, hit.number), **hit.parameters, **times}
             starts.append(self._start_of(f"{self.nemesis.family}-{hit.number}", draw))
         return starts

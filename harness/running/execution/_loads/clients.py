@@ -14,7 +14,7 @@ from splitbrain.harness.running.execution._clients.stand_ins import StandIns
 from splitbrain.harness.running.execution._control.http.endpoint import FaultApi
 from splitbrain.harness.running.execution._loads.commands.suite import SuiteRun
 from splitbrain.harness.running.execution._loads.load import HARNESS, Load, Stage, mark_of
-from splitbrain.harness.running.execution._loads.load_phase import load_of
+from splitbrain.harness.running.execution._loads.load_phase import after_first_starts, load_of
 from splitbrain.harness.running.execution._probes.opening import after_opening
 from splitbrain.harness.running.execution._probes.probes import Probes
 from splitbrain.harness.running.execution._settling.final_rounds import FinalRounds
@@ -65,7 +65,8 @@ class ClientLoad(Load):
         load = load_of(
             self._experiment, stage.injectors, self._recorder, stage.takeovers, operations, self.stand_ins, demand
         )
-        return until_rejected(after_opening(self._experiment, load), self._experiment)
+        load = until_rejected(after_opening(self._experiment, load), self._experiment)
+        return after_first_starts(stage.injectors, load)
 
     def after_heal(self) -> list[Generator]:
         return list(map(self._unless_rejected, self._probes.after_heal()))

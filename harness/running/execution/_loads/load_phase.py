@@ -6,12 +6,13 @@ from collections.abc import Sequence
 
 from splitbrain.harness.contracts._load.demand import Demand
 from splitbrain.harness.contracts.cluster import Cluster
-from splitbrain.harness.contracts.generators import Generator, any, clients, concat, time_limit
+from splitbrain.harness.contracts.generators import Generator, any, clients, concat, phases, time_limit
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.nemesis import Nemesis
 from splitbrain.harness.contracts.optional_attributes import OfWorkload
 from splitbrain.harness.running.execution._clients.stand_ins import StandIns
 from splitbrain.harness.running.execution._faults.active_faults import InForce
+from splitbrain.harness.running.execution._faults.first_starts import FirstStartInjector, SetUp, can_hit_first_start
 from splitbrain.harness.running.execution._faults.injector import FaultInjector, healing
 from splitbrain.harness.running.execution._faults.leader_aim import KnownLeaders, LeaderInjector, asks_for_leader
 from splitbrain.harness.running.execution._faults.pacing import paced
@@ -25,6 +26,7 @@ from splitbrain.harness.running.execution._faults.triggering import TriggerInjec
 from splitbrain.harness.running.execution._loads.arrivals import fixed_arrivals
 from splitbrain.harness.running.execution._loads.extension import extended, has_coverage
 from splitbrain.harness.running.execution._loads.plan_clock import HeldFaults, OnPlanClock, PlanClock, Requests
+from splitbrain.harness.running.execution._loads.rereading import REGISTERS, rereading
 from splitbrain.harness.running.execution._loads.standing_in import StandingIn
 from splitbrain.harness.running.execution._observing.traffic import InferredLeaders
 from splitbrain.harness.running.execution.live_checks import Recorded
@@ -34,9 +36,9 @@ from splitbrain.harness.running.planning._resolving.experiment import Experiment
 
 
 def injectors_of(
-    experiment: Experiment, cluster: Cluster, in_force: InForce, watch: PrimaryWatch
+    experiment: Experiment, cluster: Cluster, in_force: InForce, watch: PrimaryWatch, set_up: SetUp | None = None
 ) -> list[FaultInjector]:
-    """Returns an injector for each nemesis of the experiment."""
+    """Returns an injector for each nemesis of the experiment. Hits in the first start need `set_up`."""
     target, plan = experiment.target, experiment.plan
     largest_role = max(experiment.system.roles.values(), key=len, default=cluster.nodes)
     inferred = InferredLeaders(target, cluster, largest_role) if plan.infer_leader else None
@@ -46,12 +48,20 @@ def injectors_of(
         if sweeps(nemesis, experiment):
             return SweepInjector(nemesis, cluster, experiment, in_force)
         if has_triggers(nemesis, experiment):
+            if set_up and can_hit_first_start(nemesis, experiment):
+                return FirstStartInjector(nemesis, cluster, experiment, in_force, leaders, set_up)
             return TriggerInjector(nemesis, cluster, experiment, in_force, leaders)
         if asks_for_leader(nemesis.family, plan):
             return LeaderInjector(nemesis, cluster, experiment, in_force, leaders)
         return FaultInjector(nemesis, cluster, target, in_force, leaders, plan.await_recovery)
 
     return [injector_of(nemesis) for nemesis in experiment.nemeses]
+
+
+def after_first_starts(injectors: Sequence[FaultInjector], load: Generator) -> Generator:
+    """Returns the hits in the first start, if a nemesis can have any, followed by `load`."""
+    openings = [injector.opening() for injector in injectors if isinstance(injector, FirstStartInjector)]
+    return phases(*openings, load) if openings else load
 
 
 def load_of(
@@ -99,6 +109,9 @@ def _requests(
         demand.nodes, streams = experiment.system.serving, experiment.load_streams
         return fixed_arrivals(workload, rate=rate, concurrency=plan.concurrency, streams=streams, demand=demand)
     operations = clients(workload)
+    triggered = [injector.nemesis.family for injector in injectors if isinstance(injector, TriggerInjector)]
+    if triggered and plan.systematic_crashes and plan.workload.name in REGISTERS:
+        operations = rereading(operations, triggered)
     if stand_ins:
         operations = StandingIn(stand_ins, operations)
     for injector in injectors:

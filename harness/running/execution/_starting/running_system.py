@@ -32,9 +32,15 @@ class RunningSystem:
         """
         target = self._experiment.target
         await self._cluster.create(target, needs)
+        await self.set_up()
+        if has_system(target):
+            self._restarts.watch()
+
+    async def set_up(self) -> None:
+        """Starts the nodes that are not running, and makes the system ready. Raises `HarnessError`."""
+        target = self._experiment.target
         if has_system(target):
             await Startup(self._cluster, self._system, self.in_force, self._restarts).run(target)
-            self._restarts.watch()
         else:  # the cluster has started the nodes
             await target.ready(self._cluster)
 

@@ -18,6 +18,7 @@ from typing import Any
 from splitbrain.harness.contracts import options
 from splitbrain.harness.contracts._abilities.simulated_disks import AIMED_FAULTS
 from splitbrain.harness.contracts._draws import points
+from splitbrain.harness.contracts._draws.outcomes import FAILED_CALL, OF_POWER_LOSS, POWER_LOSS, survivors
 from splitbrain.harness.contracts._draws.parameters import COMMAND, ELECTION, FOLLOWERS, PRIMARIES
 from splitbrain.harness.contracts._draws.points import ANY, OF_A_HIT, TRIGGER, Trigger, TriggerHit, triggers_of
 from splitbrain.harness.contracts._draws.requests import SUMMARY, Repetition
@@ -35,6 +36,7 @@ from splitbrain.harness.contracts.nemesis import (
     MeetsTarget,
     Nemesis,
 )
+from splitbrain.harness.contracts.optional_attributes import OfNemesis
 from splitbrain.harness.contracts.suggestions import listed
 from splitbrain.harness.contracts.system import System
 from splitbrain.harness.contracts.target import Target
@@ -44,13 +46,13 @@ from splitbrain.harness.running.planning._script.nodes import nodes_called
 LASTS = "lasts"
 OPTIONS = (LASTS, TRIGGER)
 
-_FIELDS = ("point", "log", "nodes", "tried")
+_FIELDS = ("point", "outcome", "log", "nodes", "tried", "then")
 _SELECTORS = ("targets", "grudges")
 
 _INTERVAL_S = 0.5
 """The default time between two hits, as in the sweep of requests."""
 
-_DOWNTIME_S, _DURATION_S = 0.05, 1.0
+DOWNTIME_S, _DURATION_S = 0.05, 1.0
 """The default durations of a hit. A crash does its damage at once, whereas another fault must meet some requests."""
 
 _HOLD_S_MAX = 0.01
@@ -139,6 +141,9 @@ class _Triggered(_Retimed):
         if "log" in raw and not (isinstance(self._log, str) and self._log and self._log.expandtabs().isprintable()):
             raise self._error(f"log: expected a part of a line, such as 'compacting', read {self._log!r:.80}")
         self._tried = self._rows(raw.get("tried", []))
+        self._departures = [self._departure(entry) for entry in _as_list(raw.get("then"))]
+        self._outcome = raw.get("outcome", "")
+        self._check_outcome()
         self._watched = _as_list(raw.get("nodes"))
         self._targets = given.get("targets")
         self._check_beside(given)
@@ -155,7 +160,7 @@ class _Triggered(_Retimed):
         self._watched = [node for nodes in named.values() for node in nodes]
 
     def unused_options(self, source: Source) -> Mapping[str, str]:
-        is_single = self._tried and source != "schedule"
+        is_single = (self._tried or self._departures) and source != "schedule"
         single = {TRIGGER: "through `tried` on a single fault: a sweep belongs under `nemeses`"} if is_single else {}
         return {**super().unused_options(source), **single}
 
@@ -166,9 +171,11 @@ class _Triggered(_Retimed):
         if "key" in draw:
             return await super().choose(cluster, _of_plugin(draw, cluster.nodes))
         nodes = self._watched or _named_by(self._targets, cluster.nodes) or cluster.nodes
-        usual_s = _DOWNTIME_S if description_of(self._nemesis).has(Effect.RESTARTS) else _DURATION_S
+        usual_s = DOWNTIME_S if description_of(self._nemesis).has(Effect.RESTARTS) else _DURATION_S
         repetition = Repetition(self.interval_s, seed=0, tried=self._tried)
-        return {"aim": Trigger(nodes, self._point, self._log, self.family, self.mean_duration_s or usual_s, repetition)}
+        trigger = Trigger(nodes, self._point, self._log, self.family, self.mean_duration_s or usual_s, repetition)
+        outcomes = OfNemesis(self._nemesis).outcomes
+        return {"aim": replace(trigger, outcomes=outcomes, outcome=self._outcome, departures=self._departures)}
 
     def toll(self, nodes: Sequence[str], draw: Mapping[str, Any]) -> FaultImpact:
         return self._nemesis.toll(nodes, _of_plugin(draw, nodes)) if "key" in draw else FaultImpact()
@@ -193,7 +200,8 @@ class _Triggered(_Retimed):
             triggers_of(cluster).release(fault.draw["key"])
 
     def _described(self, injection: Injection, fault: Fault, hit: TriggerHit) -> Injection:
-        moment = points.in_words(hit.point) if hit.point else f"just after `{self._log}` was logged"
+        outcome = hit.outcome if hit.node in injection.nodes else ""
+        moment = points.in_words(hit.point, outcome) if hit.point else f"just after `{self._log}` was logged"
         if injection.resolved.get("nodes") == [hit.node]:
             summary = f"the {self.family} fault hit {hit.node} {moment}"
         else:
@@ -202,6 +210,8 @@ class _Triggered(_Retimed):
         resolved = {"moment": moment, SUMMARY: summary}
         if hit.point:
             resolved |= {"point": hit.point, "point_role": hit.role, "file": hit.file}
+        if outcome:
+            resolved["outcome"] = outcome
         description = injection.description or description_of(self._nemesis, fault.draw)
         action = description.action or f"Inject {self.family} into {{nodes}}"
         description = replace(description, action=f"{action} {{moment}}")
@@ -212,7 +222,8 @@ class _Triggered(_Retimed):
             return f"`{self._log}` was not logged"
         if self._point == ANY:
             return "no crash point was hit, because the nodes changed few files or none"
-        return f"the point `{self._point}` was not reached"
+        state = f" with the outcome `{self._outcome}` among those that differ" if self._outcome else ""
+        return f"the point `{self._point}` was not reached{state}"
 
     def _check_timing(self, draw: Mapping[str, Any]) -> None:
         if "when" in draw or "aim" in draw or hasattr(self._nemesis, "block_of"):
@@ -224,6 +235,27 @@ class _Triggered(_Retimed):
         for selector in _SELECTORS:
             if any(group in (PRIMARIES, FOLLOWERS) for group in _as_list(given.get(selector))):
                 raise self._error(f"`{selector}` cannot depend on the leader, because a held node does not name it")
+
+    def _check_outcome(self) -> None:
+        outcomes, is_named = OfNemesis(self._nemesis).outcomes, points.is_name(self._point)
+        if outcomes == FAILED_CALL and is_named and not points.can_fail(self._point):
+            raise self._error(
+                f"point: only a write or a sync can fail, as at 'during-sync wal', read {self._point!r:.80}"
+            )
+        if self._outcome == "":
+            return
+        if outcomes != POWER_LOSS or not is_named:
+            raise self._error("`outcome` needs a named `point`, and a power loss without `loses: all`")
+        if not (isinstance(self._outcome, str) and survivors(self._outcome)):
+            raise self._error(f"outcome: expected one of {', '.join(OF_POWER_LOSS)}, read {self._outcome!r:.80}")
+
+    def _departure(self, raw: Any) -> dict[str, Any]:
+        if self._point != ANY:
+            raise self._error("`then` has no effect unless `point` is any")
+        if not (isinstance(raw, Mapping) and _is_row({**raw, "hits": {}}) and points.is_name(raw["point"])):
+            example = "{role: db, point: after-sync wal, outcome: names, tried: []}"
+            raise self._error(f"then: expected a list of entries such as {example}, read {raw!r:.80}")
+        return {**raw, "tried": self._rows(raw.get("tried", []))}
 
     def _rows(self, raw: Any) -> list[points.Row]:
         if raw and self._point != ANY:
@@ -262,4 +294,6 @@ def _is_row(row: Any) -> bool:
     if not isinstance(row, Mapping) or not isinstance(hits := row.get("hits"), Mapping):
         return False
     has_counts = all(type(count) is int and 0 <= count <= _TRIES_MAX for count in (row.get("seen", 0), *hits.values()))
-    return has_counts and all(isinstance(name, str) for name in (row.get("role"), row.get("point"), *hits))
+    return has_counts and all(
+        isinstance(name, str) for name in (row.get("role"), row.get("point"), row.get("outcome", ""), *hits)
+    )

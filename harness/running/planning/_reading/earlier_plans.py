@@ -7,7 +7,14 @@ from typing import Any, TypeVar
 
 from pydantic import BaseModel
 
-DEFAULTS = {"arrivals": "adaptive", "patience": 0.0, "served_min": 0.0, "track_primary": False, "extra_reads": False}
+DEFAULTS = {
+    "arrivals": "adaptive",
+    "patience": 0.0,
+    "served_min": 0.0,
+    "track_primary": False,
+    "extra_reads": False,
+    "systematic_crashes": False,
+}
 """The values that a stored plan implies by omitting these fields. Whatever stores a plan must therefore state them."""
 
 _ALWAYS_WRITTEN = {

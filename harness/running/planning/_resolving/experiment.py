@@ -39,6 +39,7 @@ from splitbrain.harness.running.planning._loads import capacity, fixed_load, lar
 from splitbrain.harness.running.planning._loads.offer import Offer
 from splitbrain.harness.running.planning._loads.scenario.description import Scenario
 from splitbrain.harness.running.planning._nemeses import nemesis_packages
+from splitbrain.harness.running.planning._nemeses.lone_crashes import with_short_crashes
 from splitbrain.harness.running.planning._regions import regions
 from splitbrain.harness.running.planning._resolving.blame import about
 from splitbrain.harness.running.planning._resolving.claims import claims_of
@@ -212,7 +213,9 @@ def resolve(plan: Plan) -> Experiment:
         with about("workload", "target"):
             target.meet(workload)
     with about("nemeses", "target"):
-        created = list(planned_nemeses.of_plan(plan, system, layout, partial(make, "nemeses")))
+        created = list(
+            planned_nemeses.of_plan(with_short_crashes(plan, target), system, layout, partial(make, "nemeses"))
+        )
         made, nemeses = [plugin for plugin, _ in created], [nemesis for _, nemesis in created]
         for nemesis in nemeses:
             if isinstance(nemesis, MeetsTarget):

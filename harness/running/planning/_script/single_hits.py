@@ -10,6 +10,7 @@ import math
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from splitbrain.harness.contracts._draws.outcomes import survivors
 from splitbrain.harness.contracts._draws.points import OF_A_HIT, TRIGGER
 from splitbrain.harness.contracts._draws.requests import AT_REQUEST, NODES
 from splitbrain.harness.contracts._load import own_faults
@@ -81,6 +82,8 @@ def _triggered_entry(span: Span, options: Mapping[str, Any], written: Entry | No
     awaited = (
         {"point": point} if point else {name: value for name, value in options[TRIGGER].items() if name != "tried"}
     )
+    if survivors(outcome := span["resolved"].get("outcome", "")):
+        awaited["outcome"] = outcome
     kept = {name: value for name, value in options.items() if name not in ("interval", LASTS)}
     return Entry.of(
         span["family"],

@@ -42,7 +42,7 @@ def servers(folder: Path, faults: str = "power kill disk partition", count: int 
 
 
 def point(name: str, **hits: int) -> dict[str, Any]:
-    return {"role": "nodes", "point": name, "hits": hits}
+    return {"role": "nodes", "point": name, "outcome": "", "hits": hits}
 
 
 def swept(verdict: Verdict, *points: dict[str, Any]) -> Run:
@@ -53,7 +53,12 @@ def swept(verdict: Verdict, *points: dict[str, Any]) -> Run:
 @needs_supervisor
 @pytest.mark.parametrize(
     ("claimed", "sweeps"),
-    [("power kill disk", ["power", "disk kill"]), ("power kill", ["power", "kill"]), ("disk", ["disk"]), ("clock", [])],
+    [
+        ("power kill disk", ["power", "disk kill", "disk power"]),
+        ("power kill", ["power", "kill"]),
+        ("disk", ["disk"]),
+        ("clock", []),
+    ],
 )
 def test_each_claimed_fault_of_files_sweeps_the_points(tmp_path: Path, claimed: str, sweeps: list[str]) -> None:
     plans = plans_named("crash-points", servers(tmp_path, claimed), SYNCING)
@@ -67,7 +72,7 @@ def test_each_claimed_fault_of_files_sweeps_the_points(tmp_path: Path, claimed: 
 def test_only_roles_that_keep_files_are_swept(tmp_path: Path) -> None:
     roles = {role: {"command": ["sleep", "1"], "count": 1} for role in ("db", "cache", "api")}
     space = described(tmp_path, roles=roles, client=CLIENT, claims=["set-full"])
-    plan, _ = plans_named("crash-points", space, Profile(syncing=("db",), renaming=("cache",)))
+    plan, *_ = plans_named("crash-points", space, Profile(syncing=("db",), renaming=("cache",)))
     assert plan.nemeses[0].options["roles"] == ["db", "cache"]
     assert not plans_named("crash-points", space, Profile(syncing=()))
 
@@ -79,7 +84,7 @@ def test_the_counts_reach_later_sweeps_also_after_an_interruption(tmp_path: Path
     def first_sweep_hits(plan: Plan, candidate: Candidate) -> tuple[Verdict, Effects]:
         verdict, effects = as_planned(plan, candidate)
         is_first = candidate.part == ("crash-points", 0) and not candidate.depth
-        seen = [hit, point("after-grow wal", power=0)] if is_first else []
+        seen = [hit] if is_first else []
         return verdict, replace(effects, sweep_hits=sweeping.point_hits(seen, [""]))
 
     space = servers(tmp_path, "power")
@@ -93,6 +98,26 @@ def test_the_counts_reach_later_sweeps_also_after_an_interruption(tmp_path: Path
     assert played([space], [last.seed], profiles=profiles, earlier=stored, call=1)[last.seed][0] == last
 
 
+@needs_supervisor
+def test_a_single_server_is_swept_first_and_a_moment_that_never_recurs_is_replayed(tmp_path: Path) -> None:
+    def grows_in_the_first_load(plan: Plan, candidate: Candidate) -> tuple[Verdict, Effects]:
+        verdict, effects = as_planned(plan, candidate)
+        if candidate.part[0] != "crash-points":
+            return verdict, effects
+        seen = [point("after-sync wal", power=1)]
+        if plan.seed == 0:
+            seen.append(point("after-grow wal", power=int("then" in plan.nemeses[0].options["trigger"])))
+        return verdict, replace(effects, sweep_hits=sweeping.point_hits(seen, [""]))
+
+    space = servers(tmp_path, "power")
+    runs = played([space], range(7), grows_in_the_first_load, profiles={space.target.name: SYNCING})
+    sweeps = [plan for plan, run in runs.values() if run.schedule == "crash-points"]
+    assert [plan.seed for plan in sweeps] == [0, 2, 4, 0]
+    [departure] = sweeps[-1].nemeses[0].options["trigger"]["then"]
+    assert departure["point"] == "after-grow wal"
+    resolve(sweeps[-1])
+
+
 def test_untried_points_make_no_other_crash_new() -> None:
     points = sweeping.point_hits([point("after-sync wal", kill=0)], [""])
     assert sweeping.within_reach([kill("")], points) == []
@@ -104,15 +129,16 @@ def test_a_point_is_tried_once_a_claim_was_judged_after_a_hit(
     judged = swept(PASS, point("after-sync wal", power=1, kill=0), point("after-grow <b>", power=0))
     found = answer([judged, swept(UNSURE, point("after-remove wal", power=2))], scope([]))
     untried = found["experiments"]["raft"]["crash_points"]["untried"]
-    assert [entry["point"] for entry in untried] == ["after-grow <b>", "after-remove wal"]
+    assert [entry["point"] for entry in untried] == ["after-grow <b>", "after-remove wal", "after-sync wal"]
 
     show_summary(found, tmp_path)
-    assert "; 1 of 3 crash points tried" in capsys.readouterr().out
+    assert "; 1 of 4 known crash outcomes tried" in capsys.readouterr().out
 
     page = parse(write_campaign(tmp_path / "campaign.html", found, tmp_path).read_text())
     assert [item.text for item in page.one("section", id="target-1-points").all("li")] == [
-        "nodes, just after `<b>` grew, before its sync",
-        "nodes, just after `wal` was removed",
+        "nodes, just after `<b>` grew, before its sync: power",
+        "nodes, just after `wal` was removed: power",
+        "nodes, just after a sync of `wal`: kill",
     ]
 
 

@@ -1,7 +1,7 @@
 //! Faults that are triggered by an event, such as a sync or a rename. The node is paused when the event occurs, and
 //! stays paused until the harness kills it, cuts its power or resumes it.
 use super::pages::pages_of;
-use super::{Disk, FileId, Scope};
+use super::{Activity, Disk, FileId, Scope};
 use crate::engine::collections::{json_object, VecMap};
 use crate::engine::triggers::{ACROSS_PAGES, DURING_SYNC};
 use crate::engine::Engine;
@@ -130,7 +130,7 @@ impl Engine {
     /// which pauses `node`.
     pub(crate) fn reach(&mut self, node: usize, moment: Moment, path: &Path) -> bool {
         let is_point = matches!(moment, Moment::AfterSync | Moment::BeforeRename | Moment::AfterRename);
-        if is_point && self.pass_point(node, MOMENTS[moment as usize].0, path) {
+        if is_point && self.pass_point(node, MOMENTS[moment as usize].0, path, Activity::None) {
             return true;
         }
         let Some(disk) = self.disks.get_mut(&node) else { return false };
@@ -150,26 +150,31 @@ impl Engine {
         true
     }
 
+    /// Returns the event of a sync that is about to take effect. `written` is the range of a synchronous write.
+    pub(crate) fn event_of_sync(&self, node: usize, path: &Path, written: Option<&Range<u64>>) -> &'static str {
+        let is_across_pages = match written {
+            Some(bytes) => pages_of(bytes.clone()).count() > 1,
+            None => self.disks.get(&node).is_some_and(|disk| disk.syncs_several_pages(path)),
+        };
+        match is_across_pages {
+            true => ACROSS_PAGES,
+            false => DURING_SYNC,
+        }
+    }
+
     /// Like `reach`, for a sync that is about to take effect. `write` is the data of a synchronous write, which the
     /// disk has not recorded yet.
     pub(crate) fn reach_end_of_sync(&mut self, node: usize, path: &Path, write: Option<(FileId, Range<u64>)>) -> bool {
-        let is_across_pages = |disk: &Disk| match &write {
-            Some((_, bytes)) => pages_of(bytes.clone()).count() > 1,
-            None => disk.syncs_several_pages(path),
-        };
-        if self.triggers.watches(node) {
-            let kind = if self.disks.get(&node).is_some_and(is_across_pages) { ACROSS_PAGES } else { DURING_SYNC };
-            if self.pass_point(node, kind, path) {
-                return true;
-            }
-        }
-        if self.reach(node, Moment::DuringSync, path) {
+        let written = write.as_ref().map(|(_, bytes)| bytes);
+        let kind = self.event_of_sync(node, path, written);
+        let activity = written.map_or(Activity::Sync, |bytes| Activity::SyncedWrite(path, bytes.clone()));
+        if self.pass_point(node, kind, path, activity) || self.reach(node, Moment::DuringSync, path) {
             return true;
         }
         let Some(disk) = self.disks.get(&node) else { return false };
         let Some(awaited) = disk.aiming.waiting().map(|aim| aim.moment) else { return false };
         let is_met = match awaited {
-            Moment::SyncAcrossPages => is_across_pages(disk),
+            Moment::SyncAcrossPages => kind == ACROSS_PAGES,
             Moment::SyncAcrossFiles => disk.has_several_dirty_files(write.map(|(id, _)| id)),
             _ => false,
         };
@@ -178,6 +183,10 @@ impl Engine {
 
     /// Reports that node `from` has sent data over the network to node `to`.
     pub(crate) fn sent_between(&mut self, from: usize, to: usize) {
+        self.end_start(from, to);
+        if let Some(disk) = self.disks.get_mut(&from).filter(|_| from != to) {
+            disk.last_message = disk.stamp;
+        }
         let Some(disk) = self.disks.get(&from).filter(|disk| disk.aiming.waiting().is_some()) else { return };
         let written = disk.files.values().filter(|file| !file.pages.is_empty());
         let Some(file) = written.max_by_key(|file| file.last_stamp).filter(|_| from != to) else { return };

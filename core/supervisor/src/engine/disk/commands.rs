@@ -2,7 +2,7 @@
 use super::aim::{Aim, Moment};
 use super::faults::Impairment;
 use super::power::Loses;
-use super::{Disk, Scope};
+use super::{Disk, Outcome};
 use crate::engine::clock::MILLISECOND;
 use crate::engine::collections::json_object;
 use crate::engine::random::Random;
@@ -15,7 +15,7 @@ type Reply = Result<Value, String>;
 const POWER_STREAMS: u64 = 1 << 48;
 /// The first stream for power losses at a trigger. Each hit has its own, so it loses the same without the earlier hits.
 const HIT_STREAMS: u64 = 1 << 52;
-/// The share of power losses at the point `sync-across-pages` that tear a record. Few of a sweep's hits come there.
+/// The share of power losses at the point `sync-across-pages` that tear a record.
 const TEARING: f64 = 0.75;
 /// The share of the other power losses at a trigger that keep only every other file, if several have unsynced data.
 const SEPARATING: f64 = 0.3;
@@ -27,8 +27,7 @@ impl Engine {
             "sync" => {
                 let only = command.get("node").map(|name| self.node(name)).transpose()?;
                 for (_, disk) in self.disks.iter_mut().filter(|(node, _)| only.is_none_or(|only| only == **node)) {
-                    let everything = disk.begin_sync(Scope::Everything);
-                    disk.finish_sync(everything);
+                    disk.sync_everything();
                 }
                 Ok(json!({}))
             }
@@ -56,10 +55,12 @@ impl Engine {
         let node = self.node(&command["node"])?;
         let aimed = self.disk_of(node)?.aiming.met.take().filter(|_| self.world.nodes[node].paused);
         let (tearing, random_of_hit) = self.loss_at_trigger(node).unzip();
+        let outcome = self.triggers.holding(node).and_then(|hit| Outcome::read(&hit.outcome));
         let loses = match command["loses"].as_str() {
-            None | Some("some") => match aimed.or(tearing.flatten()) {
-                Some(Moment::SyncAcrossPages) => Loses::PartOfEachFile,
-                Some(Moment::SyncAcrossFiles) => Loses::EveryOtherFile,
+            None | Some("some") => match (&outcome, aimed.or(tearing.flatten())) {
+                (Some(outcome), _) => Loses::AllBut(outcome),
+                (_, Some(Moment::SyncAcrossPages)) => Loses::PartOfEachFile,
+                (_, Some(Moment::SyncAcrossFiles)) => Loses::EveryOtherFile,
                 _ => Loses::Anything,
             },
             Some("all") => Loses::Everything,
@@ -100,7 +101,8 @@ impl Engine {
         let node = self.node(&command["node"])?;
         let (delay_ms, error) = (command["delay_ms"].as_f64(), command["error"].as_str());
         let kind = command["kind"].as_str().unwrap_or("");
-        let impairment = Impairment::read(kind, delay_ms.unwrap_or(0.0), error.unwrap_or(""))?;
+        let thread = self.triggers.holding(node).and_then(|hit| hit.thread);
+        let impairment = Impairment::read(kind, delay_ms.unwrap_or(0.0), error.unwrap_or(""), thread)?;
         if !self.disk_of(node)?.impair(Self::fault(command)?, impairment) {
             return Err("another fault is active on this disk".into());
         }

@@ -1,15 +1,13 @@
 //! The effect of a power loss on the data and the size of one file.
 use super::handles::read_padded;
 use super::loss::DataLoss;
-use super::pages::{Change, DirtyFile, PAGE};
+use super::pages::{Change, DirtyFile, PAGE, SECTOR};
 use super::Stamp;
 use crate::engine::random::Random;
 use std::fs::File;
 use std::io::Result;
 use std::os::unix::fs::FileExt;
 
-/// The unit that a disk writes atomically.
-const SECTOR: usize = 512;
 /// The probability that a power loss tears a page while the page is being written.
 const TEARING: f64 = 0.2;
 
@@ -23,6 +21,41 @@ pub enum Progress {
     Scattered(f64),
     /// Half of the pages reached the disk, and a file that grew across page boundaries ends at one of them.
     Interrupted,
+    Pages(Pages),
+}
+
+/// Which of a file's dirty pages reached the disk.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Pages {
+    None,
+    First,
+    AllButFirst,
+    AllButMiddle,
+    AllButLast,
+    /// A part of each.
+    Torn,
+}
+
+impl Pages {
+    fn include(self, place: usize, count: usize) -> bool {
+        match self {
+            Pages::None => false,
+            Pages::First => place == 0,
+            Pages::AllButFirst => place > 0 || count == 1,
+            Pages::AllButMiddle => place != count / 2 || count == 1,
+            Pages::AllButLast => place + 1 < count || count == 1,
+            Pages::Torn => true,
+        }
+    }
+    /// Returns the page at which the write-back stopped, if it did.
+    fn stop(self, dirty: &DirtyFile) -> Option<u64> {
+        let mut later = dirty.pages.keys().copied().skip(1);
+        match self {
+            Pages::First => later.next(),
+            Pages::AllButLast => later.next_back(),
+            _ => None,
+        }
+    }
 }
 
 pub struct Chooser<'a> {
@@ -39,8 +72,8 @@ impl Chooser<'_> {
         self.random.within((0, end as u64)) as usize
     }
     /// Decides the fate of one page. Returns the number of its changes that survive, and whether the page is torn.
-    /// The changes up to the stamp `written` always survive.
-    fn page(&mut self, changes: &[Change], written: Stamp) -> (usize, bool) {
+    /// The changes up to the stamp `written` always survive. The page is number `place` of `dirty_pages`.
+    fn page(&mut self, changes: &[Change], written: Stamp, place: usize, dirty_pages: usize) -> (usize, bool) {
         let possible = changes.iter().take_while(|one| !one.needs_journal || one.stamp < self.horizon).count();
         let (count, is_torn) = match self.progress {
             Progress::Interrupted if self.random.bernoulli(0.5) => (possible, self.random.bernoulli(TEARING)),
@@ -49,7 +82,8 @@ impl Chooser<'_> {
                 let count = if self.random.bernoulli(0.5) { possible } else { 1 + self.below(possible) };
                 (count, self.random.bernoulli(TEARING))
             }
-            Progress::Scattered(_) | Progress::Interrupted => (0, false),
+            Progress::Pages(pages) if pages.include(place, dirty_pages) => (possible, pages == Pages::Torn),
+            Progress::Scattered(_) | Progress::Interrupted | Progress::Pages(_) => (0, false),
         };
         let required = changes.partition_point(|change| change.stamp <= written);
         let (count, is_torn) = (count.max(required), is_torn && required == 0);
@@ -73,6 +107,9 @@ impl Chooser<'_> {
                 }
                 _ => after(possible),
             },
+            Progress::Pages(pages) => {
+                pages.stop(dirty).map_or(u64::MAX, |page| after(0).max(page * PAGE)).min(after(possible))
+            }
             Progress::Interrupted => {
                 // The growth up to the first boundary may be committed already.
                 let least = after(0).max(dirty.synced_size().unwrap_or(current) + 1);
@@ -105,9 +142,9 @@ pub fn damage(file: &File, dirty: &DirtyFile, mut chooser: Chooser) -> Result<Da
 
     let committed_size = dirty.uncommitted_sizes().first().map_or(size_before, |(_, before)| *before);
     let grown_at = stamp_of_growth(dirty.uncommitted_sizes(), size);
-    for (page, changes) in dirty.pages.range(..size.div_ceil(PAGE)) {
+    for (place, (page, changes)) in dirty.pages.range(..size.div_ceil(PAGE)).enumerate() {
         let is_written = chooser.writes_data_first && *page >= committed_size / PAGE;
-        let (count, is_torn) = chooser.page(changes, if is_written { grown_at } else { 0 });
+        let (count, is_torn) = chooser.page(changes, if is_written { grown_at } else { 0 }, place, dirty.pages.len());
         let mut cached = [0; PAGE as usize];
         read_padded(file, &mut cached, page * PAGE);
         let mut survivor = cached;

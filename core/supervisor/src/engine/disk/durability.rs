@@ -70,6 +70,15 @@ impl Disk {
         self.syncs.push(sync.clone());
         sync
     }
+    pub fn sync_everything(&mut self) {
+        let sync = self.begin_sync(Scope::Everything);
+        self.finish_sync(sync);
+    }
+    /// Ends a sync without any effect, and returns its scope.
+    pub fn abandon_sync(&mut self, sync: Sync) -> Scope {
+        self.syncs.retain(|other| other.stamp != sync.stamp);
+        sync.scope
+    }
     /// Returns whether `sync` targets a single file and that file has no unsynced data.
     pub fn is_clean(&self, sync: &Sync) -> bool {
         matches!(&sync.scope, Scope::File { id, .. } if !self.files.contains_key(id))

@@ -16,14 +16,17 @@ pub enum Impairment {
     Slow(u64),
     /// Every sync fails with this errno.
     Error(i32),
+    /// One write or sync fails with `EIO`: the next of this thread, or of any thread.
+    FailedCall(Option<i32>),
 }
 
 impl Impairment {
-    pub fn read(kind: &str, delay_ms: f64, error: &str) -> Result<Impairment, String> {
+    pub fn read(kind: &str, delay_ms: f64, error: &str, thread: Option<i32>) -> Result<Impairment, String> {
         match kind {
             "full" => Ok(Impairment::Full),
             "filling" => Ok(Impairment::Filling(PAGE)),
             "read-only" => Ok(Impairment::ReadOnly),
+            "failed-call" => Ok(Impairment::FailedCall(thread)),
             "hang" => Ok(Impairment::Hang),
             "slow" => Ok(Impairment::Slow((delay_ms * MILLISECOND as f64) as u64)),
             "error" => match error {
@@ -33,9 +36,9 @@ impl Impairment {
                 "EROFS" => Ok(Impairment::Error(libc::EROFS)),
                 other => Err(format!("unknown sync error {other:?}; expected EIO, ENOSPC, EDQUOT or EROFS")),
             },
-            other => {
-                Err(format!("unknown disk fault {other:?}; expected full, filling, read-only, hang, slow or error"))
-            }
+            other => Err(format!(
+                "unknown disk fault {other:?}; expected full, filling, read-only, hang, slow, error or failed-call"
+            )),
         }
     }
 }
@@ -69,6 +72,14 @@ impl Disk {
     }
     pub fn hangs(&self) -> bool {
         self.fault.as_ref().is_some_and(|fault| fault.impairment == Impairment::Hang)
+    }
+    /// Returns whether the current write or sync of thread `tid` is the one call that fails.
+    pub fn fails_call(&mut self, tid: i32) -> bool {
+        let Some(Fault { impairment: Impairment::FailedCall(thread), hits: hits @ 0, .. }) = &mut self.fault else {
+            return false;
+        };
+        *hits = u64::from(thread.is_none_or(|thread| thread == tid));
+        *hits > 0
     }
     /// Activates a fault. Returns `false` if another fault is already active.
     pub fn impair(&mut self, name: &str, impairment: Impairment) -> bool {

@@ -80,6 +80,12 @@ impl Disk {
         }
         fits
     }
+    /// Returns the mapped files, the latest first.
+    pub(super) fn mapped_files(&self) -> Vec<&File> {
+        let mut shadows: Vec<_> = self.shadows.values().collect();
+        shadows.sort_by_cached_key(|shadow| Stamp::MAX - shadow.stamp);
+        shadows.into_iter().map(|shadow| &shadow.file).collect()
+    }
     pub fn has_mapped_files(&self) -> bool {
         !self.shadows.is_empty()
     }

@@ -16,6 +16,7 @@ mod journal;
 mod loss;
 mod mapped;
 mod open_file;
+mod outcomes;
 mod pages;
 mod power;
 mod sharing;
@@ -29,6 +30,7 @@ pub use durability::{Scope, Sync};
 pub use faults::{Access, Effect};
 pub use journal::{Action, Removed};
 pub use open_file::{Listing, OpenFile};
+pub use outcomes::{Activity, Choices, Outcome};
 pub use pages::{Resize, PAGE};
 pub use sharing::disks_of;
 
@@ -61,6 +63,8 @@ pub const WHOLE: Range<u64> = 0..u64::MAX;
 pub struct Disk {
     /// The directories that are on this disk, as the node sees them.
     directories: Vec<PathBuf>,
+    /// Those of `directories` that are for temporary files, such as `/tmp`.
+    temporary: Vec<PathBuf>,
     file_system: FileSystem,
     shares: Vec<sharing::Share>,
     stamp: Stamp,
@@ -73,6 +77,8 @@ pub struct Disk {
     syncs: Vec<Sync>,
     /// The value of `stamp` when a sync or the timer last committed the journal.
     last_commit: Stamp,
+    /// The value of `stamp` when the node last sent something to another.
+    last_message: Stamp,
     /// The files that the node has created and never synced, and the stamp of their creation.
     never_synced: BTreeMap<FileId, Stamp>,
     shadows: BTreeMap<FileId, Shadow>,
@@ -108,9 +114,10 @@ impl Disk {
             directory.is_ok_and(|directory| mount_of(&directory) == mount_of(file))
         })
     }
-    /// Returns `path` relative to the disk directory that contains it (see `directories`).
+    /// Returns `path` relative to the disk directory that contains it (see `directories`), unless that is temporary.
     pub fn short_name(&self, path: &Path) -> String {
-        let below = self.directories.iter().filter(|directory| directory.parent().is_some());
+        let is_named = |directory: &&PathBuf| directory.parent().is_some() && !self.temporary.contains(directory);
+        let below = self.directories.iter().filter(is_named);
         let short = below.filter_map(|directory| path.strip_prefix(directory).ok()).next().unwrap_or(path);
         if short.as_os_str().is_empty() {
             return ".".into();

@@ -7,6 +7,8 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 pub const PAGE: u64 = 4096;
+/// The unit that a disk writes atomically.
+pub const SECTOR: usize = 512;
 /// The number of bytes that are read from a file at once.
 pub const CHUNK: u64 = 64 * PAGE;
 /// The memory overhead of recording one change, including its map entry but not the bytes that it replaced.
@@ -39,6 +41,9 @@ impl Change {
         let needs_journal = was_zero && is_rest_zero();
         let old = if was_zero { Box::default() } else { old.into() };
         (at / PAGE, Change { stamp: 0, within, old, needs_journal, failed_at: Stamp::MAX })
+    }
+    pub fn spans_sectors(&self) -> bool {
+        usize::from(self.within.end).div_ceil(SECTOR) > usize::from(self.within.start) / SECTOR + 1
     }
     pub fn has_failed(&self) -> bool {
         self.failed_at != Stamp::MAX

@@ -1,11 +1,11 @@
-//! Simulated power loss. A random subset of the unsynced changes survives. The other changes are reverted in the real
+//! Simulated power loss. A random or chosen subset of the unsynced changes survives. The other changes are reverted in the real
 //! files.
 use super::damage::{damage, Chooser, Progress};
 use super::handles::{id_of, link_to, reopen};
 use super::journal::{Action, Entry, Reverter};
 use super::loss::{FileLoss, Loss, Undone};
 use super::pages::DirtyFile;
-use super::{Disk, FileId, Stamp, WHOLE};
+use super::{Disk, FileId, Outcome, Stamp, WHOLE};
 use crate::engine::kernel::root::Root;
 use crate::engine::random::Random;
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,11 +24,12 @@ type Affected = Vec<(FileId, PathBuf, FileLoss)>;
 
 /// Which unsynced changes a power loss discards. The other choices only select among the outcomes of `Anything`.
 #[derive(Clone, Copy, PartialEq)]
-pub enum Loses {
+pub enum Loses<'a> {
     Anything,
     Everything,
     PartOfEachFile,
     EveryOtherFile,
+    AllBut(&'a Outcome),
 }
 
 impl Disk {
@@ -37,11 +38,11 @@ impl Disk {
         self.check_mapped_files(|_| false);
         let loses = if loses == Loses::Anything && random.bernoulli(TOTAL_LOSS) { Loses::Everything } else { loses };
         let count = self.journal.entries.len();
-        let surviving = match random.within((0, 4)) {
-            _ if loses == Loses::Everything => 0,
-            _ if loses != Loses::Anything => count,
-            0 | 1 => count,
-            _ => random.within((0, count as u64 + 1)) as usize,
+        let surviving = match (loses, random.within((0, 4))) {
+            (Loses::AllBut(outcome), _) => self.surviving_entries(outcome),
+            (Loses::Everything, _) => 0,
+            (Loses::Anything, 2..) => random.within((0, count as u64 + 1)) as usize,
+            _ => count,
         };
         let has_name = |entry: &&Entry| entry.paths().next().is_some();
         let kept_names = self.journal.entries[..surviving].iter().filter(has_name).count();
@@ -86,20 +87,20 @@ impl Disk {
         let mut is_kept = loses == Loses::EveryOtherFile && random.bernoulli(0.5);
         for (&id, dirty) in files {
             is_kept = !is_kept;
-            let progress = match random.within((0, 8)) {
-                _ if loses == Loses::Everything => Progress::UpTo(0),
-                _ if loses == Loses::PartOfEachFile => Progress::Interrupted,
-                _ if loses == Loses::EveryOtherFile => Progress::UpTo(if is_kept { Stamp::MAX } else { 0 }),
-                0 => Progress::UpTo(0),
-                1 => Progress::UpTo(Stamp::MAX),
-                2 | 3 => Progress::UpTo(random.within((dirty.first_stamp, dirty.last_stamp + 1))),
-                other => Progress::Scattered([0.0, 0.5, 0.5, 0.9][other as usize - 4]),
+            let progress = match (loses, random.within((0, 8))) {
+                (Loses::AllBut(outcome), _) => self.progress(outcome, dirty),
+                (Loses::PartOfEachFile, _) => Progress::Interrupted,
+                (Loses::EveryOtherFile, _) => Progress::UpTo(if is_kept { Stamp::MAX } else { 0 }),
+                (Loses::Everything, _) | (_, 0) => Progress::UpTo(0),
+                (_, 1) => Progress::UpTo(Stamp::MAX),
+                (_, 2 | 3) => Progress::UpTo(random.within((dirty.first_stamp, dirty.last_stamp + 1))),
+                (_, other) => Progress::Scattered([0.0, 0.5, 0.5, 0.9][other as usize - 4]),
             };
             let path = paths.get(&id).unwrap_or(&dirty.path);
             // A file that cannot be found or written keeps all its changes, which a power loss may also do.
             let Some(file) = self.open_dirty_file(root, id, path) else { continue };
-            let is_overtaken =
-                loses != Loses::Everything && self.sync_races_with_commit(id) && random.bernoulli(OVERTAKING);
+            let is_random = !matches!(loses, Loses::Everything | Loses::AllBut(_));
+            let is_overtaken = is_random && self.sync_races_with_commit(id) && random.bernoulli(OVERTAKING);
             let writes_data_first = self.is_ext4() && !is_overtaken;
             if let Ok(data) = damage(&file, dirty, Chooser { random, progress, horizon, writes_data_first }) {
                 affected.push((id, path.clone(), FileLoss { data: Some(data), ..self.file_loss(id, path) }));

@@ -25,6 +25,7 @@ pub fn disks_of(config: &Config) -> VecMap<usize, Disk> {
     let nodes = || (1..).zip(&config.nodes).filter(|(_, node)| !node.disk.is_empty());
     let disk = |(number, node): (usize, &Node)| {
         let mut disk = Disk::of(node.disk.clone(), config.file_system);
+        disk.temporary = node.temporary_directories().map(PathBuf::from).collect();
         for (at, own) in volumes(node) {
             let overlaps = |other| volumes(other).any(|(_, path)| path.starts_with(own) || own.starts_with(path));
             let others = nodes().filter(|(other_node, other)| *other_node != number && overlaps(other));

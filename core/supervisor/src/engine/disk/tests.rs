@@ -85,6 +85,13 @@ impl Scene {
         let root = Root::of(std::process::id() as i32).expect("the root directory");
         self.disk.lose_power(&root, &mut Random::stream(seed, 0), power::Loses::Anything)
     }
+    /// Cuts the power with one of the outcomes that the disk offers, and returns its name too.
+    fn keep_outcome(&mut self, number: usize) -> (String, loss::Loss) {
+        let root = Root::of(std::process::id() as i32).expect("the root directory");
+        let offered = self.disk.outcomes(&Activity::Sync).all;
+        let outcome = &Outcome::read(&offered[number % offered.len()]).expect("a known outcome");
+        (outcome.name(), self.disk.lose_power(&root, &mut Random::stream(0, 0), power::Loses::AllBut(outcome)))
+    }
     fn read(&self, name: &str) -> Option<Vec<u8>> {
         fs::read(self.directory.join(name)).ok()
     }
@@ -130,7 +137,7 @@ fn set(states: &[&str]) -> BTreeSet<String> {
 #[test]
 fn synced_data_and_names_always_survive() {
     const NAMES: [&str; 8] = ["a", "b", "d/a", "d/b", "e/a", "e/b", "d", "e"];
-    let seeds = if std::env::var_os("SPLITBRAIN_TEST_LONG").is_some() { 10_000 } else { 200 };
+    let seeds = if std::env::var_os("SPLITBRAIN_TEST_LONG").is_some() { 10_000 } else { 300 };
     for seed in 0..seeds {
         let file_system = [FileSystem::Ext4, FileSystem::Unordered][seed as usize % 2];
         let (mut scene, mut random) = (Scene::new("random", file_system), Random::stream(seed, 1));
@@ -186,7 +193,7 @@ fn synced_data_and_names_always_survive() {
             contents.push(now);
         }
 
-        let loss = scene.lose_power(seed);
+        let loss = if seed % 3 == 0 { scene.keep_outcome(seed as usize / 6).1 } else { scene.lose_power(seed) };
         let original = |id| loss.replaced.iter().rfind(|(_, copy)| *copy == Some(id)).map_or(id, |(old, _)| *old);
         let is_a_prefix = owners[journal_floor..].contains(&NAMES.map(|name| scene.id(name).map(original)));
         assert!(is_a_prefix || file_system != FileSystem::Ext4, "seed {seed}: the names never existed together");
@@ -354,4 +361,49 @@ fn memory_and_descriptors_are_bounded() {
     }
     assert_eq!(scene.disk.journal.entries.iter().filter_map(Entry::removed).count(), 32);
     assert!(scene.disk.files.len() <= 33);
+}
+
+/// Returns the name and the state of each outcome on ext4, after checking that a random power loss can leave it too.
+fn named_outcomes(test: &str, names: &[&str], program: impl Fn(&mut Scene)) -> BTreeSet<String> {
+    let possible = outcomes_on(FileSystem::Ext4, test, names, 200, &program);
+    let describe = |number| {
+        let mut scene = Scene::new(test, FileSystem::Ext4);
+        program(&mut scene);
+        let (outcome, state) = (scene.keep_outcome(number).0, scene.describe(names));
+        assert!(possible.contains(&state), "{outcome}: {state}");
+        format!("{outcome}: {state}")
+    };
+    (0..12).map(describe).collect()
+}
+
+#[test]
+fn the_outcomes_of_a_point_are_the_states_that_differ() {
+    let with_old_file = |test, afterwards: fn(&mut Scene)| {
+        named_outcomes(test, &["old", "new"], |scene| {
+            scene.touch("old");
+            scene.write("old", 0, &[b'a'; 9 * SECTOR]);
+            scene.sync("old");
+            afterwards(scene);
+        })
+    };
+    assert_eq!(with_old_file("clean", |_| {}), set(&["everything: aaaaaaaaa -"]));
+
+    let of_compaction = with_old_file("compaction", |scene| {
+        scene.touch("new");
+        scene.write("new", 0, b"b");
+        scene.remove("old");
+    });
+    assert_eq!(of_compaction, set(&["names: - ", "removals: - ", "nothing: aaaaaaaaa -", "everything: - b"]));
+
+    let of_overwrite = with_old_file("overwrite", |scene| {
+        scene.write("old", 6 * SECTOR as u64, &[b'b'; 3 * SECTOR]);
+    });
+    let ends = [
+        ("nothing", "aaa"),
+        ("first-page", "bba"),
+        ("no-first-page", "aab"),
+        ("torn-pages", "bab"),
+        ("everything", "bbb"),
+    ];
+    assert_eq!(of_overwrite, ends.map(|(outcome, end)| format!("{outcome}: aaaaaa{end} -")).into());
 }

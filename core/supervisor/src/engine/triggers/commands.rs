@@ -1,11 +1,14 @@
 //! The control commands of the triggers. The crate documentation describes them.
-use super::choice::Chooser;
-use super::names::Point;
-use super::{Awaited, Hit, Order, Stage, Standing, ALLOWANCE};
-use crate::engine::collections::VecMap;
+use super::by_chance::Chooser;
+use super::names::{Phase, Point};
+use super::starts::Starts;
+use super::sweep::{Departure, Sweep, Tries};
+use super::{Awaited, Hit, Order, Outcomes, Stage, Standing, ALLOWANCE};
+use crate::engine::disk::Outcome;
 use crate::engine::schedule::Pause;
 use crate::engine::Engine;
 use serde_json::{json, Value};
+use std::ops::Range;
 
 fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
@@ -15,28 +18,57 @@ fn text(value: &Value) -> String {
     value.as_str().unwrap_or_default().into()
 }
 
-fn awaited(order: &Value) -> Result<Awaited, String> {
+fn period(order: &Value) -> Range<u64> {
+    order["from_ns"].as_u64().unwrap_or(0)..order["until_ns"].as_u64().unwrap_or(u64::MAX)
+}
+
+fn point(row: &Value) -> Option<Point> {
+    Point::read(row["point"].as_str()?)
+}
+
+fn tries(rows: &Value, group: &str) -> Tries {
+    let mut tries = Tries::new();
+    for row in items(rows) {
+        if let Some((point, hits)) = point(row).zip(row["hits"][group].as_u64()) {
+            tries.entry((text(&row["role"]), point)).or_default().insert(text(&row["outcome"]), hits);
+        }
+    }
+    tries
+}
+
+fn sweep(order: &Value, interval: u64, is_systematic: bool) -> Awaited {
+    let (group, seed) = (text(&order["group"]), order["seed"].as_u64().unwrap_or(0));
+    if !is_systematic {
+        let tries_of = |row: &Value| Some(((text(&row["role"]), text(&row["point"])), row["hits"][&group].as_u64()?));
+        return Awaited::ByChance(Chooser::new(seed, interval, items(&order["tried"]).filter_map(tries_of).collect()));
+    }
+    let departure = |row: &Value| {
+        let tries = tries(&row["tried"], &group);
+        Some(Departure { role: text(&row["role"]), point: point(row)?, outcome: text(&row["outcome"]), tries })
+    };
+    let departures = items(&order["then"]).filter_map(departure).collect();
+    Awaited::Sweep(Box::new(Sweep::new(tries(&order["tried"], &group), departures, seed, interval, period(order))))
+}
+
+fn awaited(order: &Value, is_systematic: bool) -> Result<Awaited, String> {
+    let interval = order["interval_ns"].as_u64();
     match (text(&order["point"]).as_str(), text(&order["log"]).as_str()) {
-        ("any", _) => Ok(Awaited::AnyPoint),
+        ("any", _) => Ok(interval.map_or(Awaited::AnyPoint, |interval| sweep(order, interval, is_systematic))),
         (name, "") => Point::read(name).map(Awaited::Point).ok_or_else(|| format!("unknown point {name:?}")),
         (_, logged) => Ok(Awaited::Text(logged.into())),
     }
 }
 
-fn standing(order: &Value, interval: u64) -> Standing {
-    let group = text(&order["group"]);
-    let tries_of = |row: &Value| Some(((text(&row["role"]), text(&row["point"])), row["hits"][&group].as_u64()?));
-    let tried: VecMap<_, _> = items(&order["tried"]).filter_map(tries_of).collect();
-    let mut counts: Vec<u64> = tried.values().copied().collect();
-    counts.sort_unstable();
-    let median = counts.get(counts.len().saturating_sub(1) / 2).copied().unwrap_or(0);
-    Standing {
-        chooser: Chooser::new(order["seed"].as_u64().unwrap_or(0), interval, median),
-        interval,
-        allowance: ALLOWANCE,
-        tried,
-        only: items(&order["only"]).filter_map(Value::as_u64).collect(),
+fn outcomes(order: &Value, is_systematic: bool) -> Outcomes {
+    match order["outcomes"].as_str() {
+        Some("power-loss") if is_systematic || !text(&order["outcome"]).is_empty() => Outcomes::OfPowerLoss,
+        Some("failed-call") => Outcomes::FailedCall,
+        _ => Outcomes::One,
     }
+}
+
+fn standing(order: &Value, interval: u64) -> Standing {
+    Standing { interval, allowance: ALLOWANCE, only: items(&order["only"]).filter_map(Value::as_u64).collect() }
 }
 
 impl Engine {
@@ -58,6 +90,16 @@ impl Engine {
                 self.triggers.hits.remove(&key()?);
             }
             "trigger-hits" => {}
+            "trigger-first-points" => return self.offer_first_start(command),
+            "trigger-first-start" => {
+                let node = self.node(&command["node"])?;
+                self.empty_temporary_directories(node);
+                self.triggers.starts.entry(node).and_modify(Starts::repeat_first);
+            }
+            "trigger-starting" => {
+                let starts = self.triggers.starts.get(&self.node(&command["node"])?);
+                return Ok(starts.is_some_and(|starts| starts.phase() != Some(Phase::Serving)).into());
+            }
             other => return Err(format!("unknown command {other:?}")),
         }
         Ok(self.triggers.hits.iter().map(|(key, hit)| self.describe_trigger_hit(*key, hit)).collect())
@@ -69,7 +111,7 @@ impl Engine {
             self.triggers.role_names.insert(node, text(role));
             self.triggers.roles.entry(text(role)).or_default();
             if !self.triggers.watches(node) {
-                self.triggers.forget_trail(node);
+                self.triggers.trails.remove(&node);
             }
         }
         for order in items(&command["orders"]) {
@@ -77,14 +119,35 @@ impl Engine {
                 name: text(&order["name"]),
                 group: text(&order["group"]),
                 nodes: items(&order["nodes"]).map(|name| self.node(name)).collect::<Result<_, _>>()?,
-                awaited: awaited(order)?,
-                period: order["from_ns"].as_u64().unwrap_or(0)..order["until_ns"].as_u64().unwrap_or(u64::MAX),
+                awaited: awaited(order, self.config.systematic_crashes)?,
+                outcomes: outcomes(order, self.config.systematic_crashes),
+                outcome: Outcome::read(&text(&order["outcome"])).as_ref().map(Outcome::name),
+                period: period(order),
                 number: order["first"].as_u64().unwrap_or(1),
                 standing: order["interval_ns"].as_u64().map(|interval| standing(order, interval)),
             };
             self.triggers.orders.push(order);
         }
         Ok(())
+    }
+
+    /// Returns the points and outcomes of a node's first start, and counts them as known to a group.
+    fn offer_first_start(&mut self, command: &Value) -> Result<Value, String> {
+        let node = self.node(&command["node"])?;
+        // Files outside the node cannot be erased, so no later start would be a first one.
+        let starts = self.triggers.starts.get(&node).filter(|_| !self.has_changed_foreign_files(node));
+        let offers = &mut self.triggers.roles.entry(text(&command["role"])).or_default().offers;
+        let mut pairs = vec![];
+        for (point, of_power_loss) in starts.into_iter().flat_map(Starts::first_points) {
+            for outcome in outcomes(command, true).names(of_power_loss) {
+                let count = offers.entry((point.clone(), outcome.clone(), text(&command["group"]))).or_default();
+                *count += 1;
+                if *count == 1 {
+                    pairs.push(json!([point.name(), outcome]));
+                }
+            }
+        }
+        Ok(pairs.into())
     }
 
     fn end_hold(&mut self, key: u64, is_alone: bool) {
@@ -105,6 +168,7 @@ impl Engine {
             "role": self.triggers.role_names.get(&hit.node),
             "point": hit.point,
             "file": hit.file,
+            "outcome": hit.outcome,
             "at_ns": hit.at,
             "is_held": hit.stage == Stage::Held,
         })
@@ -114,9 +178,9 @@ impl Engine {
     pub(crate) fn report_crash_points(&self) -> Value {
         let mut rows = vec![];
         for (name, role) in &self.triggers.roles {
-            for (point, counts) in role.points.iter().filter(|(_, counts)| !counts.tries.is_empty()) {
-                let groups: Vec<_> = counts.tries.keys().collect();
-                rows.push(json!({"role": name, "point": point.name(), "seen": counts.visits, "groups": groups}));
+            for ((point, outcome, group), seen) in &role.offers {
+                let point = point.name();
+                rows.push(json!({"role": name, "point": point, "outcome": outcome, "seen": seen, "groups": [group]}));
             }
         }
         rows.into()

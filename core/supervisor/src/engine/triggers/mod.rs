@@ -1,25 +1,51 @@
 //! Triggers: a node is held at a crash point, or just after it has logged a text, until the harness injects a fault.
 //!
 //! As with the sweep of requests, the harness places orders, and learns of each hit at once. While there is no order,
-//! nothing is named or counted. A hold differs from a pause in that no other fault sees or ends it.
-mod choice;
+//! only first starts are followed. A hold differs from a pause in that no other fault sees or ends it.
+mod by_chance;
 mod commands;
 mod names;
+mod starts;
+mod sweep;
 
-pub use names::{ACROSS_PAGES, DURING_SYNC};
+pub use names::{general_name, ACROSS_PAGES, DURING_SYNC};
 
+use super::disk::{Activity, Choices};
+use super::syscalls::Caller;
 use super::Engine;
 use crate::engine::collections::{VecMap, VecSet};
-use choice::Chooser;
-use names::{Event, Frequencies, Point, Trail};
-use std::collections::BTreeMap;
+use names::{Event, Frequencies, Phase, Point, Trail, Visit};
+use starts::Starts;
 use std::ops::Range;
 use std::path::Path;
+use sweep::{Readiness, Sweep};
 
 /// The hits that a standing order may make until the harness renews it: a crash, and another during the recovery.
 const ALLOWANCE: u64 = 2;
 
+/// What the fault of an order can do at a point.
+#[derive(Clone, Copy, PartialEq)]
+enum Outcomes {
+    /// One thing, whose name is empty.
+    One,
+    OfPowerLoss,
+    /// The node is held before a write or a sync takes effect, so that the call can fail.
+    FailedCall,
+}
+
+impl Outcomes {
+    fn names(self, of_power_loss: &[String]) -> Vec<String> {
+        match self {
+            Outcomes::One => vec![String::new()],
+            Outcomes::OfPowerLoss => of_power_loss.to_vec(),
+            Outcomes::FailedCall => vec!["failed-call".into()],
+        }
+    }
+}
+
 enum Awaited {
+    Sweep(Box<Sweep>),
+    ByChance(by_chance::Chooser),
     AnyPoint,
     Point(Point),
     Text(Vec<u8>),
@@ -31,6 +57,9 @@ struct Order {
     group: String,
     nodes: VecSet<usize>,
     awaited: Awaited,
+    outcomes: Outcomes,
+    /// The only outcome to hit, if any.
+    outcome: Option<String>,
     period: Range<u64>,
     /// The number of the next hit.
     number: u64,
@@ -39,11 +68,8 @@ struct Order {
 }
 
 struct Standing {
-    chooser: Chooser,
     interval: u64,
     allowance: u64,
-    /// The tries of earlier runs, by role and point.
-    tried: VecMap<(String, String), u64>,
     /// If not empty, the numbers of the only hits to apply.
     only: VecSet<u64>,
 }
@@ -65,21 +91,23 @@ pub struct Hit {
     point: String,
     file: String,
     pub is_across_pages: bool,
+    /// Empty if the fault has only one outcome, or a random one.
+    pub outcome: String,
+    /// The thread whose call is to fail.
+    pub thread: Option<i32>,
     at: u64,
     stage: Stage,
 }
 
-#[derive(Default)]
-struct Counts {
-    visits: u64,
-    /// The tries of each group that sweeps the point, including those of earlier runs.
-    tries: BTreeMap<String, u64>,
-}
+/// How often each outcome was offered to a sweep, by point, outcome and group.
+type Offers = VecMap<(Point, String, String), u64>;
 
 #[derive(Default)]
 struct Role {
     frequencies: Frequencies,
-    points: VecMap<Point, Counts>,
+    /// The visits of each point, for `by_chance`.
+    visits: VecMap<Point, u64>,
+    offers: Offers,
 }
 
 #[derive(Default)]
@@ -91,19 +119,44 @@ pub struct Triggers {
     /// The hits that the harness has not released, by their position among all hits.
     hits: VecMap<u64, Hit>,
     begun: u64,
+    starts: VecMap<usize, Starts>,
+    /// The time at which a sweep was last offered an untried outcome.
+    last_untried: u64,
 }
 
 impl Order {
-    /// Returns whether the order may hit `node` now. The harness must be free to inject its fault at once.
-    fn is_ready(&self, node: usize, now: u64, hits: &VecMap<u64, Hit>) -> bool {
-        let is_in_the_way = |hit: &Hit| match hit.group == self.group {
+    /// Returns whether `hit` keeps the harness from injecting this order's fault into `node` at once.
+    fn is_blocked_by(&self, hit: &Hit, node: usize) -> bool {
+        match hit.group == self.group {
             true => hit.node != node || hit.stage != Stage::StoppedAlone,
             false => hit.node == node && (self.standing.is_some() || hit.stage == Stage::Held),
-        };
-        self.nodes.contains(&node)
-            && self.period.contains(&now)
-            && self.standing.as_ref().is_none_or(|standing| standing.allowance > 0)
-            && !hits.values().any(is_in_the_way)
+        }
+    }
+
+    fn readiness(&self, node: usize, now: u64, hits: &VecMap<u64, Hit>) -> Readiness {
+        let is_blocked = hits.values().any(|hit| self.is_blocked_by(hit, node));
+        match self.standing.as_ref().map_or(1, |standing| standing.allowance) {
+            _ if is_blocked || !self.nodes.contains(&node) || !self.period.contains(&now) => Readiness::Busy,
+            0 => Readiness::Resting,
+            1 => Readiness::ForOneHit,
+            _ => Readiness::ForTwoHits,
+        }
+    }
+
+    /// Returns whether a visit counts for a sweep. What a node does under another fault can never be hit.
+    fn covers(&self, node: usize, visit: &Visit, hits: &VecMap<u64, Hit>) -> bool {
+        let is_under_fault = hits.values().any(|hit| hit.node == node && self.is_blocked_by(hit, node));
+        let is_in_phase = self.outcomes != Outcomes::FailedCall || visit.phase == Phase::Serving;
+        self.period.contains(&visit.now) && is_in_phase && !is_under_fault
+    }
+
+    /// Returns the outcome for a hit that no sweep has chosen, or `None` if the wanted one is not among `offered`.
+    fn own_outcome(&self, offered: &[String]) -> Option<String> {
+        match (&self.outcome, &self.standing) {
+            (Some(wanted), _) => offered.contains(wanted).then(|| wanted.clone()),
+            (None, Some(_)) => offered.get(self.number.saturating_sub(1) as usize % offered.len().max(1)).cloned(),
+            (None, None) => Some(String::new()),
+        }
     }
 }
 
@@ -118,39 +171,74 @@ impl Triggers {
         self.hits.values().find(|hit| hit.node == node && hit.stage == Stage::Held)
     }
 
-    /// Forgets what a node did before it started again.
-    pub fn forget_trail(&mut self, node: usize) {
-        self.trails.remove(&node);
+    /// Returns whether the events of `node` matter, to an order or to the list of its first start.
+    pub fn follows(&self, node: usize) -> bool {
+        self.watches(node) || self.starts.get(&node).is_some_and(Starts::is_listing)
     }
 
-    /// Counts an event. If an order takes it, returns the position of that order and the name of the point.
-    fn offer(&mut self, node: usize, event: Event, now: u64) -> Option<(usize, String)> {
-        let role_name = self.role_names.get(&node)?;
-        let role = self.roles.get_mut(role_name)?;
-        let trail = self.trails.entry(node).or_default();
-        let point = role.frequencies.count(&event, trail);
-        let counts = role.points.entry(point.clone()).or_default();
-        counts.visits += 1;
-        let mut taken = None;
-        for (place, order) in self.orders.iter_mut().enumerate().filter(|(_, order)| order.nodes.contains(&node)) {
-            let is_ready = taken.is_none() && order.is_ready(node, now, &self.hits);
-            match (&order.awaited, &mut order.standing) {
-                (Awaited::AnyPoint, Some(standing)) => {
-                    let earlier = || standing.tried.get(&(role_name.clone(), point.name())).copied().unwrap_or(0);
-                    let tries = counts.tries.entry(order.group.clone()).or_insert_with(earlier);
-                    if is_ready && standing.chooser.chooses(counts.visits, *tries, now) {
-                        *tries = tries.saturating_add(1);
-                        taken = Some((place, point.name()));
-                    }
-                }
-                (Awaited::AnyPoint, None) if is_ready => taken = Some((place, point.name())),
-                (Awaited::Point(wanted), _) if is_ready && wanted.is_reached(&event, trail) => {
-                    taken = Some((place, wanted.name()));
-                }
-                _ => {}
-            }
-        }
+    fn list_in_first_start(&mut self, node: usize, event: Event, of_power_loss: Vec<String>) {
+        let (trail, frequencies) = (self.trails.entry(node).or_default(), &Frequencies::default());
+        let visit = Visit { role: "", event: &event, phase: Phase::FirstStart, trail, frequencies, now: 0 };
+        self.starts.entry(node).or_default().list(visit.point(|_| false), of_power_loss);
         trail.add(event);
+    }
+
+    /// Offers an event to the orders. If one takes it, returns its position, the point and the outcome.
+    ///
+    /// `of_power_loss` is `None` for a call that has yet to take effect. Only the orders that make calls fail see it.
+    fn offer(
+        &mut self,
+        node: usize,
+        event: Event,
+        of_power_loss: Option<&Choices>,
+        now: u64,
+    ) -> Option<(usize, (Point, String))> {
+        let phase = self.starts.get(&node).map_or(Some(Phase::Serving), Starts::phase)?;
+        let role = self.role_names.get(&node)?;
+        let Role { frequencies, visits, offers } = self.roles.get_mut(role)?;
+        let trail = self.trails.entry(node).or_default();
+        let by_rarity = of_power_loss.map(|_| frequencies.count(&event, trail));
+        if let Some(point) = &by_rarity {
+            *visits.entry(point.clone()).or_default() += 1;
+        }
+        let visit = Visit { role, event: &event, phase, trail, frequencies, now };
+        let mut taken = None;
+        for (place, order) in self.orders.iter_mut().enumerate() {
+            if !order.nodes.contains(&node) || (order.outcomes == Outcomes::FailedCall) != of_power_loss.is_none() {
+                continue;
+            }
+            let readiness = if taken.is_none() { order.readiness(node, now, &self.hits) } else { Readiness::Busy };
+            let (is_ready, is_covered) = (readiness > Readiness::Resting, order.covers(node, &visit, &self.hits));
+            let outcomes = order.outcomes.names(of_power_loss.map_or(&[], |choices| &choices.swept));
+            let possible = order.outcomes.names(of_power_loss.map_or(&[], |choices| &choices.all));
+            let own_outcome = order.own_outcome(&possible).filter(|_| is_ready);
+            let mut count_offer = |point: &Point, outcome: &str| {
+                *offers.entry((point.clone(), outcome.into(), order.group.clone())).or_default() += 1;
+            };
+            let choice = match (&mut order.awaited, &by_rarity) {
+                (Awaited::Sweep(sweep), _) if is_covered => {
+                    let point = sweep.learn(&visit, &outcomes);
+                    outcomes.iter().for_each(|outcome| count_offer(&point, outcome));
+                    let choice = sweep.choose(&visit, point.clone(), &outcomes, readiness, &mut self.last_untried);
+                    if let Some((other_name, outcome)) = choice.as_ref().filter(|(chosen, _)| *chosen != point) {
+                        count_offer(other_name, outcome);
+                    }
+                    choice
+                }
+                (Awaited::ByChance(chooser), Some(point)) => {
+                    count_offer(point, "");
+                    (is_ready && chooser.chooses(role, point, visits[point], now))
+                        .then(|| (point.clone(), String::new()))
+                }
+                (Awaited::AnyPoint, _) => by_rarity.clone().or_else(|| Some(visit.point(|_| false))).zip(own_outcome),
+                (Awaited::Point(wanted), _) => wanted.is_reached(&visit).then(|| wanted.clone()).zip(own_outcome),
+                _ => None,
+            };
+            taken = taken.or(choice.map(|choice| (place, choice)));
+        }
+        if of_power_loss.is_some() {
+            trail.add(event);
+        }
         taken
     }
 
@@ -165,21 +253,24 @@ impl Triggers {
             point: String::new(),
             file: String::new(),
             is_across_pages: false,
+            outcome: String::new(),
+            thread: None,
             at: now,
             stage: Stage::Held,
         };
         order.number += 1;
         if let Some(standing) = &mut order.standing {
-            if !matches!(order.awaited, Awaited::AnyPoint) {
+            if !matches!(order.awaited, Awaited::Sweep(_) | Awaited::ByChance(_)) {
                 order.period.start = now + standing.interval;
             }
             if !standing.only.is_empty() && !standing.only.contains(&hit.number) {
                 return None;
             }
-            standing.allowance -= 1;
+            standing.allowance = standing.allowance.saturating_sub(1);
         } else {
             self.orders.remove(place);
         }
+        self.starts.entry(node).and_modify(Starts::interrupt);
         self.begun += 1;
         Some(self.hits.entry(self.begun).or_insert(hit))
     }
@@ -198,17 +289,40 @@ impl Engine {
     }
 
     /// Reports an event on a file of a node's disk. Returns `true` if the node is held there.
-    pub(crate) fn pass_point(&mut self, node: usize, kind: &str, path: &Path) -> bool {
+    pub(crate) fn pass_point(&mut self, node: usize, kind: &str, path: &Path, activity: Activity) -> bool {
+        let Some(disk) = self.disks.get(&node).filter(|_| self.triggers.follows(node)) else { return false };
+        let of_power_loss = disk.outcomes(&activity);
+        let file = disk.short_name(path);
         if !self.triggers.watches(node) {
+            self.triggers.list_in_first_start(node, Event::new(kind, &file), of_power_loss.swept);
             return false;
         }
-        let Some(file) = self.disks.get(&node).map(|disk| disk.short_name(path)) else { return false };
+        self.hold_at(node, kind, file, Some(&of_power_loss), None)
+    }
+
+    /// Reports a write or a sync that is about to take effect. Returns `true` if the node is held before it.
+    pub(crate) fn pass_call(&mut self, c: Caller, kind: &str, path: &Path) -> bool {
+        let Some(disk) = self.disks.get(&c.node).filter(|_| self.triggers.watches(c.node)) else { return false };
+        self.hold_at(c.node, kind, disk.short_name(path), None, Some(c.tid))
+    }
+
+    fn hold_at(
+        &mut self,
+        node: usize,
+        kind: &str,
+        file: String,
+        of_power_loss: Option<&Choices>,
+        thread: Option<i32>,
+    ) -> bool {
         let now = self.clock.now();
-        let Some((place, point)) = self.triggers.offer(node, Event::new(kind, &file), now) else { return false };
+        let taken = self.triggers.offer(node, Event::new(kind, &file), of_power_loss, now);
+        let Some((place, (point, outcome))) = taken else { return false };
         let Some(hit) = self.triggers.begin_hit(place, node, now) else { return false };
-        hit.point = point;
+        hit.point = point.name();
         hit.file = file;
         hit.is_across_pages = kind == ACROSS_PAGES;
+        hit.outcome = outcome;
+        hit.thread = thread;
         self.announce("hits");
         true
     }
@@ -219,7 +333,8 @@ impl Engine {
         let unfinished = || self.world.output.as_ref().map(|log| log.unfinished_line(source)).unwrap_or_default();
         let takes = |order: &Order| match &order.awaited {
             Awaited::Text(text) => {
-                order.is_ready(node, now, &self.triggers.hits) && completes(text, unfinished(), written)
+                order.readiness(node, now, &self.triggers.hits) > Readiness::Resting
+                    && completes(text, unfinished(), written)
             }
             _ => false,
         };

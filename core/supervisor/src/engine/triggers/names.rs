@@ -1,4 +1,4 @@
-//! The names of crash points. A point is an event on a file, and optionally a much rarer event shortly before it.
+//! The names of crash points. A point is an event on a file, and optionally a telling event shortly before it.
 use crate::engine::collections::VecMap;
 use std::collections::{BTreeSet, VecDeque};
 
@@ -17,6 +17,26 @@ pub const DURING_SYNC: &str = "during-sync";
 /// The case of `DURING_SYNC` in which a power loss can tear a record.
 pub const ACROSS_PAGES: &str = "sync-across-pages";
 
+/// The events that change which files exist or how large they are. They mark the steps of checkpoints and compactions.
+const STRUCTURAL: [&str; 5] = ["after-create", "after-remove", "after-rename", "after-grow", "after-truncate"];
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Phase {
+    Serving,
+    Recovery,
+    FirstStart,
+}
+
+impl Phase {
+    fn suffix(self) -> &'static str {
+        match self {
+            Phase::Serving => "",
+            Phase::Recovery => ", in recovery",
+            Phase::FirstStart => ", in the first start",
+        }
+    }
+}
+
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Event {
     kind: String,
@@ -26,6 +46,10 @@ pub struct Event {
 impl Event {
     pub fn new(kind: &str, path: &str) -> Self {
         Event { kind: kind.into(), file: general_name(path) }
+    }
+    /// The size of a sync says nothing about what the program does next.
+    fn can_qualify(&self) -> bool {
+        self.kind != ACROSS_PAGES && self.kind != DURING_SYNC
     }
     fn matches(&self, seen: &Event) -> bool {
         let is_same_kind = self.kind == seen.kind || (self.kind == DURING_SYNC && seen.kind == ACROSS_PAGES);
@@ -37,23 +61,64 @@ impl Event {
 pub struct Point {
     event: Event,
     earlier: Option<Event>,
+    phase: Phase,
 }
 
 impl Point {
     /// Reverses `name`. The files may still have their digits.
     pub fn read(name: &str) -> Option<Point> {
+        let phases = [Phase::Recovery, Phase::FirstStart, Phase::Serving];
+        let (name, phase) = phases.into_iter().find_map(|phase| Some((name.strip_suffix(phase.suffix())?, phase)))?;
         let mut events = name.split(", ").filter_map(|event| event.split_once(' '));
         let mut next = || events.next().map(|(kind, file)| Event::new(kind, file));
-        Some(Point { event: next()?, earlier: next() })
+        Some(Point { event: next()?, earlier: next(), phase })
     }
     pub fn name(&self) -> String {
         let events = std::iter::once(&self.event).chain(&self.earlier);
         events.map(|event| format!("{} {}", event.kind, event.file)).collect::<Vec<_>>().join(", ")
+            + self.phase.suffix()
     }
     /// Returns whether a node is at this point. Rarity plays no part, so that a name means the same in every run.
-    pub fn is_reached(&self, event: &Event, trail: &Trail) -> bool {
-        let has_occurred = |earlier: &Event| trail.0.iter().any(|seen| earlier.matches(seen));
-        self.event.matches(event) && self.earlier.as_ref().is_none_or(has_occurred)
+    pub fn is_reached(&self, visit: &Visit) -> bool {
+        let has_occurred = |earlier: &Event| visit.trail.0.iter().any(|seen| earlier.matches(seen));
+        let is_in_phase = self.phase == Phase::Serving || self.phase == visit.phase;
+        is_in_phase && self.event.matches(visit.event) && self.earlier.as_ref().is_none_or(has_occurred)
+    }
+}
+
+/// An event of a node, with what is needed to name its point.
+pub struct Visit<'a> {
+    pub role: &'a str,
+    pub event: &'a Event,
+    pub phase: Phase,
+    pub trail: &'a Trail,
+    pub frequencies: &'a Frequencies,
+    pub now: u64,
+}
+
+impl Visit<'_> {
+    fn after(&self, earlier: Option<&Event>) -> Point {
+        let limited = |event| self.frequencies.limited(event);
+        Point { event: limited(self.event), earlier: earlier.map(limited), phase: self.phase }
+    }
+    /// Returns every name that fits the visit.
+    pub fn names(&self) -> impl Iterator<Item = Point> + '_ {
+        self.trail.0.iter().map(Some).chain([None]).map(|earlier| self.after(earlier))
+    }
+    /// Names the visit after the latest structural event, or else after the latest rare one.
+    ///
+    /// Rarity shows only late in a run, so an event also counts as rare if that gives a name that `is_known`.
+    pub fn point(&self, is_known: impl Fn(&Point) -> bool) -> Point {
+        if self.event.kind.ends_with("rename") {
+            return self.after(None); // the new name says enough about the work in progress
+        }
+        let count = |event| self.frequencies.counts.get(&self.frequencies.limited(event)).copied().unwrap_or(0);
+        let is_rare =
+            |earlier| count(earlier).max(1) * RARITY <= count(self.event) || is_known(&self.after(Some(earlier)));
+        let structural = self.trail.0.iter().find(|earlier| STRUCTURAL.contains(&earlier.kind.as_str()));
+        self.after(
+            structural.or_else(|| self.trail.0.iter().find(|earlier| earlier.can_qualify() && is_rare(*earlier))),
+        )
     }
 }
 
@@ -78,25 +143,27 @@ pub struct Frequencies {
 }
 
 impl Frequencies {
-    /// Counts an event that follows `trail`, and returns its point.
-    pub fn count(&mut self, event: &Event, trail: &Trail) -> Point {
-        let mut event = event.clone();
-        if self.files.len() < FILES_MAX {
-            self.files.insert(event.file.clone());
-        } else if !self.files.contains(&event.file) {
-            event.file = OTHER_FILE.into();
+    /// Returns the event, without its file if the role has too many others.
+    fn limited(&self, event: &Event) -> Event {
+        match self.files.len() < FILES_MAX || self.files.contains(&event.file) {
+            true => event.clone(),
+            false => Event { kind: event.kind.clone(), file: OTHER_FILE.into() },
         }
+    }
+    /// Counts an event that follows `trail`. Returns its point as `by_chance` names it, after the rarest earlier event.
+    pub fn count(&mut self, event: &Event, trail: &Trail) -> Point {
+        let event = self.limited(event);
+        self.files.insert(event.file.clone());
         let own = *self.counts.entry(event.clone()).and_modify(|count| *count += 1).or_insert(1);
-        // The size of a sync says nothing about what the program does next.
-        let telling = trail.0.iter().filter(|earlier| earlier.kind != ACROSS_PAGES && earlier.kind != DURING_SYNC);
+        let telling = trail.0.iter().filter(|earlier| earlier.can_qualify());
         let counted = telling.filter_map(|earlier| self.counts.get_key_value(earlier));
         let rarest = counted.min_by_key(|(_, count)| **count).filter(|(_, count)| **count * RARITY <= own);
-        Point { event, earlier: rarest.map(|(earlier, _)| earlier.clone()) }
+        Point { event, earlier: rarest.map(|(earlier, _)| earlier.clone()), phase: Phase::Serving }
     }
 }
 
 /// Returns a file's name with `*` for each number or ID. If no letter is left, the name includes its directory.
-fn general_name(path: &str) -> String {
+pub fn general_name(path: &str) -> String {
     let mut parts = VecDeque::new();
     for part in path.rsplit('/').map(without_ids) {
         let has_letter = part.contains(char::is_alphabetic);
@@ -164,14 +231,23 @@ mod tests {
         let (mut frequencies, mut trail) = (Frequencies::default(), Trail::default());
         let commit = ["after-write", "during-sync", "after-sync"];
         let mut names = vec![];
-        for kind in [commit.repeat(20), vec!["after-grow"], commit.repeat(3)].concat() {
+        for kind in [commit.repeat(20), vec!["after-append"], commit.repeat(3)].concat() {
             let event = Event::new(kind, "data.db");
-            let name = frequencies.count(&event, &trail).name();
-            assert!(Point::read(&name).is_some_and(|point| point.is_reached(&event, &trail)));
+            frequencies.count(&event, &trail);
+            let visit = Visit {
+                role: "",
+                event: &event,
+                phase: Phase::Serving,
+                trail: &trail,
+                frequencies: &frequencies,
+                now: 0,
+            };
+            let name = visit.point(|_| false).name();
+            assert!(Point::read(&name).is_some_and(|point| point.is_reached(&visit)));
             names.push(name);
             trail.add(event);
         }
-        assert_eq!(names[62], "during-sync data.db, after-grow data.db");
+        assert_eq!(names[62], "during-sync data.db, after-append data.db");
         assert_eq!(names.iter().filter(|name| name.contains(',')).count(), TRAIL_EVENTS);
     }
 

@@ -71,6 +71,10 @@ impl Engine {
         }
     }
 
+    pub(crate) fn has_changed_foreign_files(&self, node: usize) -> bool {
+        self.files.foreign_changes.contains_key(&node)
+    }
+
     /// Returns the report's field `foreign_changes`.
     pub(crate) fn report_foreign_changes(&self) -> Value {
         let describe = |(path, change): &(PathBuf, &str)| Value::from(vec![&*path.to_string_lossy(), *change]);

@@ -4,7 +4,7 @@ use super::paths::{read_path, Name};
 use super::waits::retry_at;
 use crate::engine::arch::abi::*;
 use crate::engine::disk::handles::id_of;
-use crate::engine::disk::{Access, Action, FileId, Moment, Removed};
+use crate::engine::disk::{Access, Action, Activity, FileId, Moment, Removed};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::Engine;
 use std::fs::Metadata;
@@ -123,14 +123,12 @@ impl Engine {
             self.own_new_file(c, Some(&name.directory), &file);
         }
         self.touch(&name.directory, now);
-        if let Some(path) = &path {
-            self.pass_point(c.node, "after-create", path);
-        }
         let Some((disk, path)) = self.disks.get_mut(&c.node).zip(path) else { return };
-        disk.renamed(id_of(&data), Action::Create(path));
+        disk.renamed(id_of(&data), Action::Create(path.clone()));
         if data.is_file() && !is_link {
             disk.created(id_of(&data));
         }
+        self.pass_point(c.node, "after-create", &path, Activity::None);
     }
 
     /// Handles `unlink`, `unlinkat` and `rmdir`.
@@ -154,10 +152,10 @@ impl Engine {
                 engine.note_name_change(c.node, &name, "removed");
                 engine.touch(&name.directory, now);
                 engine.lost_name(c.node, &removed);
+                engine.journal(c.node, removed.id, path.clone().map(|path| Action::Remove(path, removed)));
                 if let Some(path) = &path {
-                    engine.pass_point(c.node, "after-remove", path);
+                    engine.pass_point(c.node, "after-remove", path, Activity::None);
                 }
-                engine.journal(c.node, removed.id, path.map(|path| Action::Remove(path, removed)));
             }
         })
     }
@@ -196,12 +194,12 @@ impl Engine {
                 engine.lost_name(c.node, replaced);
             }
             let Some((from, to)) = paths else { return };
-            engine.reach(c.node, Moment::AfterRename, &to);
             let action = match left {
-                Some(other) => Action::Exchange(from, to, other),
-                None => Action::Rename(from, to, replaced),
+                Some(other) => Action::Exchange(from, to.clone(), other),
+                None => Action::Rename(from, to.clone(), replaced),
             };
             engine.journal(c.node, id_of(&data), Some(action));
+            engine.reach(c.node, Moment::AfterRename, &to);
         })
     }
 }

@@ -83,11 +83,13 @@ impl Engine {
             Some(Work::Syncs(syncs)) => syncs.first().map(|sync| sync.path().to_owned()).unwrap_or_default(),
             _ => PathBuf::new(),
         };
+        if let Some(answer) = self.failure_of_call(c, self.event_of_sync(c.node, &site, None), &site) {
+            return answer;
+        }
         if self.reach_end_of_sync(c.node, &site, None) {
             return retry_at(Some(self.clock.now()));
         }
-        let work = self.files.waits.remove(&c.tid).map(|wait| wait.work);
-        if let Some(Work::Syncs(syncs)) = work {
+        if let Some(Work::Syncs(syncs)) = self.take_work(c.tid) {
             syncs.into_iter().for_each(|sync| self.finish_sync(c.node, sync));
         }
         self.reach(c.node, Moment::AfterSync, &site);

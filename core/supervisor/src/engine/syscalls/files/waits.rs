@@ -4,6 +4,7 @@ use crate::engine::disk::{Access, Effect, Sync};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::threads::WaitFor;
 use crate::engine::Engine;
+use std::path::Path;
 
 /// The longest duration of a sync on a file that has no unsynced data. Such a sync is fast even on a slow disk.
 const CLEAN_SYNC_NS_MAX: u64 = 1_000_000;
@@ -36,6 +37,25 @@ impl Engine {
             Effect::Fail(error) => Err(Err(error)),
             Effect::Wait => Err(retry_at(None)),
         }
+    }
+    /// Returns the answer to a write or a sync that fails by itself, or at which the node is held so that it can fail.
+    pub(super) fn failure_of_call(&mut self, c: Caller, event: &str, path: &Path) -> Option<Answer> {
+        if c.number == libc::SYS_sync {
+            return None; // it cannot report an error
+        }
+        if self.disks.get_mut(&c.node)?.fails_call(c.tid) {
+            if let Some(Work::Syncs(syncs)) = self.is_in_disk_wait(c.tid).then(|| self.take_work(c.tid)).flatten() {
+                for sync in syncs {
+                    let scope = self.disks.get_mut(&c.node)?.abandon_sync(sync);
+                    self.fail_sync(c, c.args[0] as i32, scope, libc::EIO);
+                }
+            }
+            return Some(Err(libc::EIO));
+        }
+        self.pass_call(c, event, path).then(|| retry_at(Some(self.clock.now())))
+    }
+    pub(super) fn take_work(&mut self, tid: i32) -> Option<Work> {
+        self.files.waits.remove(&tid).map(|wait| wait.work)
     }
     /// Returns the time at which a sync that begins now ends. `is_clean` is true if the sync has no data to write.
     pub(super) fn sync_end(&mut self, node: usize, delay: u64, is_clean: bool) -> u64 {

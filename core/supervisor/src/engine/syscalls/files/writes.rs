@@ -3,7 +3,7 @@ use super::descriptors::{is_writable, Snapshot};
 use super::paths::{descriptor_link, read_path};
 use super::waits::{retry_at, Work};
 use crate::engine::disk::handles::{id_of, link_to, mount_of, path_of, pin, reopen};
-use crate::engine::disk::{Access, Moment, OpenFile, Scope};
+use crate::engine::disk::{Access, Activity, Moment, OpenFile, Scope};
 use crate::engine::kernel::size_limit::SizeLimit;
 use crate::engine::kernel::{memory, procfs, sys::errno};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
@@ -112,10 +112,15 @@ impl Engine {
                 return answer;
             }
             if !write.is_synchronous(file) {
+                let event_of =
+                    |bytes: &Range<u64>| if bytes.end > now.data.len() { "after-append" } else { "after-write" };
+                if let Some(answer) = self.failure_of_call(c, event_of(&bytes), &file.path) {
+                    return answer;
+                }
                 let (bytes, limit) = self.shorten(c, &now, bytes);
-                let kind = if bytes.end > now.data.len() { "after-append" } else { "after-write" };
+                let kind = event_of(&bytes);
                 self.record_write(c.node, file, &now, bytes);
-                self.pass_point(c.node, kind, &file.path);
+                self.pass_point(c.node, kind, &file.path, Activity::Write);
                 return limit.map_or(Ok(Kernel), |limit| self.execute_then(move |_| drop(limit)));
             }
             // The kernel cannot be stopped after it has written, so a synchronous write waits first.
@@ -125,6 +130,10 @@ impl Engine {
             };
         }
         if let Some(answer) = self.go_on_waiting(c) {
+            return answer;
+        }
+        if let Some(answer) = self.failure_of_call(c, self.event_of_sync(c.node, &file.path, Some(&bytes)), &file.path)
+        {
             return answer;
         }
         if self.reach_end_of_sync(c.node, &file.path, Some((file.id, bytes.clone()))) {
@@ -296,7 +305,7 @@ impl Engine {
                     Some(_) => "after-truncate",
                     None => "after-write",
                 };
-                engine.pass_point(c.node, kind, &path);
+                engine.pass_point(c.node, kind, &path, Activity::None);
             }
         })
     }

@@ -54,6 +54,7 @@ impl Engine {
     pub(crate) fn execve(&mut self, c: Caller) -> Answer {
         // A signal must not arrive while the tracer prepares the new program.
         self.handle_signals_first(c.tid)?;
+        self.pass_exec(c);
         self.processes[c.process].next_identity = self.identity_after_loading(c);
         let process = &self.processes[c.process];
         if let Some(limits) = process.limits.as_ref().filter(|_| self.launch == Launch::Preparing(c.process)) {

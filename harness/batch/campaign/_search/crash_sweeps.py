@@ -1,0 +1,132 @@
+"""Continues the sweeps of a target until each known outcome of each crash point has been tried.
+
+A sweep has new loads while they try many outcomes. It then replays earlier runs up to the moments that no new load has
+reached again, and hits them there.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.batch.campaign._schedules.crash_points import CRASH_POINTS, LOADS
+from splitbrain.harness.batch.campaign._search import sweeping
+from splitbrain.harness.batch.campaign._search.candidates import Candidate
+from splitbrain.harness.batch.campaign._search.experiments import Disturbance, PlaceKind
+from splitbrain.harness.contracts._draws.outcomes import FAILED_CALL
+from splitbrain.harness.contracts._draws.points import IN_FIRST_START, TRIGGER
+from splitbrain.harness.contracts._load.traits import traits_of
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.planning.plan import Plan
+
+_YIELD_OF_A_REPLAY = 3
+"""A replay tries its own outcome, and often one or two after it. A new load is better only if it tries more."""
+
+_DEPARTURES_MAX = 3
+"""How often a replay may be replayed in turn. Each departure adds all counts to the plan."""
+
+_VAIN_RUNS_MAX = 2
+"""The runs in a row without a new outcome after which a sweep is over: a new load, and a replay."""
+
+
+def goes_first(candidate: Candidate) -> bool:
+    """Returns whether a candidate is a sweep with which the search of a single server begins.
+
+    Kills need none beside power losses, which leave their states too. An application that is tested through its API or
+    by its own tests has more races than mistakes in its use of files.
+    """
+    (schedule, number), load = candidate.part, traits_of(candidate.draft.workload)
+    if schedule != CRASH_POINTS or not load.has_clients or load.needs_preparation:
+        return False
+    return number == 0 or candidate.draft.faults[0].options.get("kinds") == FAILED_CALL
+
+
+class _Original(NamedTuple):
+    """A run that can be replayed."""
+
+    plan: Plan
+    part: int
+    claims: list[str]
+
+
+@dataclass(slots=True)
+class _Progress:
+    """The finished runs of one sweep. `latest_yield` is the number of outcomes that the latest was the first to try."""
+
+    runs: int = 0
+    vain_runs: int = 0
+    latest_yield: int = 0
+    known: set[Disturbance] = field(default_factory=set)
+    is_over: bool = False
+
+
+class CrashSweeps:
+    """What the runs of the schedule `crash-points` have shown. Each part of that schedule is one sweep."""
+
+    def __init__(self) -> None:
+        self._hits: Counter[Disturbance] = Counter()
+        self._originals: dict[Disturbance, _Original] = {}
+        self._replayed: set[Disturbance] = set()
+        self._progress: defaultdict[int, _Progress] = defaultdict(_Progress)
+
+    def is_over(self, part: int) -> bool:
+        """Returns whether a sweep has had each kind of load, and has tried all that it can. That never changes back."""
+        return self._progress[part].is_over
+
+    def abandon(self, candidate: Candidate) -> None:
+        """Notes that a plan has no result. A sweep without results could never end by itself."""
+        if candidate.part[0] == CRASH_POINTS:
+            self._progress[candidate.part[1]].is_over = True
+
+    def learn(self, run: Run, plan: Plan | None) -> None:
+        """Counts a run. `plan` is None for a run of an earlier invocation, since which the system may have changed."""
+        if run.schedule != CRASH_POINTS or run.attempt is None:
+            return
+        is_judged = run.verdict in (Verdict.PASS, Verdict.FAIL)
+        of_points = [count for count in run.attempt.faults if count.disturbance.place.kind is PlaceKind.CRASH_POINT]
+        hits = {count.disturbance: count.times if is_judged else 0 for count in of_points}
+        self._count(self._progress[run.attempt.part], hits)
+        if plan and run.verdict is Verdict.PASS and _departures(plan) < _DEPARTURES_MAX:
+            for outcome in hits:
+                self._originals.setdefault(outcome, _Original(plan, run.attempt.part, list(run.attempt.claims)))
+        self._originals = {outcome: original for outcome, original in self._originals.items() if self._is_owed(outcome)}
+
+    def plan(self, candidate: Candidate, fresh: Plan) -> Plan:
+        """Returns the next plan of a sweep. `fresh` is the one with a new load."""
+        progress = self._progress[candidate.part[1]]
+        has_stalled = progress.runs >= LOADS and progress.latest_yield <= _YIELD_OF_A_REPLAY
+        wanted = candidate.part[1], candidate.draft.workload, candidate.claims
+        for outcome, original in self._originals.items() if has_stalled else ():
+            if self._is_owed(outcome) and (original.part, original.plan.workload.name, original.claims) == wanted:
+                self._replayed.add(outcome)
+                return self._replay(original.plan, outcome)
+        for nemesis in filter(sweeping.is_sweep_of_points, fresh.nemeses):
+            if tried := sweeping.point_rows(self._hits, nemesis.name):
+                fresh = sweeping.with_options(fresh, nemesis.name, trigger=nemesis.options[TRIGGER] | {"tried": tried})
+        return fresh
+
+    def _count(self, progress: _Progress, hits: dict[Disturbance, int]) -> None:
+        progress.runs += 1
+        progress.latest_yield = sum(1 for outcome, times in hits.items() if times and not self._hits[outcome])
+        progress.vain_runs = 0 if progress.latest_yield or progress.runs < LOADS else progress.vain_runs + 1
+        progress.known.update(hits)
+        self._hits.update(hits)
+        is_complete = progress.runs >= LOADS and all(self._hits[outcome] for outcome in progress.known)
+        progress.is_over |= is_complete or not progress.known or progress.vain_runs >= _VAIN_RUNS_MAX
+
+    def _is_owed(self, outcome: Disturbance) -> bool:
+        """Returns whether an outcome needs a replay. Every run has a first start."""
+        return not (self._hits[outcome] or outcome in self._replayed or outcome.place.name.endswith(IN_FIRST_START))
+
+    def _replay(self, original: Plan, outcome: Disturbance) -> Plan:
+        [trigger] = (nemesis.options[TRIGGER] for nemesis in original.nemeses if nemesis.name == outcome.family)
+        departure = sweeping.point_of(outcome) | {"tried": sweeping.point_rows(self._hits, outcome.family)}
+        departures = [*trigger.get("then", ()), departure]
+        return sweeping.with_options(original, outcome.family, trigger=trigger | {"then": departures})
+
+
+def _departures(plan: Plan) -> int:
+    sweeps = filter(sweeping.is_sweep_of_points, plan.nemeses)
+    return sum(len(sweep.options[TRIGGER].get("then", ())) for sweep in sweeps)
