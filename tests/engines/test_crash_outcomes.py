@@ -1,0 +1,108 @@
+"""Outcomes at crash points, failed calls, first starts and temporary files, on a small storage engine."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+import splitbrain
+from splitbrain.harness.contracts._draws import points
+from splitbrain.harness.contracts.verdict import Verdict
+from tests.engines.designs import CORRECT, DESIGNS, Design, target_file
+from tests.supervised import needs_namespaces
+from tests.tiers import needs
+
+pytestmark = [needs_namespaces, needs("cc")]
+
+
+def run(target: Path, **plan: Any) -> Any:
+    workload = {"name": "read-write", "rate": 100, "keys": 12, "mix": {"read": 1, "write": 9}}
+    usual = {
+        "workload": workload,
+        "concurrency": 2,
+        "timeout": 0.05,
+        "time": 1,
+        "settle": 0.1,
+        "recovery": 0,
+        "seed": 1,
+    }
+    return splitbrain.run(str(target), runs=target.parent / "runs", **usual | plan)
+
+
+def after_script(folder: Path, script: str, engine: Path, design: Design = CORRECT) -> Path:
+    return target_file(folder, ["sh", "-c", f'{script} && exec "$0" "$1"', engine], design)
+
+
+def sweep(**trigger: Any) -> list[dict[str, Any]]:
+    return [{"name": "power", "interval": 0.1, "trigger": {"point": "any", **trigger}}]
+
+
+def hits(outcome: Any) -> Sequence[tuple[str, str | None]]:
+    return [(fault["resolved"]["point"], fault["resolved"].get("outcome")) for fault in outcome.faults]
+
+
+@pytest.mark.parametrize(("kept", "verdict"), [("removals", Verdict.FAIL), ("nothing", Verdict.PASS)])
+def test_a_script_names_the_outcome(tmp_path: Path, engine: Path, kept: str, verdict: Verdict) -> None:
+    target = target_file(tmp_path, [engine], DESIGNS["compaction-rename-merged-base-before-sync-merged"])
+    trigger = {"point": "after-rename base", "outcome": kept}
+    workload = {"name": "read-write", "rate": 100, "keys": 30, "mix": {"read": 1, "write": 9}}
+    outcome = run(target, workload=workload, script=[{"at": 0.4, "lasts": 0.05, "power": {"trigger": trigger}}])
+    assert hits(outcome) == [("after-rename base", kept)]
+    assert outcome.verdict is verdict
+
+
+def test_a_sweep_returns_to_an_outcome_that_it_has_passed(tmp_path: Path, engine: Path) -> None:
+    target = after_script(tmp_path, "echo >> starts", engine)
+    first = run(target, nemeses=sweep())
+    rows = first.stats["crash_points"]
+    assert hits(first)[0][0] == "after-create log, in the first start"
+    assert any(point.endswith(points.IN_RECOVERY) for point, _ in hits(first))
+    assert points.extent(rows).tried == len(set(hits(first)))
+
+    *_, missed = (row for row in rows if not row["hits"]["power"] and "next" in row["point"])
+    others = [{**row, "hits": {"power": 1}} for row in rows if row is not missed]
+    second = run(target, nemeses=sweep(then=[{**missed, "tried": others}]))
+    departure = hits(second).index((missed["point"], missed["outcome"]))
+    assert second.faults[:departure] == first.faults[:departure]
+    assert first.verdict is second.verdict is Verdict.PASS
+
+
+@pytest.mark.parametrize(
+    ("variables", "verdict"), [({"RETRIES": "1"}, Verdict.FAIL), ({}, Verdict.PASS)], ids=["retries", "exits"]
+)
+def test_a_failed_sync_is_followed_by_a_power_loss(
+    tmp_path: Path, engine: Path, variables: dict[str, str], verdict: Verdict
+) -> None:
+    target = target_file(tmp_path, [engine], {**CORRECT, "checkpoint": [], "compaction": []}, **variables)
+    failing = {"name": "disk", "kinds": "failed-call", "interval": 0.2, "lasts": 0.1, "trigger": {"point": "any"}}
+    outcome = run(target, value_size="5KB", nemeses=[failing])
+    assert set(hits(outcome)) == {("after-append log", "failed-call"), ("sync-across-pages log", "failed-call")}
+    assert outcome.verdict is verdict
+
+
+@pytest.mark.parametrize(
+    ("directory", "design", "is_systematic", "verdict"),
+    [
+        ("/tmp", "commit-without-sync-log", True, Verdict.FAIL),
+        ("/tmp", "commit-without-sync-log", False, Verdict.PASS),
+        ("/var/tmp", "correct", True, Verdict.PASS),
+        ("/dev/shm", "correct", True, Verdict.FAIL),
+    ],
+    ids=["unsynced", "stored-plan", "synced", "memory"],
+)
+def test_a_power_loss_reaches_temporary_files(
+    tmp_path: Path, engine: Path, directory: str, design: str, is_systematic: bool, verdict: Verdict
+) -> None:
+    script = f"cd {directory} && mkdir -p engine-files && cd engine-files"
+    target = after_script(tmp_path, script, engine, {**DESIGNS[design], "checkpoint": [], "compaction": []})
+    loss = {"at": 0.3, "lasts": 0.05, "power": {"loses": "all"}}
+    assert run(target, time=0.5, script=[loss], systematic_crashes=is_systematic).verdict is verdict
+
+
+def test_a_single_server_gets_both_its_kill_and_its_power_loss(tmp_path: Path, engine: Path) -> None:
+    workload = {"name": "read-write", "rate": 5, "keys": 2}
+    outcome = run(target_file(tmp_path, [engine], CORRECT), workload=workload, time=10, nemeses=["kill", "power"])
+    assert {fault["family"] for fault in outcome.faults if fault["status"] == "applied"} == {"kill", "power"}
