@@ -53,10 +53,8 @@ def commands() -> list[str]:
 
 
 def execute(command: str, folder: Path) -> Step:
-    path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
-    done = subprocess.run(
-        command, shell=True, cwd=folder, env=os.environ | {"PATH": path}, capture_output=True, text=True, timeout=600
-    )
+    env = os.environ | {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
+    done = subprocess.run(["sh", "-c", command], cwd=folder, env=env, capture_output=True, text=True, timeout=600)
     is_violation_expected = command.startswith(("splitbrain run", "splitbrain replay"))
     if done.returncode != int(is_violation_expected):
         sys.exit(f"`{command}` exited with {done.returncode}:\n{done.stdout}{done.stderr}")
