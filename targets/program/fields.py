@@ -597,3 +597,17 @@ class Fields(TestFields, NodeFields):
             date = start_dates.after_certificates(self.model_dump(exclude_unset=True), folder)
             return self.model_copy(update={"start_date": date}) if date else self
         return self
+
+    @model_validator(mode="after")
+    def _with_tests_on_an_idle_node(self, info: ValidationInfo) -> Fields:
+        """Names the idle node in the tests that would run on a spared server. A stored plan keeps its nodes."""
+        if not (info.context and info.context.get(AS_TYPED) and self.test):
+            return self
+        names = {name for name, families in self.spare.items() if ALL_FAULTS in families}
+        lasting = (node for node in nodes_of(self) if not node.fields.one_shot)
+        spared = [node for node in lasting if node.fields.idle or names & {node.name, node.role}]
+        idle = next((node for node in spared if node.fields.idle), None)
+        if idle is None or idle is spared[0]:
+            return self
+        tests = [entry.model_copy(update={"node": entry.node or idle.name}) for entry in self.test]
+        return self.model_copy(update={"test": tests})

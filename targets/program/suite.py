@@ -132,16 +132,14 @@ def _with_report(command: Callable[[Place], Command], path: Callable[[Place], Co
 def _nodes(entry: SuiteEntry, system: System) -> tuple[str, ...]:
     """Returns the nodes on which a `test` entry may run.
 
-    The default is a node that is exempt from all faults, and among those an idle one. If there is none, the default is
-    any idle node, or else the first node that serves clients.
+    The default is the first node that is exempt from all faults. If there is no such node, the default is the first
+    node that serves clients.
     """
     lasting = [node for node in system.nodes if not node.one_shot]
     if entry.service is not None:
         return named_by(entry.service, {node.name: node.role for node in lasting})
     if entry.node is None:
-        spared = [node for node in lasting if ALL_FAULTS in node.spared]
-        idle = [node for node in spared or lasting if node.idle]
-        return (next((node.name for node in idle or spared), system.serving[0]),)
+        return (next((node.name for node in lasting if ALL_FAULTS in node.spared), system.serving[0]),)
     if nodes := tuple(node.name for node in lasting if entry.node in (node.name, node.role)):
         return nodes
     raise UsageError(f"test: {entry.node!r} is a one-shot node: expected one of {listed(n.name for n in lasting)}")

@@ -1,10 +1,14 @@
 """Where a test command runs, and what a gate says if the system does not start."""
 
+import yaml
+
 from splitbrain.harness.batch._known_failures.run_results import JudgedRun
 from splitbrain.harness.contracts.observations import commands
+from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.planning.plan import Plan
 from tests.harness.batch.gate.test_case_status import standing
 from tests.supervised import needs_supervisor
-from tests.targets.test_own_commands import run
+from tests.targets.test_own_commands import plan_of, run
 
 pytestmark = needs_supervisor
 
@@ -15,6 +19,19 @@ TESTS = [{"command": "true", "when": "once"}]
 def test_tests_run_on_the_idle_node_although_a_server_is_spared_too(tmp_path):
     outcome = run(tmp_path, {"roles": ROLES, "spare": ["stub", "tests"], "test": TESTS}, {})
     assert {invoked.node for invoked, _ in commands(outcome.history)} == {"tests"}
+
+
+def test_a_stored_plan_keeps_the_node_of_its_tests(tmp_path):
+    def nodes_in(stored):
+        (tmp_path / "plan.yaml").write_text(yaml.safe_dump(stored, sort_keys=False))
+        experiment = resolve(Plan.build({}, tmp_path / "plan.yaml"))
+        [command] = experiment.target.command_suite(experiment.plan.node_names).commands
+        return command.nodes
+
+    stored = yaml.safe_load(plan_of(tmp_path, {"roles": ROLES, "spare": ["stub"], "test": TESTS}, {}).to_yaml())
+    assert nodes_in(stored) == ("tests",)
+    del stored["target"]["program"]["test"][0]["node"]  # as earlier releases wrote it
+    assert nodes_in(stored) == ("stub",)
 
 
 def test_a_failed_migration_is_no_failure_of_the_harness(tmp_path):
