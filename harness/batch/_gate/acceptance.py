@@ -58,6 +58,8 @@ class Acceptance:
         vague: The entries that seem to be meant for a failed test command, but could stand for other failures too.
         occurrences: Every failure, with the numbers of the `runs` that showed it.
         runs: The number of the claim's own runs. Those of earlier failures would distort a rate.
+        measuring_runs: The numbers of those runs that are short and mostly without faults, so that a pass says nothing.
+        has_other_runs: See `gate_scheduler.Settings`.
     """
 
     case: str
@@ -67,6 +69,8 @@ class Acceptance:
     vague: set[Accepted] = field(default_factory=set)
     occurrences: dict[KnownFailure, set[int]] = field(default_factory=dict)
     runs: int = 0
+    measuring_runs: set[int] = field(default_factory=set)
+    has_other_runs: bool = False
     severities: list[Severity] = field(default_factory=list)
     is_rate_in_doubt: bool = False
     """Whether an occasional failure has been in every run, and a few more would show that this is no chance."""
@@ -75,15 +79,21 @@ class Acceptance:
     def severity(self) -> dict[str, float]:
         return severity.mean(self.severities)
 
+    @property
+    def _error(self) -> float:
+        return _ERROR_WITH_OTHER_RUNS if self.has_other_runs else _ERROR
+
     def entry_for(self, failure: KnownFailure) -> Accepted | None:
         return next((entry for entry in self.entries if entry.names(failure)), None)
 
     def accepts(self, violation: Violation) -> bool:
         return all(map(self.entry_for, KnownFailure.all_in(self.case, violation)))
 
-    def note(self, examples: Sequence[Counterexample], *, is_own_run: bool) -> None:
+    def note(self, examples: Sequence[Counterexample], *, is_own_run: bool, measures: bool) -> None:
         """Records the violations of one run, which may have none."""
         self.runs += is_own_run
+        if is_own_run and measures:
+            self.measuring_runs.add(self.runs)
         for example in examples:
             failures = list(KnownFailure.all_in(self.case, example.sighting))
             self._divide(example, failures)
@@ -104,7 +114,7 @@ class Acceptance:
 
     def rate_of(self, entry: Accepted) -> Rate:
         failed = {run for failure, runs in self.occurrences.items() if entry.names(failure) for run in runs}
-        return Rate(len(failed), self.runs)
+        return Rate(len(failed), self.runs - len(self.measuring_runs - failed))
 
     def message_of(self, entry: Accepted) -> str:
         """Returns the first message with which an entry's test has failed, if it is about a test."""
@@ -119,14 +129,14 @@ class Acceptance:
         has_changed = entry.rate is None or rate.exceeds(entry.rate, _ERROR) or entry.rate.exceeds(rate, _ERROR)
         return replace(entry, rate=rate) if has_changed and rate.runs else entry
 
-    def worsened(self, *, has_all_runs: bool, has_other_runs: bool) -> Counterexample | None:
+    def worsened(self, *, has_all_runs: bool) -> Counterexample | None:
         """Returns an accepted violation that has become clearly worse. A severity is a mean over all runs."""
         for entry, example in self.known.items():
-            tolerated = severity.widened(entry.severity) if has_other_runs else entry.severity
+            tolerated = severity.widened(entry.severity) if self.has_other_runs else entry.severity
             rate = self.rate_of(entry)
             if has_all_runs and severity.worsened(tolerated, self.severity):
                 change = f"{severity.text(self.severity)}, where the baseline has {severity.text(entry.severity)}"
-            elif _is_more_frequent(entry, example, rate, _ERROR_WITH_OTHER_RUNS if has_other_runs else _ERROR):
+            elif _is_more_frequent(entry, example, rate, self._error):
                 change = f"in {rate} runs, where the baseline has {entry.rate or severity.text(entry.severity)}"
             else:
                 continue
@@ -136,11 +146,11 @@ class Acceptance:
 
     def _may_be_constant(self, entry: Accepted) -> bool:
         example = self.known[entry]
-        if not _is_more_frequent(entry, example, Rate(_FAILING_RUNS_MAX, _FAILING_RUNS_MAX), _ERROR):
+        if not _is_more_frequent(entry, example, Rate(_FAILING_RUNS_MAX, _FAILING_RUNS_MAX), self._error):
             return False
         rate = self.rate_of(entry)
         is_constant = 0 < rate.failed == rate.runs < _FAILING_RUNS_MAX
-        return is_constant and not _is_more_frequent(entry, example, rate, _ERROR)
+        return is_constant and not _is_more_frequent(entry, example, rate, self._error)
 
 
 def _is_vague(entry: Accepted, failure: KnownFailure) -> bool:

@@ -12,6 +12,7 @@ from splitbrain.harness.contracts._documents.gate import Revision
 
 _TIMEOUT_S = 20
 _COMMIT = re.compile(r"[0-9a-f]{40,64}")
+_WRITTEN = re.compile(r"^:\d+ \d+ \w+ (\w+) [AM]\t(.+)", re.MULTILINE)
 
 
 class Checkout:
@@ -29,16 +30,22 @@ class Checkout:
         """Returns whether a revision is on another branch, and not in the history of this one.
 
         A commit that was amended, rebased or squashed has left the history too. It is told from another branch's by
-        the name of its branch, or because no reference leads to it any more.
+        the name of its branch, because no branch leads to it any more, or because this branch has taken over its files.
         """
         commit, branch = revision["commit"], revision["branch"]
         if not (self.revision and _COMMIT.fullmatch(commit)) or (branch and branch == self.revision["branch"]):
             return False
-        return (
-            bool(self._git("rev-list", "--max-count=1", commit, "^HEAD"))
-            and self._git("rev-parse", "--is-shallow-repository") == "false"
-            and bool(self._git("for-each-ref", "--count=1", "--contains", commit))
-        )
+        if not self._git("rev-list", "--max-count=1", commit, "^HEAD"):
+            return False
+        if self._git("rev-parse", "--is-shallow-repository") != "false":
+            return False
+        tips = self._git("for-each-ref", "--format=%(objectname)", "--contains", commit, "refs/heads", "refs/remotes")
+        return bool(tips) and self._written(*tips.split(), "^HEAD").isdisjoint(self._written("HEAD", f"^{commit}"))
+
+    def _written(self, *commits: str) -> set[tuple[str, str]]:
+        """Returns the hash and the path of each version of a file that a range of commits has written."""
+        changes = self._git("log", "--format=", "--raw", "--no-abbrev", "--no-renames", *commits, "--")
+        return set(_WRITTEN.findall(changes))
 
     def _git(self, *arguments: str) -> str:
         """Returns the output of a command, or an empty string if it fails."""

@@ -76,11 +76,13 @@ class CaseRuns:
     tests: TestTally = field(default_factory=TestTally)
     remarks: dict[tuple[int, str], str] = field(default_factory=dict)
     """The `PlannedRun.remark` of each run in the `tally`."""
+    has_other_runs: bool = False
+    """See `gate_scheduler.Settings`."""
     acceptance: Acceptance = field(init=False)
 
     def __post_init__(self) -> None:
         entries = [entry for entry in self.accepted if entry.claim == self.case.name and not entry.expired(self.today)]
-        self.acceptance = Acceptance(self.case.name, entries, self.known)
+        self.acceptance = Acceptance(self.case.name, entries, self.known, has_other_runs=self.has_other_runs)
 
     @property
     def fails_at_any_violation(self) -> bool:

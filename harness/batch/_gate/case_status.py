@@ -79,7 +79,8 @@ class CaseStatus(CaseRuns):
             self.acceptance.severities.append(judged.severity)
         violations = judged.sightings if judged.verdict is Verdict.FAIL else ()
         examples = [self._example(trial, run, violation) for violation in violations]
-        self.acceptance.note(examples, is_own_run=not run.purpose.rechecks and judged.verdict is not Verdict.ERROR)
+        is_own_run = not run.purpose.rechecks and judged.verdict is not Verdict.ERROR
+        self.acceptance.note(examples, is_own_run=is_own_run, measures=run.purpose.measures)
         if violations and (self.collects or not self.acceptance.new):
             judged = judged.without_violations()
         result = trial.result_for([judged])
@@ -118,12 +119,12 @@ class CaseStatus(CaseRuns):
         elif self.case.expect.negated and result.verdict is Verdict.PASS:
             self.shown = self._example(trial, run, self._sightings(judged)[0])
 
-    def conclude(self, *, has_other_runs: bool = False, ending: str = "") -> None:
+    def conclude(self, *, ending: str = "") -> None:
         """Decides what depends on all runs together. `ending` is the reason why runs may be missing."""
         self.shown = (
             self.shown
             or next(iter(self.acceptance.new.values()), None)
-            or self.acceptance.worsened(has_all_runs=not self.given_up, has_other_runs=has_other_runs)
+            or self.acceptance.worsened(has_all_runs=not self.given_up)
         )
         verdict = self.verdict
         for recheck in self.rechecks:

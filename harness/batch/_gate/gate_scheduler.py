@@ -124,7 +124,14 @@ def status_of(case: Case, settings: Settings) -> CaseStatus:
         Recheck(failure, case, among=len(failures), file=settings.memory.file_of(failure) if settings.memory else None)
         for failure in failures
     ]
-    return CaseStatus(case, settings.accepted, settings.today, collects=settings.collects, rechecks=rechecks)
+    return CaseStatus(
+        case,
+        settings.accepted,
+        settings.today,
+        collects=settings.collects,
+        rechecks=rechecks,
+        has_other_runs=settings.has_other_runs,
+    )
 
 
 def _conclude(standings: Sequence[CaseStatus], settings: Settings, ending: str, uses: str = "") -> None:
@@ -132,7 +139,7 @@ def _conclude(standings: Sequence[CaseStatus], settings: Settings, ending: str, 
     for standing in standings:
         if demand.is_cut_short(standing) or standing.is_interrupted:
             standing.given_up = f"{ending} after {standing.tally.runs} of the required runs{details}"
-        standing.conclude(has_other_runs=settings.has_other_runs, ending=ending + details)
+        standing.conclude(ending=ending + details)
     _remember(standings, settings)
 
 

@@ -416,6 +416,40 @@ def test_a_fix_on_one_branch_leaves_the_failure_of_another(gate, build):
     assert states(gate("--only", "crashes", "--cpu-budget", "1s")) == {"crashes": "unseen"}
 
 
+@needs("git")
+def test_a_squash_merge_brings_the_failure_of_a_branch_that_still_exists(gate, build):
+    def edit_on(branch, text, *start):
+        commit_on(branch, *start)
+        Path("store.py").write_text(text)
+        git("add", "store.py")
+        git("commit", "-m", text)
+
+    git("init")
+    edit_on("trunk", "correct")
+    edit_on("buggy", "a bug")
+    fail_once(gate, build)
+    edit_on("buggy", "a hidden bug")
+    edit_on("harmless", "still correct", "trunk")
+    assert not states(gate("--only", "crashes", "--cpu-budget", "1s"))
+    git("checkout", "trunk")
+    git("merge", "--squash", "buggy")
+    git("commit", "-m", "squashed")
+    edit_on("trunk", "a hidden bug, and a comment")
+    assert states(gate("--only", "crashes", "--cpu-budget", "1s"))
+
+
+@needs("git")
+def test_the_reference_of_an_earlier_pipeline_is_no_other_branch(gate, build):
+    git("init")
+    commit_on("trunk")
+    git("checkout", "--detach")
+    git("commit", "--allow-empty", "-m", "buggy")
+    git("update-ref", "refs/pipelines/1", "HEAD")
+    fail_once(gate, build)
+    git("commit", "--amend", "--allow-empty", "-m", "amended")
+    assert states(gate("--only", "crashes", "--cpu-budget", "1s"))
+
+
 def suite(**results):
     """Returns the result of a run whose tests have the given results."""
     violations = tuple(
@@ -477,6 +511,15 @@ def test_an_occasional_failure_that_has_become_constant_fails_the_gate(gate, bui
     assert worse["exit_code"] == 1
     assert "a known violation has become worse (in " in worse["cases"][0]["why"]
     assert gate("--only", "crashes")["exit_code"] == 0
+
+
+@pytest.mark.parametrize("flags", [(), ("--seed", 77)], ids=["usual seeds", "other seeds"])
+def test_a_failure_that_now_follows_every_fault_fails_the_gate(gate, build, flags):
+    entry = "claim: crashes, anomaly: command-failed, cause: A, rate: 1 of 5, reason: rare"
+    Path("known.yaml").write_text(f"accepted:\n  - {{{entry}}}\n")
+    build.run = lambda plan, _: suite(A="failed" if plan.families else "passed")
+    [case] = gate("--only", "crashes", *flags)["cases"]
+    assert "a known violation has become worse (in " in case["why"]
 
 
 def test_the_failure_of_another_test_is_not_blamed_on_a_fix(gate, build):
