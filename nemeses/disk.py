@@ -65,8 +65,9 @@ class Disk(Targeted):
         if error not in errno.errorcode.values():
             raise UsageError(f"{own}: error must be an errno name such as EIO or ENOSPC, not {error!r}")
         self.error = error
-        capabilities = (AIMED_FAULTS if kind == FAILED_CALL else f"disk-{kind}" for kind in self.kinds)
-        self.needs = frozenset({"kill", *capabilities})
+        self.needs = frozenset({"kill", *(f"disk-{kind}" for kind in self.kinds if kind != FAILED_CALL)})
+        if FAILED_CALL in self.kinds:
+            self.needs |= {AIMED_FAULTS, "power-loss"}
         self.outcomes = FAILED_CALL if set(self.kinds) == {FAILED_CALL} else ""
         self._hit: dict[str, list[str]] = {}
 

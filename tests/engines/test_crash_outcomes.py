@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
@@ -106,3 +107,19 @@ def test_a_single_server_gets_both_its_kill_and_its_power_loss(tmp_path: Path, e
     workload = {"name": "read-write", "rate": 5, "keys": 2}
     outcome = run(target_file(tmp_path, [engine], CORRECT), workload=workload, time=10, nemeses=["kill", "power"])
     assert {fault["family"] for fault in outcome.faults if fault["status"] == "applied"} == {"kill", "power"}
+
+
+def test_hits_in_the_first_start_do_not_let_a_store_without_a_log_pass(tmp_path: Path, engine: Path) -> None:
+    target = target_file(tmp_path, [engine], {"commit": ["reply"], "checkpoint": [], "compaction": []})
+    outcome = run(target, time=0.4, nemeses=sweep())
+    assert outcome.verdict is Verdict.INCONCLUSIVE
+    assert "only the first start was hit" in outcome.claims[0].why
+
+
+def test_a_setup_that_fails_after_a_hit_in_the_first_start_is_an_error(tmp_path: Path, engine: Path) -> None:
+    target = after_script(tmp_path, "echo >> starts", engine)
+    step = {"command": ["sh", "-c", "test $(wc -l < starts) = 1"], "retry": False}
+    target.write_text(json.dumps(json.loads(target.read_text()) | {"setup": [step]}))
+    outcome = run(target, time=0.4, nemeses=[{"name": "kill", "interval": 0.2, "trigger": {"point": "any"}}])
+    assert outcome.verdict is Verdict.ERROR
+    assert "could not be set up after a crash in its first start" in outcome.problem

@@ -37,6 +37,9 @@ _WRITTEN_RUNS = SEEDS - 1.5
 With that plan's own run, the measuring runs and the search's last run, a claim costs about as much as `SEEDS` runs.
 """
 
+_SWEPT_FAMILIES = frozenset({"kill", "power", "disk"})
+"""The faults of a sweep of crash points. It often outlasts the effort, so it shares the runs with any other fault."""
+
 _REAL_START_S = 10.0
 """About the time in which a real cluster is created, started and removed."""
 
@@ -69,7 +72,8 @@ class Search:
         self._stated = stated
         self._space = space
         self._profile = profile
-        self._chooser = Chooser([space], {space.target.name: profile}, sweep_period=1)
+        sweep_period = 1 if _SWEPT_FAMILIES.issuperset(stated.plan.families) else 2
+        self._chooser = Chooser([space], {space.target.name: profile}, sweep_period=sweep_period)
         self._effort_left = _WRITTEN_RUNS * self._cost(stated.plan)
         self._unfinished: set[int] = set()
 

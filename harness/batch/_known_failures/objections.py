@@ -28,7 +28,7 @@ from splitbrain.harness.judging._pass_rule import measuring
 from splitbrain.harness.judging._pass_rule.planned import Planned
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running._launch import clock_flaws, default_claims, fatal_refusals
-from splitbrain.harness.running.planning._resolving.claims import claims_of, exceeds_claims
+from splitbrain.harness.running.planning._resolving.claims import claims_of, exceeds_claims, families_to_cover
 from splitbrain.harness.running.results.outcome import Outcome
 
 _Executions = list[tuple[Operation, Operation | None]]
@@ -77,8 +77,9 @@ def _of_other_claims(outcome: Outcome, expectations: Sequence[Any]) -> list[Clai
     expecting = plan.model_copy(update={"expect": list(expectations)})
     expected = claims_of(expecting, experiment.target) if expectations else []
     offered = () if exceeds_claims(experiment.nemeses) else experiment.offer.claims
+    families = families_to_cover(plan, experiment.nemeses)
     promised = [
-        claim for claim in offered if claim.speaks_for(plan.workload.name, plan.families) and claim.id not in plan.skip
+        claim for claim in offered if claim.speaks_for(plan.workload.name, families) and claim.id not in plan.skip
     ]
     # The plan's own expectation of a checker, with its options, takes the place of the target's.
     replaced = {claim.expect.name for claim in (*experiment.claims, *expected)}

@@ -164,6 +164,12 @@ def triggers_of(cluster: Cluster) -> Triggers:
     return triggers
 
 
+def is_sweep(options: Mapping[str, Any]) -> bool:
+    """Returns whether the options of a nemesis ask for hits at any point."""
+    trigger = options.get(TRIGGER)
+    return isinstance(trigger, Mapping) and trigger.get("point") == ANY
+
+
 def is_name(point: Any) -> bool:
     events = _events(point) if isinstance(point, str) else []
     return 1 <= len(events) <= 2 and all(kind in EVENTS and file for kind, file in events)

@@ -12,6 +12,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 from itertools import compress
 
+from splitbrain.harness.contracts._draws.points import IN_FIRST_START
 from splitbrain.harness.contracts._draws.requests import is_at_request
 from splitbrain.harness.contracts._load.own_faults import is_interception
 from splitbrain.harness.contracts.faults import Effect, FaultSpan, Status, family_of
@@ -93,10 +94,17 @@ def _remaining(spans: Sequence[FaultSpan]) -> Sequence[str]:
 
 def _family(answers: Answers, spans: Sequence[FaultSpan], planned: Planned) -> FamilyCoverage:
     found = _counted(answers, spans, [_shows_afterwards(span) for span in spans])
+    if found.applied and all(_precedes_swept_load(span, planned) for span in spans if span.applied):
+        why = "only the first start was hit, when there was no data to lose: the load changed few files or none"
+        return replace(found, applied=0, skipped=found.skipped + found.applied, ops=0, ok_ops=0, whys=(why,))
     if found.ok_ops or not found.ops:
         return found
     may_stop_service = [_shows_afterwards(span) or _hits_sole_node(answers, span, planned) for span in spans]
     return _counted(answers, spans, may_stop_service)
+
+
+def _precedes_swept_load(span: FaultSpan, planned: Planned) -> bool:
+    return span.family in planned.sweeping and span.resolved.get("point", "").endswith(IN_FIRST_START)
 
 
 def _shows_afterwards(span: FaultSpan) -> bool:

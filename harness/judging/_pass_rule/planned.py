@@ -39,3 +39,6 @@ class Planned:
 
     may_overload: bool = False
     """Whether requests arrive at a fixed rate, or nodes have a capacity, so that requests may be shed or time out."""
+
+    sweeping: Collection[str] = ()
+    """The families that sweep all crash points. Their hits in the first start do not suffice for a pass."""

@@ -16,6 +16,7 @@ from splitbrain.harness.contracts.faults import Status, family_of
 from splitbrain.harness.contracts.nemesis import ROLES
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.system import System
+from splitbrain.harness.running.planning._nemeses.lone_crashes import has_lone_crashes, with_short_crashes
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning._script import entries, recording, trimming
 from splitbrain.harness.running.planning._script.single_hits import with_single_hits
@@ -36,6 +37,8 @@ def with_faults(plan: Plan, ids: Sequence[str]) -> Plan:
 
     The other entries of a scripted family remain, because the random parameters of a fault may depend on them.
     """
+    if has_lone_crashes(plan):  # one kind of crash would have other times without the other
+        plan = with_short_crashes(plan, resolve(plan).target)
     families = {family_of(id) for id in ids}
     nemeses = [part for part in plan.nemeses if part.name in families]
     script = [entry for entry in plan.script if entry.family in families]

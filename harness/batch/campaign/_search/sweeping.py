@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any
 
 from splitbrain.harness.batch.campaign._search.experiments import AT_CRASH_POINTS, Disturbance, Place, PlaceKind
-from splitbrain.harness.contracts._draws.points import ANY, TRIGGER
+from splitbrain.harness.contracts._draws.points import is_sweep
 from splitbrain.harness.contracts._draws.requests import FAMILY_OF, NODES
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
@@ -31,8 +31,7 @@ def point_hits(crash_points: Iterable[Mapping[str, Any]], roles: Collection[str]
 
 
 def is_sweep_of_points(fault: PluginSpec) -> bool:
-    trigger = fault.options.get(TRIGGER)
-    return isinstance(trigger, Mapping) and trigger.get("point") == ANY
+    return is_sweep(fault.options)
 
 
 def within_reach(aims: Iterable[Disturbance], revealed: Iterable[Disturbance]) -> list[Disturbance]:

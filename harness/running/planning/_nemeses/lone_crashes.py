@@ -15,17 +15,21 @@ _CRASHES = frozenset({"kill", "power"})
 _TIMING = frozenset({"interval", LASTS, "when", "turns", "trigger"})
 
 
+def has_lone_crashes(plan: Plan) -> bool:
+    """Returns whether a single simulated node has several kinds of crash, whose timing the plan leaves open."""
+    if not (plan.systematic_crashes and plan.nodes == 1 and plan.cluster.name == "sim") or plan.timed_faults:
+        return False
+    crashes = [fault for fault in plan.nemeses if fault.name in _CRASHES]
+    return len(crashes) > 1 and not any(fault.options.keys() & _TIMING for fault in crashes)
+
+
 def with_short_crashes(plan: Plan, target: Target) -> Plan:
     """Returns the plan from which the nemeses are made. Any timing that the plan states is kept."""
     is_program = not isinstance(getattr(target, "service", None), NodeService)
-    is_lone_server = plan.nodes == 1 and plan.cluster.name == "sim" and is_program
-    if not (plan.systematic_crashes and is_lone_server) or plan.timed_faults:
-        return plan
-    crashes = [fault for fault in plan.nemeses if fault.name in _CRASHES]
-    if len(crashes) < 2 or any(fault.options.keys() & _TIMING for fault in crashes):
+    if not (is_program and has_lone_crashes(plan)):
         return plan
     nemeses = [
-        PluginSpec(name=fault.name, options=fault.options | {LASTS: DOWNTIME_S}) if fault in crashes else fault
+        PluginSpec(name=fault.name, options=fault.options | {LASTS: DOWNTIME_S}) if fault.name in _CRASHES else fault
         for fault in plan.nemeses
     ]
     return plan.model_copy(update={"nemeses": nemeses})

@@ -28,6 +28,12 @@ def exceeds_claims(nemeses: Sequence[Nemesis]) -> bool:
     return any(CLOCK_RATE in nemesis.needs for nemesis in nemeses)
 
 
+def families_to_cover(plan: Plan, nemeses: Sequence[Nemesis]) -> Sequence[str]:
+    """Returns the fault families that a target's claim must cover. A failed disk call ends with a power loss."""
+    cuts_power = any(nemesis.family == "disk" and "power-loss" in nemesis.needs for nemesis in nemeses)
+    return [*plan.families, "power"] if cuts_power and "power" not in plan.families else plan.families
+
+
 def claims_of(plan: Plan, target: Target, nemeses: Sequence[Nemesis] = ()) -> list[Claim]:
     """Returns the claims to check.
 
@@ -55,7 +61,8 @@ def _selected(plan: Plan, target: Target, nemeses: Sequence[Nemesis]) -> list[Cl
             "specify an expectation, such as `expect: linearizable`"
         )
     offer = Offer.of(plan.target, target)
-    claims = offer.claims_for(plan.workload.name, plan.families)
+    families = families_to_cover(plan, nemeses)
+    claims = offer.claims_for(plan.workload.name, families)
     ids = list(dict.fromkeys(claim.id for claim in (*offer.claims, *offer.refutable_claims)))
     skipped = [spelled(id, ids) for id in plan.skip]
     if strange := [id for id in skipped if id not in ids]:
@@ -66,7 +73,7 @@ def _selected(plan: Plan, target: Target, nemeses: Sequence[Nemesis]) -> list[Cl
     if not claims and plan.workload.name not in offer.to_probe:  # the probe may reveal a claim
         raise UsageError(
             f"{plan.target.name} has no claim for workload {plan.workload.name!r} "
-            f"(faults: {', '.join(plan.families) or 'none'}): specify an expectation, such as `expect: linearizable`"
+            f"(faults: {', '.join(families) or 'none'}): specify an expectation, such as `expect: linearizable`"
             + "".join(f"\n{reason}" for reason in OfTarget(target).claim_reasons)
         )
     return claims

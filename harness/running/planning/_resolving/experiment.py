@@ -16,6 +16,7 @@ from typing import Any, cast
 
 from splitbrain.harness.clusters.two_versions import TwoVersions
 from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts._draws.points import is_sweep
 from splitbrain.harness.contracts._layout import DelaysLinks, FollowsLayout, Layout
 from splitbrain.harness.contracts._load.own_faults import IN_TEST, AnnouncesFaults
 from splitbrain.harness.contracts._load.traits import LoadTraits, traits_of
@@ -132,6 +133,7 @@ class Experiment:
             scripted=scripted,
             served_min=self.plan.served_min,
             may_overload=self.plan.arrivals == "fixed" or bool(capacity.of_nodes(self.system)),
+            sweeping=[part.name for part in self.plan.nemeses if is_sweep(part.options) and part.name not in listed],
         )
 
     @property

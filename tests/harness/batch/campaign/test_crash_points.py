@@ -9,8 +9,9 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch._gate.search import space_of
+from splitbrain.harness.batch._gate.search import Search, space_of
 from splitbrain.harness.batch._gate.stated import Stated
+from splitbrain.harness.batch.campaign._overview.crash_points import counted
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.batch.campaign._search import sweeping
@@ -24,6 +25,7 @@ from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning._resolving.experiment import admit, resolve
 from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.planning.variations import with_faults
 from splitbrain.reports._campaign.page import write_campaign
 from tests.harness.batch.campaign.accounts import answer, kill, scope
 from tests.harness.batch.campaign.planning import described, first_plans, plans_named
@@ -177,3 +179,35 @@ def test_a_gate_sweeps_only_if_the_claim_leaves_the_moment_open(
     assert any(schedule == "crash-points" for schedule, _ in plans) is is_swept
     for _, plan in plans:
         resolve(stated.imposed_on(plan))
+
+
+@needs_supervisor
+@pytest.mark.parametrize(("other", "is_shared"), [("kill", False), ("pause", True)])
+def test_the_sweep_of_a_gate_leaves_runs_for_the_faults_that_it_lacks(
+    tmp_path: Path, other: str, is_shared: bool
+) -> None:
+    fields = {"target": servers(tmp_path).target, "workload": "set", "nodes": 1, "nemeses": ["power", other]}
+    stated = Stated(Plan.build(fields), frozenset(fields), Expectation.parse("set-full"))
+    search = Search(stated, space_of(stated), SYNCING)
+    assert search.choose(0).schedule == "crash-points"
+    assert search.can_choose(1) is is_shared
+
+
+@pytest.mark.parametrize(("kind", "checked"), [("error", ["set-full", "no-crash"]), ("failed-call", ["no-crash"])])
+def test_a_failed_call_needs_a_claim_that_covers_power_losses(tmp_path: Path, kind: str, checked: list[str]) -> None:
+    claims = [{"expect": "set-full", "nemeses": ["disk"]}, {"expect": "no-crash", "nemeses": ["disk", "power"]}]
+    target = described(tmp_path, count=1, command=["sleep", "1"], port=80, client=CLIENT, claims=claims).target
+    plan = Plan.build({"target": target, "workload": "set", "nodes": 1, "nemeses": [{"name": "disk", "kinds": kind}]})
+    assert [claim.expect.name for claim in resolve(plan).claims] == checked
+
+
+def test_the_power_losses_of_a_single_server_stay_short_when_its_kills_are_removed(tmp_path: Path) -> None:
+    plan = Plan.build({"target": servers(tmp_path).target, "workload": "set", "nodes": 1, "nemeses": ["kill", "power"]})
+    [power] = with_faults(plan, ["power-2"]).nemeses
+    assert power.options == {"lasts": 0.05}
+
+
+def test_the_random_outcomes_of_an_earlier_release_are_not_counted_beside_named_ones() -> None:
+    rows = [point("after-sync wal", power=0, kill=1), point("after-sync wal", power=1) | {"outcome": "everything"}]
+    count = counted(sweeping.point_hits(rows, [""]))
+    assert count and count["tried"] == count["total"] == 2
