@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import runpy
 from pathlib import Path
 
 import pytest
 
+from splitbrain import WrongAnswer
 from splitbrain.harness.contracts.verdict import Verdict
 from tests.supervised import needs_supervisor
 from tests.targets.runs import run_plan
@@ -32,3 +34,12 @@ def test_an_example_passes(tmp_path: Path, server: str, cluster: str) -> None:
     load |= {"workload": {"name": "read-write", "rate": 30, "keys": 3}}
     outcome = run_plan(tmp_path, target=str(EXAMPLES / f"{server}.yaml"), cluster=cluster, **load)
     assert outcome.verdict is Verdict.PASS, (outcome.problem, outcome.claims)
+
+
+@pytest.mark.modules("redis")
+def test_the_redis_client_takes_no_large_value_for_a_wrong_answer() -> None:
+    client = runpy.run_path(str(EXAMPLES / "redis_client.py"))["Client"]("127.0.0.1", 0)
+    client.redis = {"1": b"17", "2": b"v17-abc", "3": bytes(2)}
+    assert [client.read(key) for key in range(3)] == [None, 17, "v17-abc"]
+    with pytest.raises(WrongAnswer):
+        client.read(3)
