@@ -1,8 +1,8 @@
 """Validation of the results in HTTP responses, so that checkers see only reliable values.
 
 A response is unusable if it is truncated, lacks its result, or has one of the wrong type. The last is a wrong answer,
-once a valid result has shown that the target file is right, unless it may be an error message. Otherwise the operation
-is only indeterminate.
+once a valid result has shown that the target file is right, unless it may be an error message or mean that the key is
+empty. Otherwise the operation is only indeterminate.
 
 If one kind of operation gets only unusable responses, the target file is probably wrong. The run then ends with an
 error, because the run would otherwise pass without reading any value.
@@ -35,6 +35,12 @@ returned a value.
 """
 
 _WORD = re.compile(r"[^\W\d_]{2}")
+_ERROR_TEXT = re.compile(r"[a-z]{2}:?[ _-][a-z]{2}|err|fail|timeout|unavailable|busy|loading|retry", re.IGNORECASE)
+"""Matches several words, or one that names an error by itself."""
+
+_ERROR_FIELDS = ("error", "errors", "err")
+_SUCCESS_FIELDS = ("ok", "success")
+_EMPTY_WORDS = ("nil", "null", "none", "undefined", "empty", "missing")
 
 
 class HttpResults:
@@ -133,7 +139,7 @@ class HttpResults:
             found = result(answer, place, op.key)
         except Malformed:
             return False
-        if place == "body" and _may_be_an_error(found):
+        if _may_mean_empty(found) or _may_be_an_error(answer.body, found, place):
             return False
         undecoded = op.f, plain(repr(found))
         if op.f in ("read", "dequeue") and op.key not in self._updated:
@@ -164,9 +170,23 @@ class HttpResults:
         return f"the target file's client.http.{self._workload}.{op.f}"
 
 
-def _may_be_an_error(body: Any) -> bool:
+def _may_mean_empty(found: Any) -> bool:
+    """A key that was written can be empty again: after a delete or a dequeue, or on a replica that lags."""
+    return not found or (isinstance(found, str) and found.strip("()<>").lower() in _EMPTY_WORDS)
+
+
+def _may_be_an_error(body: Any, found: Any, place: str) -> bool:
     """Some servers send an error message or an error object with the status of a success."""
-    return isinstance(body, dict) or (isinstance(body, str) and bool(_WORD.search(body)))
+    if isinstance(body, dict) and (place == "body" or _reports_failure(body)):
+        return True
+    if isinstance(found, str) and place == "body":
+        return bool(_WORD.search(found))
+    return bool(_ERROR_TEXT.search(str(found)))
+
+
+def _reports_failure(body: dict[str, Any]) -> bool:
+    fields = {name.lower(): value for name, value in body.items()}
+    return any(map(fields.get, _ERROR_FIELDS)) or any(fields.get(name) is False for name in _SUCCESS_FIELDS)
 
 
 def _truncated(answer: Answer) -> Broken:

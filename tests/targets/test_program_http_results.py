@@ -136,8 +136,26 @@ def test_a_result_of_the_wrong_type_is_a_wrong_answer_once_the_path_has_worked(p
     assert [run.invoke(READ, http(body)) for body in (wrong, right, wrong)] == [Indeterminate, 123, WrongAnswer]
 
 
+@pytest.mark.parametrize(
+    "body",
+    [
+        {"value": ""},
+        {"value": False},
+        {"value": "(nil)"},
+        {"value": [False, "LOADING Redis is loading the dataset in memory"]},
+        {"value": "NOT_LEADER"},
+        {"value": "timeout"},
+        {"value": "n2", "ok": False},
+        {"value": "n2", "Error": "redirect"},
+    ],
+)
+def test_an_error_or_an_empty_value_in_place_of_the_result_is_no_wrong_answer(body) -> None:
+    run = Run("body.value")
+    assert [run.invoke(READ, http(reply)) for reply in ({"value": 123}, body)] == [123, Indeterminate]
+
+
 def test_what_a_server_returns_for_an_empty_key_is_no_wrong_answer() -> None:
-    run, blank = Run("body.value"), http({"value": ""})
+    run, blank = Run("body.value"), http({"value": "-"})
     assert run.invoke(READ, http({"value": 123})) == 123
     assert [run.invoke(op, blank) for op in (Operation("read", 2), READ)] == [Indeterminate] * 2
 
