@@ -25,6 +25,7 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from splitbrain.checkers import committed_offsets
 from splitbrain.checkers._losses import consumed, unpolled
+from splitbrain.checkers._losses.lag import JudgesEveryNode
 from splitbrain.checkers.collection import ANOMALIES_MAX, CollectionChecker
 from splitbrain.harness import _core
 from splitbrain.harness.contracts.faults import phases
@@ -54,7 +55,7 @@ KINDS = (
 )
 
 
-class Log(CollectionChecker):
+class Log(CollectionChecker, JudgesEveryNode):
     """Append-only logs, as in Kafka: no acknowledged message is lost, duplicated, reordered or skipped.
 
     - `lost`: an acknowledged message was never polled, although a later offset of its key was.
@@ -92,7 +93,7 @@ class Log(CollectionChecker):
         """
         messages, commits = committed_offsets.split(history)
         result = super().check(messages, budget=budget)
-        if self.every_node and result.verdict is Verdict.PASS:
+        if self.every_node and not self._excuses_lag and result.verdict is Verdict.PASS:
             result = unpolled.on_every_node(result, history)
         if commits is None:
             return result

@@ -17,11 +17,13 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from splitbrain.checkers._losses import consumed
+from splitbrain.checkers._losses.lag import JudgesEveryNode
 from splitbrain.checkers.collection import CollectionChecker, count
 from splitbrain.harness import _core
 from splitbrain.harness.contracts._replies import UNACKNOWLEDGED
 from splitbrain.harness.contracts.checker import Budget
-from splitbrain.harness.contracts.operation import Type
+from splitbrain.harness.contracts.faults import phases
+from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.option_signatures import FLAG, Takes, declared
 from splitbrain.harness.judging._impact.losses import Loss
 from splitbrain.harness.judging._replies.errors import rows_with_error
@@ -32,7 +34,7 @@ if TYPE_CHECKING:
 KINDS = ("lost", "unexpected", "duplicate")
 
 
-class TotalQueue(CollectionChecker):
+class TotalQueue(CollectionChecker, JudgesEveryNode):
     """An unordered queue: every acknowledged element is dequeued once, and no other element is dequeued.
 
     Args:
@@ -65,7 +67,8 @@ class TotalQueue(CollectionChecker):
         value may still be in the queue, or may have been taken by an indeterminate drain. Each indeterminate dequeue
         explains one missing value, unless it is unacknowledged. Raises `HistoryError`.
         """
-        report = _core.check_total_queue(_without_unacknowledged(history).core, drained=self.drained)
+        judged = history if self._excuses_lag else _without_unacknowledged(history)
+        report = _core.check_total_queue(judged.core, drained=self.drained)
         if self.redelivery:
             report["counts"]["redelivered"] = report["found"].pop("duplicate", 0)
             report["findings"] = [finding for finding in report["findings"] if finding[0] != "duplicate"]
@@ -89,7 +92,29 @@ class TotalQueue(CollectionChecker):
 
 
 def _without_unacknowledged(history: History) -> History:
+    """Omits the unacknowledged dequeues that a final read of the empty queue follows.
+
+    A queue also looks empty while its message is reserved, so an earlier read does not show that the message is gone.
+    """
     marked = rows_with_error(history, UNACKNOWLEDGED, lambda error: error.get(UNACKNOWLEDGED) is True)
     completions = [row for row in marked if history[row].type is Type.INFO and history[row].f != "enqueue"]
-    omitted = {*completions, *map(history.invocation, completions)}
-    return history.select(row for row in range(len(history)) if row not in omitted) if omitted else history
+    if not completions:
+        return history
+    emptied = _emptied_at_the_end(history)
+    released = [row for row in completions if row < emptied.get(history[row].key, 0)]
+    omitted = {*released, *map(history.invocation, released)}
+    return history.select(row for row in range(len(history)) if row not in omitted)
+
+
+def _emptied_at_the_end(history: History) -> dict[Any, int]:
+    """Maps each queue to the invocation's row of the last final read that left it empty."""
+    final = phases(history).get("final")
+    return {
+        op.key: history.invocation(row) or 0
+        for row, op in enumerate(history)
+        if (final is None or op.index > final.index) and _leaves_empty(op)
+    }
+
+
+def _leaves_empty(op: Operation) -> bool:
+    return op.type is Type.OK and (op.f == "drain" or (op.f == "dequeue" and op.value is None))

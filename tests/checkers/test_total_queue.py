@@ -110,3 +110,25 @@ def test_bad_input_is_refused() -> None:
 def test_nothing_is_inconclusive() -> None:
     assert judged(TotalQueue(), "").verdict is Verdict.INCONCLUSIVE
     assert judged(TotalQueue(), EMPTY).why == "no enqueue was acknowledged"
+
+
+UNACKNOWLEDGED = '5 invoke dequeue\n5 info dequeue !{"unacknowledged": true}\n'
+FINAL = "-- final\n"
+
+
+def test_an_unacknowledged_dequeue_excuses_a_loss_only_in_a_plan_of_an_earlier_release() -> None:
+    text = PUT + UNACKNOWLEDGED + FINAL + EMPTY
+    assert only(judged(TotalQueue(), text)).ops == (0, 1, 5, 6)
+    assert judged(TotalQueue()._excusing_lag(), text).stats["maybe_taken"] == 1
+
+
+@pytest.mark.parametrize(
+    "events",
+    [
+        UNACKNOWLEDGED + EMPTY + FINAL + "9 invoke dequeue\n9 fail dequeue !{}\n",
+        FINAL + UNACKNOWLEDGED.replace("\n", "\n" + EMPTY, 1),
+    ],
+    ids=["unavailable at the end", "reserved at the end"],
+)
+def test_a_queue_that_looks_empty_while_its_message_is_reserved_has_lost_nothing(events: str) -> None:
+    assert judged(TotalQueue(), PUT + events).verdict is Verdict.INCONCLUSIVE

@@ -46,3 +46,8 @@ def test_a_node_lacks_messages_only_if_waiting_brings_no_more(rounds, verdict: V
     result = Log(every_node=True).check(history(rounds), budget=Budget())
     assert (result.verdict, result.stats["unseen"]) == (verdict, unseen)
     assert Log().check(history(rounds), budget=Budget()).verdict is Verdict.PASS
+
+
+def test_a_plan_of_an_earlier_release_neither_waits_for_a_node_nor_blames_it() -> None:
+    result = Log(every_node=True)._excusing_lag().check(history([[]]), budget=Budget())
+    assert (result.verdict, result.stats["unseen"]) == (Verdict.PASS, 0)
