@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import struct
+from dataclasses import replace
 from functools import partial
 from itertools import count
 from typing import Any
@@ -13,6 +14,7 @@ import pytest
 from splitbrain.harness.contracts.client import Indeterminate
 from splitbrain.harness.contracts.errors import NodeError, UsageError
 from splitbrain.harness.contracts.operation import Operation
+from splitbrain.harness.contracts.system import System, SystemNode
 from splitbrain.targets._protocols import preparing
 from splitbrain.targets._protocols.amqp import protocol as amqp
 from splitbrain.targets._protocols.amqp.plugin import Amqp
@@ -223,6 +225,7 @@ def broker(*, mechanisms: bytes = b"PLAIN", messages: int = 0) -> Script:
         amqp.OPEN: b"",
         amqp.CHANNEL_OPEN: method(amqp.CHANNEL_OPEN_OK),
         amqp.CONFIRM: method(amqp.CONFIRM_OK),
+        amqp.GET: method(amqp.GET_EMPTY),
         amqp.DECLARE: method(amqp.DECLARE_OK, struct.pack(">BII", 0, messages, 0)),
     }
 
@@ -242,6 +245,24 @@ def test_amqp_refuses() -> None:
     assert_refused("403 ACCESS_REFUSED; set `user`", Amqp(), broker())
     assert_refused("other than PLAIN.*EXTERNAL", Amqp(), broker(mechanisms=b"EXTERNAL"))
     assert_refused("splitbrain-queue-0 already has 2 messages", Amqp(user="app"), broker(messages=2))
+
+
+@pytest.mark.parametrize(("behind", "heartbeat_s"), [((), 0), ((SystemNode("broker", serves_clients=False),), 60)])
+def test_amqp_lets_a_broker_notice_that_its_proxy_has_vanished(behind, heartbeat_s: int) -> None:
+    requests = []
+
+    def script(request: bytes) -> bytes | None:
+        requests.append(request)
+        return broker()(request)
+
+    async def dequeue(servers) -> None:
+        system = System((*servers.system.nodes, *behind))
+        client = Amqp(user="app").client("queue", replace(servers, system=system), "db")
+        await client.invoke(Operation("dequeue", 0))
+        await client.close()
+
+    against(script, dequeue)
+    assert struct.pack(">HHHIH", *amqp.TUNE_OK, 1, 4096, heartbeat_s) in b"".join(requests)
 
 
 def zookeeper(*, code: int = 0, children: tuple[str, ...] = (), elections: int = 0) -> Script:

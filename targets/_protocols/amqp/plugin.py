@@ -25,6 +25,10 @@ AT_LEAST_ONCE = {"total-queue": {"redelivery": True}}
 
 _LAVINMQ_SYNCS_SINCE = (2, 9)
 
+_HEARTBEAT_S = 60
+"""If a proxy vanishes, a broker keeps its messages reserved until a heartbeat fails. This is RabbitMQ's default, which
+is shorter than the wait for the final reads, and longer than the pauses between them."""
+
 _VARIABLES = {"user": "RABBITMQ_DEFAULT_USER", "password": "RABBITMQ_DEFAULT_PASS", "vhost": "RABBITMQ_DEFAULT_VHOST"}
 _BITNAMI_VARIABLES = {"user": "RABBITMQ_USERNAME", "password": "RABBITMQ_PASSWORD", "vhost": "RABBITMQ_VHOST"}
 _BITNAMI_LOGIN = {"user": "user", "password": "bitnami"}
@@ -95,7 +99,9 @@ class Amqp:
         await prepared(NAME, servers, GREETING, partial(declare, servers, self._login, queues, self._kind))
 
     def client(self, workload: str, servers: Servers, node: str) -> QueueClient:
-        connect = partial(Channel.open, partial(servers.dial, node), self._login)
+        may_be_a_proxy = len(servers.nodes) < len(servers.system.nodes)
+        heartbeat_s = _HEARTBEAT_S if may_be_a_proxy else 0
+        connect = partial(Channel.open, partial(servers.dial, node), self._login, heartbeat_s=heartbeat_s)
         return QueueClient(connect, prefix=self.prefix, system=self.name)
 
 

@@ -69,10 +69,20 @@ class Channel(Wire):
     _frame_bytes = FRAME_BYTES_MAX
 
     @classmethod
-    async def open(cls, dial: Callable[[], Awaitable[socket]], login: Login = GUEST, *, asks_why: bool = False) -> Self:
-        """Connects without heartbeats. Unless it `asks_why`, RabbitMQ rejects a login only by disconnecting."""
+    async def open(
+        cls,
+        dial: Callable[[], Awaitable[socket]],
+        login: Login = GUEST,
+        *,
+        asks_why: bool = False,
+        heartbeat_s: int = 0,
+    ) -> Self:
+        """Connects. Unless it `asks_why`, RabbitMQ rejects a login only by disconnecting.
+
+        With `heartbeat_s`, the broker sends heartbeats. The client sends none, so an idle connection may be closed.
+        """
         channel = await cls.connected(dial)
-        await channel.whole(lambda: channel._greet(login, asks_why=asks_why))
+        await channel.whole(lambda: channel._greet(login, asks_why=asks_why, heartbeat_s=heartbeat_s))
         return channel
 
     async def declare(self, queue: str, arguments: Mapping[str, str | int]) -> None:
@@ -113,7 +123,7 @@ class Channel(Wire):
 
         return await self.whole(talk)
 
-    async def _greet(self, login: Login, *, asks_why: bool) -> None:
+    async def _greet(self, login: Login, *, asks_why: bool, heartbeat_s: int) -> None:
         self._writer.write(PROTOCOL_HEADER)
         _, start = await self._answer(START)
         self._meet(start)
@@ -122,7 +132,7 @@ class Channel(Wire):
         self._send(START_OK, properties + _short("PLAIN") + _long(response) + _short("en_US"))
         _, limits = await self._answer(TUNE)
         self._frame_bytes = min(int.from_bytes(limits[2:6]) or FRAME_BYTES_MAX, FRAME_BYTES_MAX)  # 0 means no limit
-        self._send(TUNE_OK, struct.pack(">HIH", 1, self._frame_bytes, 0))
+        self._send(TUNE_OK, struct.pack(">HIH", 1, self._frame_bytes, heartbeat_s))
         self._send(OPEN, _short(login.vhost) + b"\0\0")
         await self._answer(OPEN_OK)
         self._send(CHANNEL_OPEN, b"\0")
@@ -162,7 +172,7 @@ class Channel(Wire):
 
     async def _read(self, expected: int) -> bytes:
         kind, _, size = struct.unpack(">BHI", await self._reader.readexactly(7))
-        while (kind, size) == (HEARTBEAT, 0):  # some brokers send them unasked
+        while (kind, size) == (HEARTBEAT, 0):  # some brokers send them even unasked
             kind, _, size = struct.unpack(">xBHI", await self._reader.readexactly(8))
         if kind != expected or size > FRAME_BYTES_MAX:
             raise ValueError(f"the broker sent an unexpected frame of type {kind} with {size:,} bytes")
