@@ -135,7 +135,7 @@ def test_the_examples_of_the_manual_are_accepted() -> None:
     """An example may be a part of a file, so any schema may accept it."""
     known = {"accepted", "defaults", "services", "x-splitbrain", *definition("plan", "PlanFile")["properties"]}
     known |= {*definition("target", "TargetFile")["properties"], *definition("target", "ComposeSettings")["properties"]}
-    known.remove("name")  # a CI workflow has one too
+    known -= {"name", "concurrency"}  # a CI workflow has these too
     examples = [
         (page.name, value["plan"] if "shows_as" in value else value)
         for page in (ROOT / "README.md", *(ROOT / "docs").rglob("*.md"))

@@ -47,7 +47,7 @@ def from_manual(page: str, names: Collection[str]) -> dict[str, str]:
     for table in _TABLE.findall((_MANUAL / page).read_text(encoding="utf-8")):
         rows = [line.strip("| ").split(" | ") for line in table.splitlines()]
         meanings = {name: _LINK.sub(r"\1", row[-1]).lstrip("| ") for row in rows for name in _NAME.findall(row[0])}
-        if 2 * len(meanings.keys() & set(names)) > len(meanings):
+        if 2 * len(meanings.keys() & set(names)) >= len(meanings):
             texts = meanings | texts
     return texts
 
