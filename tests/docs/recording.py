@@ -106,7 +106,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as folder, Chromium() as browser:
         steps = [execute(command, Path(folder)) for command in commands()]
         RECORDING.write_text(animation(steps), encoding="utf-8")
-        browser.open(min(Path(folder).glob("runs/kv/*/report.html")), height=1200)
+        browser.open(min(Path(folder).glob("runs/kv/*/report.html")), height=1360)
         browser.screenshot(REPORT, whole=False)
 
 
