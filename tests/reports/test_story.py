@@ -227,6 +227,13 @@ def test_a_failed_command_without_a_subject_says_that_its_cause_is_unknown(tmp_p
     assert title.startswith("Near in time") and "kill-1" in fault
 
 
+def test_only_a_run_with_faults_suggests_testing_which_of_them_are_needed(tmp_path: Path) -> None:
+    calls = [call(1, "web db", "UPDATE orders SET step = 1 WHERE id = a3f2")]
+    assert conclusion(failed(tmp_path, "a3f2 is wrong", calls)) == "The cause is unknown."
+    with_fault = Script().fault("kill", 10, 11, ["job"])
+    assert "`splitbrain explain`" in conclusion(failed(tmp_path, "a3f2 is wrong", calls, with_fault))
+
+
 def test_a_test_without_an_id_has_the_story_of_the_request_that_it_intercepted(tmp_path: Path) -> None:
     hit = {"request": "POST charges HTTP", "caller": "shop", "callee": "bank", "behaviour": "lose-reply"}
     fault = {"fault": "sweep-1", "draw": {"in_test": True}, "resolved": hit, "nodes": {"bank": histories.applied()}}

@@ -59,7 +59,7 @@ class Story:
     """The steps that concern `subject`, in order. `omitted` counts the calls that mention it but have no step.
 
     `near` has sentences about the faults and losses that nothing connects to the subject. A failure that has no subject
-    has only those.
+    has only those. `has_faults` is false if no fault of the whole run took effect.
     """
 
     subject: str
@@ -67,13 +67,15 @@ class Story:
     omitted: int = 0
     cause: Cause | None = None
     near: Sequence[str] = ()
+    has_faults: bool = True
 
     near_title = "Near in time, but not known to be connected"
 
     @property
     def conclusion(self) -> str:
         if self.cause is None:
-            return "The cause is unknown; `splitbrain explain` tests which faults the failure needs."
+            advice = "; `splitbrain explain` tests which faults the failure needs" if self.has_faults else ""
+            return f"The cause is unknown{advice}."
         return f"Likely cause: {self.cause.text}" + (f" {self.cause.loss.sentence()}" if self.cause.loss else "")
 
     @property

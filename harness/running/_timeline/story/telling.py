@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
 
 from splitbrain.harness.contracts._draws.requests import SUMMARY
 from splitbrain.harness.contracts.checker import Anomaly
@@ -45,7 +46,8 @@ class Stories:
         """Returns the story of a violation, or None if the run has recorded nothing that adds to its proof."""
         identity = anomaly.type, anomaly.message, *anomaly.ops
         if identity not in self._told:
-            self._told[identity] = self._with_subject(anomaly) or self._without_subject(anomaly)
+            story = self._with_subject(anomaly) or self._without_subject(anomaly)
+            self._told[identity] = story and replace(story, has_faults=bool(self._records.faults))
         return self._told[identity]
 
     def lines(self, anomaly: Anomaly) -> list[str]:
