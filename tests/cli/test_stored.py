@@ -9,13 +9,27 @@ import json
 import re
 import shutil
 import sys
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from splitbrain.harness.batch._gate import baseline, claims_file
+from splitbrain.harness.batch._gate.branches import Checkout
+from splitbrain.harness.batch._gate.memory import Memory
+from splitbrain.harness.batch._gate.recheck import Recheck
+from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+from splitbrain.harness.batch._known_failures.rates import Rate
+from splitbrain.harness.batch._verify.failure_rate import FailureRate
 from splitbrain.harness.batch.campaign._recording.record import Record
 from splitbrain.harness.batch.campaign._results.findings import document
+from splitbrain.harness.cli._comparing import cap_table
+from splitbrain.harness.contracts._documents import reading
+from splitbrain.harness.contracts._documents.comparison import ComparisonDocument
+from splitbrain.harness.running._timeline import disk_calls
+from splitbrain.harness.running.execution._clients import sent_statements
+from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.reports.serve import gates, pair
 from splitbrain.reports.serve.store import Store
 from tests import images
@@ -27,6 +41,7 @@ THIRD = STORED.with_name("a717559")
 FOURTH = STORED.with_name("a377c7f")
 FIFTH = STORED.with_name("bc1f9d4")
 SIXTH = STORED.with_name("9cfaa24")
+SEVENTH = STORED.with_name("095b729")
 EVENTS = 1_322
 
 
@@ -37,7 +52,7 @@ def folder(splitbrain: Any, request: pytest.FixtureRequest) -> Path:
 
 
 of_each_release = pytest.mark.parametrize(
-    "folder", [STORED, SECOND, THIRD, FOURTH, FIFTH, SIXTH], indirect=True, ids=lambda path: path.name
+    "folder", [STORED, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH], indirect=True, ids=lambda path: path.name
 )
 
 
@@ -94,7 +109,7 @@ def test_an_export_replays_to_the_same_history_and_verdict(splitbrain: Any, rele
     assert (replayed["identical"], replayed["exit_code"]) == (True, 1)
 
 
-@pytest.mark.parametrize("folder", [THIRD, SIXTH], indirect=True, ids=lambda path: path.name)
+@pytest.mark.parametrize("folder", [THIRD, SIXTH, SEVENTH], indirect=True, ids=lambda path: path.name)
 def test_a_regression_plan_passes_on_the_fixed_store_and_fails_on_the_broken_one(splitbrain: Any, folder: Path) -> None:
     assert splitbrain("gate", "regressions.yaml", "--jobs", "1").returncode == 0
     claims = folder / "regressions.yaml"
@@ -102,7 +117,7 @@ def test_a_regression_plan_passes_on_the_fixed_store_and_fails_on_the_broken_one
     assert splitbrain("gate", "regressions.yaml", "--jobs", "1").returncode == 1
 
 
-@pytest.mark.parametrize("folder", [THIRD, SIXTH], indirect=True, ids=lambda path: path.name)
+@pytest.mark.parametrize("folder", [THIRD, SIXTH, SEVENTH], indirect=True, ids=lambda path: path.name)
 def test_a_failure_with_a_stored_rate_is_verified(splitbrain: Any, folder: Path) -> None:
     [run] = folder.glob("runs/quorum/*")
     assert splitbrain("verify", str(run)).returncode == 1
@@ -251,3 +266,144 @@ def test_the_record_of_a_database_keeps_its_profile_and_its_isolation() -> None:
     assert "a restart takes 1.1s" in str(record.profiles)
     rows = document("db.yaml", record, 0, 1.0)["isolation"]
     assert [row["without_faults"]["model"] for row in rows[:2]] == ["strict-serializable", "snapshot-isolation"]
+
+
+of_the_seventh = pytest.mark.parametrize("folder", [SEVENTH], indirect=True, ids=lambda path: path.name)
+
+
+def only_run(folder: Path, pattern: str) -> RunFolder:
+    [run] = folder.glob(pattern)
+    return RunFolder(run)
+
+
+def findings_of(name: str) -> Any:
+    file = SEVENTH / "campaigns" / name / "campaign.jsonl"
+    return document(name, Record.read(file.read_bytes().splitlines(), str(file)), 0, 1.0)
+
+
+def memory_of(claims: Path) -> Memory:
+    return Memory(claims.parent, claims, claims_file.load(claims))
+
+
+def recheck_of(claims: Path) -> Recheck:
+    """Returns the only remembered failure of a claims file, as the next gate would try it."""
+    memory = memory_of(claims)
+    [failure] = memory.failures
+    [case] = [case for case in claims_file.load(claims) if case.name == failure["case"]]
+    return Recheck(failure, case, file=memory.file_of(failure))
+
+
+@of_the_seventh
+@pytest.mark.parametrize(
+    "pattern",
+    ["runs/async-replica/*", "runs/db/*", "runs/kv/*", "scenarios/kv/*"],
+    ids=["failover", "database", "client-program", "scenario"],
+)
+def test_a_run_keeps_its_verdicts_and_its_impact(splitbrain: Any, folder: Path, pattern: str) -> None:
+    add_programs(folder)
+    run = only_run(folder, pattern)
+    before = json.loads(run.verdict.read_text())
+    after = splitbrain.json("check", str(run.path))
+    for field in ("id", "verdict"):
+        assert [claim[field] for claim in after["claims"]] == [claim[field] for claim in before["claims"]]
+    for figure in ("failovers", "outage_s", "acknowledged_writes", "lost_writes", "replicas_agree"):
+        assert after.get("impact", {}).get(figure) == before.get("impact", {}).get(figure)
+
+
+def test_a_run_keeps_its_statements_and_its_calls_on_files() -> None:
+    statements = sent_statements.read(only_run(SEVENTH, "runs/db/*"))
+    assert statements[2][1] == "SELECT val FROM splitbrain_lists1 WHERE id = 1"
+    calls = disk_calls.read(only_run(SEVENTH, "runs/kv/*")).calls
+    places = {(call.action, call.file, mark.value, mark.offset) for call in calls for mark in call.values}
+    assert ("write", "log", "0=7", 38) in places
+
+
+def test_an_export_is_imported_and_fails_again(splitbrain: Any) -> None:
+    """Every variation of its plan has failed, so the verdict does not depend on an exact replay."""
+    replayed = splitbrain.json("replay", str(SEVENTH / "store.zip"))
+    assert [(claim["id"], claim["verdict"]) for claim in replayed["claims"]] == [("linearizable", "fail")]
+    imported = only_run(splitbrain.folder, "runs/imported/*")
+    assert imported.history.read_bytes() == only_run(SEVENTH, "runs/quorum/*").history.read_bytes()
+
+
+def test_a_failure_rate_keeps_its_counts() -> None:
+    run = only_run(SEVENTH, "runs/quorum/*")
+    rate = FailureRate.read(run, KnownFailure.of(run, None, "verify"))
+    assert rate
+    assert (rate.failed, rate.runs) == (12, 12)
+
+
+def test_a_baseline_keeps_the_message_and_the_rate_of_a_test() -> None:
+    [entry] = baseline.load(SEVENTH / "tested-known.yaml")
+    failed_test = KnownFailure.named("orders", "command-failed", "suite", "charges once")
+    assert entry.names(replace(failed_test, message="order # was charged twice"))
+    assert not entry.names(replace(failed_test, message="no order was charged"))
+    assert entry.rate == Rate(5, 9)
+
+
+def test_a_remembered_test_keeps_its_name_and_its_message() -> None:
+    known = recheck_of(SEVENTH / "tested.yaml").known
+    assert (known.subject, known.cause, known.is_test) == ("suite", "charges once", True)
+    assert known.message == "order # was charged twice"
+
+
+def test_the_samples_of_a_remembered_failure_shorten_the_proof_of_its_fix() -> None:
+    recheck = recheck_of(SEVENTH / "claims.yaml")
+    assert recheck._rate == Rate(2, 2)
+    assert recheck._needed < recheck.failure["needed"]
+
+
+def test_a_remembered_failure_stays_on_its_branch(monkeypatch: pytest.MonkeyPatch) -> None:
+    claims = SEVENTH / "claims.yaml"
+    monkeypatch.setattr(Checkout, "excludes", lambda _, revision: revision["branch"] != "main")
+    assert memory_of(claims).failures
+    monkeypatch.setattr(Checkout, "excludes", lambda _, revision: revision["branch"] == "main")
+    assert not memory_of(claims).failures
+
+
+def test_a_failure_of_a_measuring_run_keeps_its_plan() -> None:
+    replay = recheck_of(SEVENTH / "searched.yaml").replay
+    assert replay
+    assert replay.has_measuring_plan
+    assert (replay.plan.time, replay.plan.failover_waits) == (14, 1)
+
+
+@of_the_seventh
+def test_a_remembered_failure_fails_the_next_gate(splitbrain: Any, folder: Path) -> None:
+    """Every variation of its plan has failed, so the result does not depend on an exact replay."""
+    words = ("--only", "lww-linearizable", "--runs", ".", "--seed", "500", "--jobs", "1")
+    answer = splitbrain.json("gate", "claims.yaml", *words)
+    assert [(failure["seed"], failure["state"]) for failure in answer["earlier_failures"]] == [(0, "recurred")]
+
+
+def test_the_record_of_a_campaign_keeps_what_each_fault_costs() -> None:
+    rows = {row["situation"]: row for row in findings_of("async-replica")["situations"]}
+    cut_off = rows["primary-cut-off"]
+    assert (cut_off["failovers"]["count"], cut_off["outage"]["seconds"]) == (13, 1.9532)
+    assert (cut_off["lost_writes"]["count"], cut_off["lost_writes"]["acknowledged"]) == (73, 321)
+    assert (cut_off["model"]["model"], cut_off["replicas"]["agreed"]) == ("eventual", True)
+    assert rows["primary-paused"]["obstacle"] == "--nemesis excludes it"
+
+
+def test_the_claims_that_a_campaign_wrote_pass_a_gate(splitbrain: Any) -> None:
+    """The bounds leave room for other histories."""
+    claims = SEVENTH / "campaigns" / "async-replica" / "claims.yaml"
+    cases = claims_file.load(claims)
+    assert [case.expect.options["max"] for case in cases] == ["6s", 156, "6s", 156]
+    assert [case.plan.failover_waits for case in cases] == [1, 1, 1, 1]
+    done = splitbrain("gate", str(claims), "--only", "primary-killed-outage", "--jobs", "1")
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_the_record_of_a_database_keeps_its_phenomena_and_its_lack_of_faults() -> None:
+    findings = findings_of("db.yaml")
+    phenomena = findings["isolation"][0]["phenomena"]
+    assert [cell["seen"] for cell in phenomena.values()] == ["no"] * 10
+    assert findings["undisturbed"] == ["db"]
+
+
+def test_a_comparison_keeps_its_failovers_and_its_outages() -> None:
+    targets = reading.read(ComparisonDocument, SEVENTH / "comparison.json")["targets"]
+    table = cap_table.markdown(targets, "")
+    assert "| 1 | at least 1.36 s |" in table
+    assert "| not measured | at least 570 ms |" in table

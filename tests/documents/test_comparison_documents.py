@@ -20,7 +20,7 @@ from tests.harness.batch.test_comparing import cut_off, figures
 STORED = Path(__file__).parents[1] / "stored"
 
 
-@pytest.mark.parametrize("release", ["a717559", "a377c7f", "bc1f9d4", "9cfaa24"])
+@pytest.mark.parametrize("release", ["a717559", "a377c7f", "bc1f9d4", "9cfaa24", "095b729"])
 def test_the_comparison_of_a_release_is_read_and_rendered(tmp_path, release):
     """The releases before these printed the same fields as the first."""
     comparison = reading.read(ComparisonDocument, STORED / release / "comparison.json")

@@ -1,0 +1,57 @@
+target:
+  name: quorum
+  n: 3
+  r: 1
+  w: 1
+cluster: sim
+nodes: 3
+first_node: 1
+names: []
+regions: {}
+workload:
+  name: read-write
+  rate: 20.0
+  keys: 1
+arrivals: sustained
+value_size: 0
+statements: null
+concurrency: 2
+nemeses: []
+script:
+- {at: 339ms, lasts: 660ms, partition: {interval: 1s, targets: primaries}, draw: {seed: 1089391897, primaries: [n2]}}
+faults: []
+fault_times: {}
+time: 1s
+timeout: 2s
+settle: 1s
+recovery: 0s
+patience: null
+extra_reads: true
+systematic_crashes: true
+served_min: 0.2
+seed: 1
+load_seed: null
+branch: null
+expect:
+- linearizable
+skip: []
+budget:
+  check: 60s
+  memory: 4294967296
+quotas:
+  log: 200MB
+  disk: 4GB
+  files: 500000
+  processes: 4000
+  spin: 45s
+  cpu: null
+stop_on_violation: false
+keep_quorum: false
+watchdog: false
+await_recovery: 0s
+await_failovers: 0
+extend: 0s
+infer_leader: false
+track_primary: true
+reuse_disks: false
+packages: []
