@@ -6,15 +6,18 @@ import os
 import py_compile
 import shutil
 import subprocess
+import sys
 import tempfile
 import time
 from contextlib import suppress
+from importlib.util import module_from_spec, spec_from_file_location
 from pathlib import Path
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from splitbrain.harness.running.supervised._cache import dependencies
 from splitbrain.harness.running.supervised._cache.dependencies import Listing, digest_of, unsteady
 
 PATHS = st.sampled_from(["a", "b", "a/x", "b/x", "a/y"])
@@ -89,3 +92,34 @@ def test_a_change_during_a_simulation_is_noticed(project, tmp_path, script):
     assert not list(unsteady(watched, began_ns))
     subprocess.run(["sh", "-c", script], cwd=project, check=True)
     assert list(unsteady(watched, began_ns)) == list(watched)
+
+
+@pytest.fixture
+def loaded_module(project, tmp_path, monkeypatch) -> Path:
+    """The file of a module of splitbrain that this process has loaded."""
+    source = project / "part.py"
+    source.write_text("'old'")
+    module = module_from_spec(spec_from_file_location("splitbrain.part", source))
+    monkeypatch.setitem(sys.modules, "splitbrain.part", module)
+    monkeypatch.setattr(dependencies, "_IMPORTED_NS", later_file_time(tmp_path / "clock"))
+    return source
+
+
+def test_loaded_code_is_hashed_once(loaded_module, monkeypatch):
+    hashed, sha256 = [], dependencies.sha256
+    monkeypatch.setattr(dependencies, "sha256", lambda path: hashed.append(path) or sha256(path))
+    watched = {str(loaded_module): Listing.NONE}
+    assert digest_of(watched) == digest_of(watched)
+    assert hashed == [loaded_module]
+
+
+def test_each_change_of_loaded_code_is_noticed_even_if_it_keeps_the_size_and_the_time(loaded_module):
+    """Nodes read the module from its file, and so does the harness if it is an extension."""
+    watched, before = {str(loaded_module): Listing.NONE}, loaded_module.stat()
+    digests = []
+    for text in ("'new'", "'end'", "'old'"):
+        digests.append(digest_of(watched))
+        loaded_module.write_text(text)
+        os.utime(loaded_module, ns=(before.st_atime_ns, before.st_mtime_ns))
+    assert len(set(digests)) == 3
+    assert digest_of(watched) == digests[0]
