@@ -168,3 +168,11 @@ def test_a_compare_and_set_proves_a_loss_without_a_wait() -> None:
 def test_a_loss_stands_if_only_the_probes_were_cut_off() -> None:
     script = Script().op(1, f="add", value=1).op(7, value=[]).nemesis(8, "probes", None, done=8)
     assert judged(script, "set", "set-full").verdict is Verdict.FAIL
+
+
+def test_a_loss_is_undecided_if_the_extra_reads_were_cut_off() -> None:
+    """The final reads may be repeated after the extra reads, but not after the probes have begun."""
+    script = Script().op(1, f="add", value=1).op(7, value=[]).nemesis(8, "extra-reads", None, done=8)
+    claim = judged(script, "set", "set-full")
+    assert claim.verdict is Verdict.INCONCLUSIVE
+    assert not claim.anomalies

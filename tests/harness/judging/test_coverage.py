@@ -5,7 +5,7 @@ from collections.abc import Collection
 from splitbrain.harness.contracts.faults import spans
 from splitbrain.harness.judging._pass_rule.coverage import TRIED, Coverage, coverage
 from splitbrain.harness.judging.answers import client_answers
-from tests.histories import FAIL, INFO, Script, applied, indeterminate, skipped
+from tests.histories import FAIL, INFO, Script, applied, indeterminate, ns, skipped
 
 
 def covered(script: Script, families: Collection[str]) -> Coverage:
@@ -103,3 +103,12 @@ def test_operations_after_a_pause_of_the_only_server_count() -> None:
     script = Script().op(1).op(15, type=FAIL).fault("pause-1", 10, 20, ["n1"])
     assert covered(script, ["pause"]).missing()
     assert covered(script.op(30), ["pause"]).missing() == ""
+
+
+def test_requests_of_test_commands_count_from_the_first_fault_that_was_applied() -> None:
+    script = Script().op(35).fault("kill-1", 10, 20, {"n1": skipped()}).fault("kill-2", 30, 40, ["n1"])
+    history = script.history()
+    served_early, refused_later = (ns(15), 4, 4), (ns(35), 3, 0)
+    found = coverage(client_answers(history), spans(history), ["kill"], [served_early, refused_later])
+    assert found.families["kill"].requests == (3, 0)
+    assert found.missing() == "the system served none of the 3 requests of test commands since the first kill"
