@@ -11,9 +11,9 @@ UNLESS_PASSED := MAKEFLAGS= $(PYTHON) -m tools.suite.passes
 # Tests start Python hundreds of times; without cached bytecode, each process would compile its modules again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo setup check test test-python test-rust test-system test-long durations provide coverage selftest expected
+.PHONY: demo setup check test test-python test-rust test-changed test-system test-long durations provide coverage selftest expected
 .PHONY: lint ruff imports mypy rustfmt clippy docs wheel try-wheel bench clean
-.PHONY: test-arm64 cross-check
+.PHONY: test-rust-system test-arm64 cross-check
 .DEFAULT_GOAL := demo
 
 $(VENV)/.built: pyproject.toml $(CORE)
@@ -52,8 +52,14 @@ test-rust:
 provide:
 	@tools/provide.sh
 
+test-changed: provide $(SYSTEM)
+	$(BIN)/python -m tools.suite.sampled $(ARGS)
+
 test-system: provide $(SYSTEM)
 	$(BIN)/python -m tools.suite.sessions --tier system $(ARGS)
+	@$(MAKE) --no-print-directory test-rust-system
+
+test-rust-system:
 	$(CARGO_TEST) --test system
 
 SHARD ?= all
@@ -67,8 +73,7 @@ test-arm64: $(TEST)
 	SPLITBRAIN_TEST_STRICT=1 $(BIN)/python -m tools.suite.long --shard arm64 $(ARGS)
 
 durations: $(TEST)
-	$(if $(ARGS),,$(error name the tests to measure, as in ARGS=tests/cli/test_run.py or ARGS="--tier quick"))
-	$(BIN)/python -m pytest -q -p tools.suite.recording --tier all $(ARGS)
+	$(BIN)/python -m pytest -q -p tools.suite.recording --tier all $(or $(ARGS),--unrecorded)
 
 # The deselected test limits file sizes, which also breaks the data file of coverage.
 coverage: $(TEST)
@@ -125,7 +130,7 @@ wheel: $(VENV)/.built
 	$(BIN)/maturin build --release --interpreter $(BIN)/python --out dist
 
 try-wheel:
-	tools/try-wheel.sh
+	tools/try-wheel.sh $(ARGS)
 
 bench: $(SYSTEM)
 	for bench in $$(grep -l __main__ benchmarks/*.py); do echo "== $$bench"; $(BIN)/python -m benchmarks.$$(basename $$bench .py) || exit 1; done

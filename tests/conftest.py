@@ -9,13 +9,15 @@ import signal
 import sys
 from collections.abc import Iterator
 from contextlib import suppress
+from importlib import import_module
 
 import hypothesis
 import pytest
 
 from splitbrain.harness.running.execution.gc_tuning import collect_rarely
 from tests import forking
-from tests.tiers import CLUSTERS, SYSTEM, tier_of
+from tests.forking import preloading
+from tests.tiers import SYSTEM, cluster_of, tier_of
 
 # No deadline: on a busy machine, any example may stall for longer than the default 200 ms.
 hypothesis.settings.register_profile(
@@ -42,9 +44,20 @@ def _private_stores(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
 
 
 @pytest.fixture(autouse=True, scope="session")
-def _fork_server() -> Iterator[None]:
+def _fork_server(pytestconfig: pytest.Config) -> Iterator[None]:
     with forking.server():
+        if pytestconfig.pluginmanager.has_plugin("tools.suite.recording"):
+            # Otherwise, the first case that runs a command or a plan would be charged for the imports.
+            preloading.import_everything()
+            forking.run("splitbrain", "--version")
         yield
+
+
+@pytest.fixture(autouse=True)
+def _docker_images(request: pytest.FixtureRequest) -> None:
+    """Provides Docker's images before a test begins to wait for a cluster. In a sample, any test may be the first."""
+    if request.node.get_closest_marker("docker"):
+        import_module("docker_support").provide_images()
 
 
 @pytest.hookimpl(wrapper=True)
@@ -88,9 +101,8 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     A run first removes what dead runs of its kind have left, which a parallel test might be about to inspect.
     """
     for item in items:
-        kind = next((name for name in CLUSTERS if item.get_closest_marker(name)), None)
-        if kind is not None:
-            item.add_marker(pytest.mark.xdist_group(kind))
+        if cluster := cluster_of(item):
+            item.add_marker(pytest.mark.xdist_group(cluster))
 
 
 def pytest_collection_finish() -> None:

@@ -63,6 +63,18 @@ def tier_of(item: pytest.Item) -> str:
     return listed
 
 
+def cluster_of(item: pytest.Item) -> str | None:
+    """Returns the kind of real cluster that a test uses."""
+    return next((name for name in CLUSTERS if item.get_closest_marker(name)), None)
+
+
+def case_of(nodeid: str) -> str:
+    """Returns the ID of a case without the name of its cluster, which xdist appends to assign it to a worker."""
+    for cluster in CLUSTERS:
+        nodeid = nodeid.removesuffix(f"@{cluster}")
+    return nodeid
+
+
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--tier", choices=(*TIERS, "all"), default="quick", help="the tier of tests to run (quick)")
 
@@ -70,6 +82,17 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_configure(config: pytest.Config) -> None:
     config.stash[DURATIONS] = Durations.load(config.rootpath)
     config.stash[COLLECTED] = {}
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Spares a slower tier the import of the files that it does not list. The quick tier checks these lists."""
+    tier = config.getoption("tier")
+    if tier not in ("system", "long") or not collection_path.match("test_*.py"):
+        return None
+    file = os.path.relpath(collection_path, config.rootpath)
+    if config.stash[DURATIONS].lists_file(tier, file):
+        return None  # other plugins may still ignore it
+    return True
 
 
 @pytest.hookimpl(wrapper=True)

@@ -1,5 +1,6 @@
 #!/bin/sh
-# Tests the wheel in dist/ with each supported Python version that is installed: tools/try-wheel.sh
+# Tests the wheel in dist/ with each supported Python version that is installed: tools/try-wheel.sh [--oldest]
+# With --oldest, it stops after the first version.
 set -eu
 cd "$(dirname "$0")/.."
 tried=0
@@ -11,6 +12,7 @@ for version in 3.11 3.12 3.13; do
             tools/try-install.sh "$python" dist/splitbrain-*.whl $shorter
             shorter=--without-readme # its examples take most of the time, so only the first Python runs them
             tried=$((tried + 1))
+            [ "${1:-}" != --oldest ] || exit 0
             break
         fi
     done

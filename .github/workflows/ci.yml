@@ -17,11 +17,14 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        job: [quick, system, wheel, long]
+        job: [quick, wheel, changed]
     runs-on: ubuntu-24.04
     timeout-minutes: 45
+    env:
+      BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
     steps:
       - uses: actions/checkout@v6
+        with: {fetch-depth: 0} # the job `changed` compares the checkout with BASE
       - uses: ./.github/actions/job
         with: {name: "${{ matrix.job }}"}
 

@@ -7,34 +7,18 @@ permissions:
   contents: read
 
 jobs:
-  shards:
+  everything:
     runs-on: ubuntu-24.04
-    outputs:
-      numbers: ${{ steps.list.outputs.numbers }}
-    steps:
-      - uses: actions/checkout@v6
-      - id: list
-        run: |
-          numbers=$(python3 -m tools.suite.shards)
-          echo "numbers=$numbers" >>"$GITHUB_OUTPUT"
-
-  long:
-    needs: shards
-    strategy:
-      fail-fast: false
-      matrix:
-        shard: ${{ fromJSON(needs.shards.outputs.numbers) }}
-    runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 360
     env:
-      SHARD: ${{ matrix.shard }}
+      SHARD: 1/1 # every shard but arm64, which has its own job
     steps:
       - uses: actions/checkout@v6
       - uses: ./.github/actions/job
-        with: {name: long}
+        with: {name: all}
       - uses: actions/upload-artifact@v7
         if: always()
-        with: {name: "long-${{ matrix.shard }}", path: .test-results/, include-hidden-files: true}
+        with: {name: long, path: .test-results/, include-hidden-files: true}
 
   # Users' machines: an ordinary user, and newer Pythons. Ubuntu forbids user namespaces by default.
   quick:

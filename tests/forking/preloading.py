@@ -13,15 +13,8 @@ from splitbrain.harness.contracts import plugins
 _PACKAGES = ("harness.cli", "harness.batch", "harness.running", "targets.bundled")
 
 
-@cache
-def preload() -> None:
-    """Imports the commands and the plugins, and fills the caches that depend only on the code."""
-    from splitbrain.harness.cli import ticker
-    from splitbrain.harness.running._launch import run
-    from splitbrain.harness.running.planning.inputs import Inputs
-    from splitbrain.harness.running.supervised import _cached_code
-    from splitbrain.reports.page import environment
-
+def import_everything() -> None:
+    """Imports the commands and the plugins."""
     for name in _PACKAGES:
         package = import_module(f"splitbrain.{name}")
         for module in pkgutil.walk_packages(package.__path__, f"{package.__name__}."):
@@ -30,6 +23,18 @@ def preload() -> None:
     for kind in (*plugins.KINDS, "definitions"):
         for name in plugins.names(kind):
             plugins.load(kind, name)
+
+
+@cache
+def preload() -> None:
+    """Imports everything, and fills the caches that depend only on the code."""
+    from splitbrain.harness.cli import ticker
+    from splitbrain.harness.running._launch import run
+    from splitbrain.harness.running.planning.inputs import Inputs
+    from splitbrain.harness.running.supervised import _cached_code
+    from splitbrain.reports.page import environment
+
+    import_everything()
     for name in environment().list_templates(extensions=["j2"]):
         environment().get_template(name)
     Inputs.model_rebuild()

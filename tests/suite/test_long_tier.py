@@ -30,27 +30,27 @@ def test_shards_are_even_and_independent_of_the_order_of_the_list() -> None:
         assert sum(COSTS[case] for case in shard) == pytest.approx(shards.SHARD_S, rel=0.2)
 
 
-def test_commits_choose_each_shard() -> None:
-    everything = long.chosen_shards("all", COSTS, "0")
-    chosen = [name for commit in range(len(everything)) for name in long.chosen_shards("commit", COSTS, f"{commit:x}")]
+def test_a_shard_is_chosen_by_its_number() -> None:
+    everything = long.chosen_shards("all", COSTS)
+    chosen = [name for number in range(len(everything)) for name in long.chosen_shards(str(number + 1), COSTS)]
     assert chosen == list(everything)
-    assert long.chosen_shards("2", COSTS, "0") == {"2/9": everything["2/9"]}
-    assert list(long.chosen_shards("2/3", COSTS, "0")) == ["2/3"]
+    assert long.chosen_shards("2", COSTS) == {"2/9": everything["2/9"]}
+    assert list(long.chosen_shards("2/3", COSTS)) == ["2/3"]
 
 
-def test_emulated_cases_have_a_shard_that_no_commit_chooses() -> None:
+def test_emulated_cases_have_a_shard_that_no_number_chooses() -> None:
     emulated = "tests/arm64/test_slow.py::test"
     costs = COSTS | {emulated: 200.0}
-    assert long.chosen_shards("arm64", costs, "0") == {"arm64": [emulated]}
-    assert long.chosen_shards("all", costs, "0") == long.chosen_shards("all", COSTS, "0") | {"arm64": [emulated]}
-    for commit in "0123456789abcdef":
-        assert long.chosen_shards("commit", costs, commit) == long.chosen_shards("commit", COSTS, commit)
+    assert long.chosen_shards("arm64", costs) == {"arm64": [emulated]}
+    assert long.chosen_shards("all", costs) == long.chosen_shards("all", COSTS) | {"arm64": [emulated]}
+    for number in "123456789":
+        assert long.chosen_shards(number, costs) == long.chosen_shards(number, COSTS)
 
 
 @pytest.mark.parametrize("choice", ["0", "10", "4/3", "1/0", "first", ""])
 def test_a_shard_that_does_not_exist_is_refused(choice: str) -> None:
     with pytest.raises(ValueError, match="expected"):
-        long.chosen_shards(choice, COSTS, "0")
+        long.chosen_shards(choice, COSTS)
 
 
 @pytest.mark.usefixtures("repository")

@@ -11,7 +11,8 @@ import pytest
 
 from tools.suite import check, checkout
 from tools.suite.durations import Durations
-from tools.suite.relevance import Relevance, ranked
+from tools.suite.relevance import TESTS_OF_SUBJECTS, Relevance, ranked
+from tools.suite.sampling import CLUSTERS_OF_SOURCES
 from tools.suite.selection import selecting
 
 
@@ -21,8 +22,8 @@ def test_files_are_ranked_by_their_relation_to_the_change() -> None:
         "tests/test_edited.py": ("", Relevance.CHANGED),
         "tests/test_name.py": ("from splitbrain.checkers._api.reads import Read", Relevance.IMPORTS_CHANGE),
         "tests/test_module.py": ("from splitbrain.checkers._api import (\n a,\n reads,\n)", Relevance.IMPORTS_CHANGE),
-        "tests/checkers/test_near.py": ("", Relevance.SAME_FOLDER),
-        "tests/cli/test_near.py": ("", Relevance.SAME_FOLDER),
+        "tests/checkers/test_near.py": ("", Relevance.SAME_SUBJECT),
+        "tests/cli/test_near.py": ("", Relevance.SAME_SUBJECT),
         "tests/reports/test_far.py": ("from splitbrain.checkers import bank", Relevance.UNRELATED),
     }
     for name, (text, _) in files.items():
@@ -33,7 +34,7 @@ def test_files_are_ranked_by_their_relation_to_the_change() -> None:
 
 
 def test_the_budget_goes_to_related_tests_and_then_to_cheap_ones() -> None:
-    ranks = {"near": Relevance.SAME_FOLDER, "far": Relevance.UNRELATED}
+    ranks = {"near": Relevance.SAME_SUBJECT, "far": Relevance.UNRELATED}
     costs = {"far::b": 3, "far::a": 1, "near::huge": 100, "near::*": 8}
     assert check.affordable(costs, ranks, 10, workers=1) == ["near::*", "far::a"]
     assert check.affordable(costs, ranks, 10, workers=2) == ["near::*", "far::a", "far::b"]
@@ -54,6 +55,30 @@ def test_the_change_is_the_branch_or_else_the_last_commit() -> None:
     base = checkout.base_of_change()
     assert checkout.changed_files(base) == [file, "untracked.py"]
     assert check.new_tests(file, base) == [f"{file}::test_new"]
+
+
+@pytest.mark.usefixtures("repository")
+def test_a_stated_base_comes_first_and_the_last_pass_serves_the_main_branch() -> None:
+    assert checkout.base_of_change() is None
+    commits = [checkout.git("rev-parse", "HEAD")]
+    for name in ("a", "b", "c"):
+        Path(name).touch()
+        checkout.git("add", ".")
+        checkout.git("commit", "--message=Add a file")
+        commits.append(checkout.git("rev-parse", "HEAD"))
+    assert checkout.base_of_change(last_pass=commits[1]) == commits[1]
+    assert checkout.base_of_change(last_pass=commits[3]) == commits[2]
+    assert checkout.base_of_change(stated="0" * 40, last_pass="--all") == commits[2]
+
+    checkout.git("update-ref", "refs/remotes/origin/main", commits[1])
+    assert checkout.base_of_change(last_pass=commits[2]) == commits[1]
+    assert checkout.base_of_change(stated=commits[0]) == commits[0]
+
+
+def test_the_table_of_subjects_names_only_paths_that_exist(pytestconfig: pytest.Config) -> None:
+    tests = [f"tests/{prefix}" for prefixes in TESTS_OF_SUBJECTS.values() for prefix in prefixes]
+    prefixes = [*TESTS_OF_SUBJECTS, *CLUSTERS_OF_SOURCES, *tests]
+    assert [prefix for prefix in prefixes if not any(pytestconfig.rootpath.glob(f"{prefix}*"))] == []
 
 
 def test_only_its_own_id_selects_a_case_of_a_slower_tier(repository: Path) -> None:

@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 import argparse
-import os
 import re
 import subprocess
 import sys
 from collections.abc import Mapping
 from pathlib import Path
 
-from tools.suite import checkout
-from tools.suite.durations import LISTED_S_MIN, QUICK_S_MAX, Durations, file_of, rest_of
+from tools.suite import checkout, sessions
+from tools.suite.durations import QUICK_S_MAX, Durations, file_of, rest_of
 from tools.suite.relevance import Relevance, ranked
 from tools.suite.selection import selecting
 
@@ -47,7 +46,7 @@ def quick_costs(durations: Durations, ranks: Mapping[str, Relevance]) -> dict[st
     recorded = {file_of(case) for cases in durations.tiers.values() for case in cases}
     for file, rank in ranks.items():
         if file not in recorded or rank is Relevance.CHANGED:
-            costs.setdefault(rest_of(file), LISTED_S_MIN)
+            costs.setdefault(rest_of(file), QUICK_S_MAX)
     return costs
 
 
@@ -84,11 +83,11 @@ def main() -> int:
     parser.add_argument("--base", help="the commit with which to compare (where the branch left main)")
     parser.add_argument("--seconds", type=float, default=BUDGET_S, help="the budget for tests (%(default)s)")
     options = parser.parse_args()
-    base = options.base or checkout.base_of_change()
+    base = options.base or checkout.base_of_change() or "HEAD"
     changed = checkout.changed_files(base)
     ranks = ranked(changed)
     durations = Durations.load(Path())
-    workers = len(os.sched_getaffinity(0)) if sys.platform == "linux" else os.cpu_count() or 1
+    workers = sessions.cores()
 
     required = list(ONE_RUN_OF_EACH_LOAD)
     for file, rank in ranks.items():

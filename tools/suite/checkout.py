@@ -40,9 +40,14 @@ def state() -> str:
     return f"{commit()}-dirty-{digest.hexdigest()[:8]}"
 
 
-def base_of_change() -> str:
-    """Returns the commit at which the branch left `main`, or the previous commit if nothing has changed since."""
-    base = git("merge-base", "HEAD", "main", may_fail=True) or "HEAD"
-    if changed_files(base):
-        return base
-    return git("rev-parse", "--verify", "HEAD~", may_fail=True) or base
+def base_of_change(stated: str | None = None, last_pass: str | None = None) -> str | None:
+    """Returns the commit at which the current change began, or None if Git knows no earlier state.
+
+    That is where the checkout left the first of these from which it differs: the `stated` revision, the main
+    branch, the last commit that passed CI, and the previous commit. Revisions that do not exist are ignored.
+    """
+    for revision in filter(None, (stated, "origin/main", "main", last_pass, "HEAD", "HEAD~")):
+        base = git("merge-base", "--", "HEAD", revision, may_fail=True)
+        if base and changed_files(base):
+            return base
+    return None

@@ -1,6 +1,7 @@
 """The measured durations in `tests/durations`: one file for each tier, with seconds by test file and case.
 
-The file that lists a case determines its tier. `null` means that the case has not been measured yet.
+The file that lists a case determines its tier. Only the long tier may list a case with `null`, which means that it has
+not been measured yet.
 """
 
 from __future__ import annotations
@@ -16,14 +17,21 @@ TIERS = ("quick", "system", "long")
 REST = "*"
 """The name of the entry that holds the sum of a file's unlisted quick cases."""
 
-QUICK_S_MAX = 2.0
-"""The limit for a new case in the quick tier: enough for a simulated run from the command line."""
+BUDGETS_S = {"quick": 330, "system": 6000, "long": 36000}
+"""The limit for the sum of each tier's durations.
+
+Two cores then need four minutes for the quick tier with its collection, about 45 for the system tier, and five hours
+for the long tier.
+"""
+
+QUICK_S_MAX = 0.2
+"""The limit for a new case in the quick tier. Its few costlier cases are listed, and the others are summed by file."""
 
 SYSTEM_S_MAX = 20.0
 """The limit for a new case in the system tier: enough for one short run on real nodes."""
 
-LISTED_S_MIN = 0.5
-"""Cheaper quick cases are not listed. They are the great majority, and noise cannot take one to `QUICK_S_MAX`."""
+UNMEASURED_S = SYSTEM_S_MAX
+"""The cost assumed for a case without a duration: the least that places a new case in the long tier."""
 
 
 def file_of(case: str) -> str:
@@ -71,6 +79,35 @@ class Durations:
     def listed_tier(self, case: str) -> str | None:
         return next((tier for tier in TIERS if case in self.tiers[tier]), None)
 
+    def lists_file(self, tier: str, file: str) -> bool:
+        return any(case.startswith(f"{file}::") for case in self.tiers[tier])
+
+    def seconds(self, tier: str, case: str) -> float:
+        recorded = self.tiers[tier].get(case)
+        return UNMEASURED_S if recorded is None else recorded
+
+    def total_s(self, tier: str) -> float:
+        return sum(self.seconds(tier, case) for case in self.tiers[tier])
+
+    def unrecorded(self, collected: Mapping[str, str]) -> list[str]:
+        """Returns the cases whose cost is missing from the total of their tier. `collected` has each case's tier."""
+        measured_files = set()
+        for cases in self.tiers.values():
+            measured_files.update(file_of(case) for case, seconds in cases.items() if seconds is not None)
+        unrecorded = []
+        for case, tier in collected.items():
+            if file_of(case) not in measured_files or not self._is_recorded(case, tier):
+                unrecorded.append(case)
+        return unrecorded
+
+    def _is_recorded(self, case: str, tier: str) -> bool:
+        cases = self.tiers[tier]
+        if tier == "long":
+            return case in cases
+        if tier == "quick" and case not in cases:
+            case = rest_of(file_of(case))
+        return cases.get(case) is not None
+
     def stale(self, tier: str, root: Path, collected: Collection[str]) -> list[str]:
         """Returns the entries of cases that no longer exist. `collected` has all cases of some of the files."""
         files = {file_of(case) for case in collected}
@@ -86,12 +123,16 @@ class Durations:
         for cases in self.tiers.values():
             cases.pop(case, None)
 
-    def record(self, case: str, tier: str, seconds: float) -> str:
-        """Stores the duration of a case that ran in `tier`, and returns its tier. Cost moves only an unlisted case."""
-        if self.listed_tier(case) is None:
-            tier = slower(tier, tier_by_cost(seconds))
+    def record(self, case: str, tier: str, seconds: float, *, fixtures_s: float = 0.0) -> str:
+        """Stores the duration of a case that ran in `tier`, and returns its tier. Cost moves only an unlisted case.
+
+        All users of a costly shared fixture move. If only the first did, the next one would pay for the fixture.
+        """
+        is_listed = self.listed_tier(case) is not None
+        if not is_listed:
+            tier = slower(tier, tier_by_cost(max(seconds, fixtures_s)))
         self.remove(case)
-        if tier != "quick" or seconds >= LISTED_S_MIN:
+        if is_listed or tier != "quick":
             self.tiers[tier][case] = round(seconds, 1)
         return tier
 

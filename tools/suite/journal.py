@@ -1,4 +1,4 @@
-"""The stored results of the long tier, and a pytest plugin that adds each case as soon as it has finished."""
+"""The stored results of parallel sessions, and a pytest plugin that adds each case as soon as it has finished."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from tests.tiers import CLUSTERS
+from tests.tiers import case_of
 from tools.suite.durations import file_of
 
 NOT_RUN = "not run"
@@ -22,6 +22,10 @@ class Journal:
     """A file of JSON lines, to which several sessions append at once. The last line about a case counts."""
 
     path: Path
+
+    def arguments(self) -> list[str]:
+        """Returns the arguments with which pytest adds its results."""
+        return ["-p", __name__, f"--journal={self.path}"]
 
     def add(self, **row: Any) -> None:
         self.path.parent.mkdir(exist_ok=True)
@@ -40,6 +44,11 @@ class Journal:
                     if outcome == NOT_RUN and file_of(case) == row["file"]:
                         outcomes[case] = row["outcome"]
         return outcomes
+
+    def skipped(self, reason: str) -> set[str]:
+        """Returns the cases that were skipped for this reason."""
+        rows = [row for row in self._rows() if "case" in row and row["outcome"] == "skipped"]
+        return {row["case"] for row in rows if reason in row["details"]}
 
     def seconds(self) -> float:
         """Returns the wall time of all shards so far."""
@@ -80,11 +89,8 @@ class Writer:
         if report.when in ("setup", "call"):
             return
         reports = self._reports.pop(report.nodeid)
-        case = report.nodeid
-        for group in CLUSTERS:
-            case = case.removesuffix(f"@{group}")
         self._journal.add(
-            case=case,
+            case=case_of(report.nodeid),
             outcome=max((each.outcome for each in reports), key=("passed", "skipped", "failed").index),
             seconds=round(sum(each.duration for each in reports), 1),
             details="".join(each.longreprtext for each in reports),

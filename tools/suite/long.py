@@ -24,7 +24,7 @@ OF_THE_CORE = ("tests/suite/test_full_size.py::test_rust_", "tests/arm64/test_ar
 """The prefixes of the cases that use no Python code of splitbrain, so that their passes outlast a commit."""
 
 
-def chosen_shards(choice: str, durations: Mapping[str, float | None], commit: str) -> dict[str, list[str]]:
+def chosen_shards(choice: str, durations: Mapping[str, float | None]) -> dict[str, list[str]]:
     """Returns the cases of the chosen shards, by names such as `3/20`."""
     everything = shards.split(durations)
     emulated = [case for case in durations if shards.is_emulated(case)]
@@ -32,14 +32,12 @@ def chosen_shards(choice: str, durations: Mapping[str, float | None], commit: st
         return {shards.ARM64: emulated}
     if choice == "all":
         numbers = list(range(1, len(everything) + 1))
-    elif choice == "commit":
-        numbers = [int(commit, 16) % len(everything) + 1]
     elif match := SHARD.fullmatch(choice):
         numbers = [int(match[1])]
         if match[2]:
             everything = shards.split(durations, int(match[2]))
     else:
-        raise ValueError(f"expected K, K/N, arm64, commit or all as the shard, got {choice!r}")
+        raise ValueError(f"expected K, K/N, arm64 or all as the shard, got {choice!r}")
     if numbers[0] > len(everything):
         raise ValueError(f"expected a shard from 1 to {len(everything)}, got {numbers[0]}")
     chosen = {f"{number}/{len(everything)}": everything[number - 1] for number in numbers}
@@ -72,11 +70,10 @@ def run_shard(name: str, cases: Sequence[str], journal: Journal) -> bool:
     print(f"== shard {name}: {len(pending)} of {len(cases)} cases to run", flush=True)
     if not pending:
         return True
-    storing = ["-p", "tools.suite.journal", f"--journal={journal.path}", "--continue-on-collection-errors"]
     started = time.monotonic()
     try:
         with selecting(pending) as selection:
-            return sessions.run([*storing, *selection])
+            return sessions.run([*journal.arguments(), "--continue-on-collection-errors", *selection])
     finally:
         journal.add(shard=name, seconds=round(time.monotonic() - started, 1))
 
@@ -94,12 +91,12 @@ def print_summary(journal: Journal, cases: Sequence[str]) -> None:
 
 def main(arguments: Sequence[str] | None = None) -> bool:
     parser = argparse.ArgumentParser(prog="tools.suite.long", description=__doc__)
-    parser.add_argument("--shard", default="all", help="K, K/N, arm64, commit (one that depends on the commit) or all")
+    parser.add_argument("--shard", default="all", help="K, K/N, arm64 or all")
     parser.add_argument("--again", choices=("failed", "skipped", "all"), help="discard these results of the shards")
     options = parser.parse_args(arguments)
     durations = Durations.load(Path()).tiers["long"]
     try:
-        chosen = chosen_shards(options.shard, durations, checkout.commit())
+        chosen = chosen_shards(options.shard, durations)
     except ValueError as problem:
         parser.error(str(problem))
 

@@ -9,39 +9,75 @@ from pathlib import Path
 
 FROM_IMPORT = re.compile(r"^ *from ([\w.]+) import (\([^)]*\)|.*)", re.MULTILINE)
 
-TEST_FOLDERS = {
-    "harness/cli": "tests/cli",
-    "harness/pytest_plugin": "tests/plugins",
-    "harness/judging": "tests/verdicts",
-    "harness/reference": "tests/docs",
-    "core/checkers": "tests/checkers",
-    "core/history": "tests/harness/contracts",
-    "core/supervisor": "tests/harness/clusters",
-    "tools/suite": "tests/suite",
-    "tests/durations": "tests/suite",
+TESTS_OF_SUBJECTS = {
+    "action.yml": ["cli/test_ci_"],
+    ".github/": ["cli/test_ci_"],
+    "bugs/": ["cli/test_bugs.py"],
+    "checkers/": ["verdicts/", "saboteurs/"],
+    "core/checkers/": ["checkers/"],
+    "core/history/": ["harness/contracts/"],
+    "core/supervisor/": ["harness/clusters/", "containers/", "current_programs/", "engines/", "faults/"],
+    "examples/": ["docs/", "plugins/"],
+    "harness/_launcher/": ["launcher/"],
+    "harness/batch/": ["cli/test_stored"],
+    "harness/batch/_comparing/": ["cli/test_compare_"],
+    "harness/batch/_gate/": ["harness/batch/gate/", "cli/test_gate.py"],
+    "harness/batch/_known_failures/": ["harness/batch/gate/", "runners/"],
+    "harness/batch/_overload/": ["overload/"],
+    "harness/batch/_selftest/": ["cli/test_selftest_"],
+    "harness/batch/_shrink/": ["harness/batch/shrink/", "cli/test_shrink.py"],
+    "harness/batch/_verify/": ["cli/test_explain_", "cli/test_verify_"],
+    "harness/batch/campaign/": ["situations/", "cli/test_campaign.py", "cli/test_findings_"],
+    "harness/batch/explain/": ["cli/test_explain_"],
+    "harness/cli/": ["cli/"],
+    "harness/clusters/": ["faults/"],
+    "harness/contracts/_documents/": ["documents/", "schemas/", "cli/test_stored"],
+    "harness/images/": ["containers/"],
+    "harness/judging/": ["verdicts/"],
+    "harness/judging/_overload/": ["overload/"],
+    "harness/judging/_test_results/": ["runners/"],
+    "harness/pytest_plugin/": ["plugins/", "scenarios/"],
+    "harness/reference/": ["docs/"],
+    "harness/running/_launch/": ["verdicts/"],
+    "harness/running/_timeline/": ["harness/running/timeline/"],
+    "harness/running/execution/": ["verdicts/"],
+    "harness/running/execution/_control/": ["fault_api/", "scenarios/"],
+    "harness/running/execution/_faults/": ["nemeses/", "failovers/"],
+    "harness/running/planning/": ["cli/test_stored"],
+    "harness/running/planning/_regions/": ["regions/"],
+    "harness/running/supervised/_cache/": ["cache/"],
+    "nemeses/": ["faults/"],
+    "src/splitbrain/_compat/": ["test_old_names.py"],
+    "targets/_protocols/": ["saboteurs/"],
+    "targets/compose/": ["containers/", "cli/test_compose"],
+    "tests/durations/": ["suite/"],
+    "tests/released/": ["test_old_names.py"],
+    "tests/stored/": ["cli/test_stored"],
+    "tools/suite/": ["suite/"],
+    "workloads/_api/": ["api/", "openapi/"],
 }
-"""The tests of a folder that are not at the same path below `tests`."""
+"""The tests of a subject that are not at the same path below `tests`. Keys and values are prefixes of paths."""
 
 
 class Relevance(IntEnum):
     CHANGED = 0
     IMPORTS_CHANGE = 1
-    SAME_FOLDER = 2
+    SAME_SUBJECT = 2
     UNRELATED = 3
 
 
 def ranked(changed: Collection[str]) -> dict[str, Relevance]:
     """Returns the relevance of every test file."""
     modules = {_module(Path(name)) for name in changed if name.endswith(".py")}
-    folders = {folder for name in changed for folder in _test_folders(Path(name))}
+    subjects = tuple({f"tests/{prefix}" for name in changed for prefix in _tests_of_subject(name)})
     ranks = {}
     for file in sorted(Path("tests").rglob("test_*.py")):
         if str(file) in changed:
             ranks[str(file)] = Relevance.CHANGED
         elif modules & _imported(file):
             ranks[str(file)] = Relevance.IMPORTS_CHANGE
-        elif folders.intersection(file.parents):
-            ranks[str(file)] = Relevance.SAME_FOLDER
+        elif str(file).startswith(subjects):
+            ranks[str(file)] = Relevance.SAME_SUBJECT
         else:
             ranks[str(file)] = Relevance.UNRELATED
     return ranks
@@ -60,14 +96,12 @@ def _imported(file: Path) -> set[str]:
     return {name.removeprefix("splitbrain.") for name in imported}
 
 
-def _test_folders(file: Path) -> list[Path]:
-    if file.suffix == ".md":
-        return [Path("tests/docs")]
-    folders = [Path(tests) for source, tests in TEST_FOLDERS.items() if file.is_relative_to(source)]
-    if file.is_relative_to("tests"):
-        file = file.relative_to("tests")
-    for parent in file.parents[:-1]:
-        mirror = Path("tests", parent)
-        if any(mirror.glob("test_*.py")):
-            return [*folders, mirror]
-    return folders
+def _tests_of_subject(name: str) -> list[str]:
+    """Returns the prefixes of the paths below `tests` that test the subject of a file."""
+    if name.endswith(".md"):
+        return ["docs/"]
+    prefixes = [prefix for source, tests in TESTS_OF_SUBJECTS.items() if name.startswith(source) for prefix in tests]
+    for folder in Path(name.removeprefix("tests/")).parents[:-1]:
+        if any(Path("tests", folder).glob("test_*.py")):
+            return [*prefixes, f"{folder}/"]
+    return prefixes

@@ -30,6 +30,13 @@ CLEANUP_S_MAX = 60
 INTERRUPTED = 128 + signal.SIGINT
 
 
+def cores() -> int:
+    """Returns the number of processors that this process may use."""
+    if sys.platform == "linux":
+        return len(os.sched_getaffinity(0))
+    return os.cpu_count() or 1
+
+
 def run(arguments: Sequence[str]) -> bool:
     """Runs the tests that pytest's `arguments` select, and returns whether all sessions succeeded."""
     command = [sys.executable, "-m", "pytest", "-q", *arguments]

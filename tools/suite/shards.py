@@ -1,27 +1,19 @@
-"""Divides the long tier into shards of equal cost, without collecting it.
-
-`python -m tools.suite.shards` prints the numbers of the shards as JSON. It needs only the standard library.
-"""
+"""Divides the long tier into shards of equal cost, without collecting it."""
 
 from __future__ import annotations
 
-import json
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from itertools import groupby
-from pathlib import Path
 
-from tools.suite.durations import SYSTEM_S_MAX, Durations, file_of
+from tools.suite.durations import UNMEASURED_S, file_of
 
 SHARD_S = 540
 """The sum of a shard's durations: five minutes of two cores, less a tenth for starting workers."""
 
 BATCH_S_MAX = SHARD_S / 10
 """Neighbouring cases stay together up to this cost, to share fixtures. Larger batches would make shards uneven."""
-
-UNMEASURED_S = SYSTEM_S_MAX
-"""The cost assumed for a case without a duration: the least that places a new case in the long tier."""
 
 ARM64 = "arm64"
 """The name of a shard without a number. Its tests share a machine that takes longer to build than a shard may run."""
@@ -68,8 +60,3 @@ def _batches(durations: Mapping[str, float | None]) -> list[Batch]:
                 batches.append(current)
             current.add([case], seconds)
     return batches
-
-
-if __name__ == "__main__":
-    total = len(split(Durations.load(Path()).tiers["long"]))
-    print(json.dumps(list(range(1, total + 1))))

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
 import sys
 import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
+from functools import cache
 from math import inf
 from pathlib import Path
 from typing import Any, TypeVar
@@ -13,7 +15,7 @@ from typing import Any, TypeVar
 from controller_process import ControllerProcess
 from waiting import eventually
 
-from splitbrain.harness.clusters.docker import DockerCluster, engine, names
+from splitbrain.harness.clusters.docker import DockerCluster, base_image, engine, names
 from splitbrain.harness.clusters.linux import ledger, nft
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.target import NodeService
@@ -153,3 +155,12 @@ def _processes_with(marks: Sequence[str]) -> list[str]:
             if any(mark in text for mark in marks):
                 found.append(f"{entry.name} {text}")
     return found
+
+
+@cache
+def provide_images() -> None:
+    """Builds the base image and the nodes' image on a new machine, which takes minutes."""
+    with engine.connected() as client:
+        if any(engine.image_id(client, name) for name in (base_image.USUAL, base_image.BUILT)):
+            return
+    on_cluster(lambda _: asyncio.sleep(0))
