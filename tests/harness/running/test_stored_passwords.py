@@ -5,7 +5,6 @@ from __future__ import annotations
 import base64
 import json
 import sys
-import zipfile
 from collections.abc import Iterator
 from functools import partial
 from itertools import cycle
@@ -17,9 +16,15 @@ import pytest
 
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts._wire_protocol import FindsLogin
-from splitbrain.harness.contracts.history import History
 from tests import forking
-from tests.harness.running.test_used_passwords import MARK, PASSWORD, VARIABLES, other_services, write_login_files
+from tests.harness.running.test_used_passwords import (
+    MARK,
+    PASSWORD,
+    VARIABLES,
+    other_services,
+    stored_passwords,
+    write_login_files,
+)
 from tests.saboteurs import image
 from tests.supervised import needs_namespaces
 
@@ -163,21 +168,6 @@ def arguments(command: str, folder: Path, way: Way, target: str) -> list[str]:
     return [target, "--workload", workload, "--time", "1s", *_OPTIONS[command].split()]
 
 
-def encodings() -> list[bytes]:
-    """Returns parts of the password as text, in hex, and in Base64 at each of the three alignments."""
-    start = PASSWORD.encode()[:12]
-    in_base64 = [base64.b64encode(start[shift : shift + 9]) for shift in range(3)]
-    return [start[:6], start.hex().encode(), start.hex().upper().encode(), *in_base64]
-
-
-def stored_contents(folder: Path) -> dict[Path, bytes]:
-    """Returns each file below the target's own, with its name. A history is also decoded."""
-    contents = {file: bytes(file) + file.read_bytes() for file in folder.glob("*/**/*") if file.is_file()}
-    for file in folder.glob("**/history.arrow"):
-        contents[file] += b"".join(History.read(file).text("jsonl"))
-    return contents
-
-
 @pytest.mark.parametrize(("way", "command"), CASES)
 def test_no_file_of_a_failure_has_the_password(tmp_path: Path, archive: str, way: Way, command: str) -> None:
     splitbrain = partial(forking.run, "splitbrain", cwd=tmp_path)
@@ -186,15 +176,11 @@ def test_no_file_of_a_failure_has_the_password(tmp_path: Path, archive: str, way
     run = min(tmp_path.glob("runs/**/history.arrow")).parent
     exported = splitbrain("export", str(run), "-o", "run.zip")
     assert exported.returncode == 0, exported.stderr
-    with zipfile.ZipFile(tmp_path / "run.zip") as packed:
-        packed.extractall(tmp_path / "exported")
-    contents = stored_contents(tmp_path)
-    for form in encodings():
-        assert [file for file, content in contents.items() if form in content] == [], form
+    assert stored_passwords(tmp_path) == []
     assert MARK not in done.stdout + done.stderr + exported.stdout + exported.stderr
     # The client has sent the password, and the server has logged it.
-    assert b"${" in contents[run / "traffic.pcapng"]
-    assert any(b"${" in content for file, content in contents.items() if file.is_relative_to(run / "logs"))
+    assert b"${" in (run / "traffic.pcapng").read_bytes()
+    assert any(b"${" in file.read_bytes() for file in (run / "logs").rglob("*") if file.is_file())
 
 
 @pytest.mark.parametrize("way", WAYS_ON_DEMAND)
@@ -202,11 +188,9 @@ def test_no_file_of_a_failed_start_has_the_password(tmp_path: Path, archive: str
     write_login_files(tmp_path, PASSWORD)
     done = forking.run("splitbrain", "run", write_compose_file(tmp_path, way, archive, _INDISCREET_EXIT), cwd=tmp_path)
     assert done.returncode == 4, done.stdout + done.stderr
-    contents = stored_contents(tmp_path)
-    for form in encodings():
-        assert [file for file, content in contents.items() if form in content] == [], form
+    assert stored_passwords(tmp_path) == []
     assert MARK not in done.stdout + done.stderr
-    assert any(b"${" in content for file, content in contents.items() if file.name == "db.log")
+    assert any(b"${" in file.read_bytes() for file in tmp_path.glob("runs/**/db.log"))
 
 
 def test_every_protocol_with_a_login_has_its_ways() -> None:

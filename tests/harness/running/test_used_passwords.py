@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import base64
 import json
 import shlex
-import zipfile
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -25,6 +23,7 @@ from splitbrain.harness.running.planning.plan import Plan, load
 from splitbrain.harness.running.run_directory import RunFolder
 from tests import forking
 from tests.images import entry, layer, oci_archive
+from tests.leaks import search
 from tests.supervised import needs_namespaces
 from tests.tiers import examples, needs
 
@@ -330,11 +329,13 @@ def assert_fails_without_the_password(tmp_path: Path, command: str, arguments: s
     assert done.returncode == 1, done.stdout + done.stderr
     run = min(tmp_path.glob("runs/**/history.arrow")).parent
     assert forking.run("splitbrain", "export", str(run), "-o", "run.zip", cwd=tmp_path).returncode == 0
-    with zipfile.ZipFile(tmp_path / "run.zip") as archive:
-        archive.extractall(tmp_path / "exported")
-    contents = {file: bytes(file) + file.read_bytes() for file in tmp_path.glob("*/**/*") if file.is_file()}
-    for form in (b"Walrus", PASSWORD.encode().hex().encode(), base64.b64encode(b"Walrus-41")):
-        assert [file for file, content in contents.items() if form in content] == []
+    assert stored_passwords(tmp_path) == []
     assert MARK not in done.stdout + done.stderr
     if command == "run":
-        assert b"${PASSWORD}" in contents[run / "traffic.pcapng"]
+        assert b"${PASSWORD}" in (run / "traffic.pcapng").read_bytes()
+
+
+def stored_passwords(folder: Path) -> list[str]:
+    """Searches the exports in the target's own folder, and everything below that folder."""
+    written = [*folder.glob("*.zip"), *folder.glob("*/**/*")]
+    return [leak for path in written for leak in search.in_file(path, PASSWORD[:6])]
