@@ -51,11 +51,11 @@ def command(run: Path, output: Path | None, programs: bool, public: tuple[Path, 
     from splitbrain.harness.cli._linux.stored_runs import announce_needs
     from splitbrain.harness.contracts.errors import UsageError
     from splitbrain.harness.running._replay.exporting import export
-    from splitbrain.harness.running.planning import plan_file
+    from splitbrain.harness.running.planning.plan import load
     from splitbrain.harness.running.run_directory import RunFolder
 
     folder = RunFolder.find(run)
-    if (plan := plan_file.read(folder)).cluster.name == "sim":
+    if (plan := load(folder.plan)).cluster.name == "sim":
         announce_needs(plan)  # the run's programs are where it ran
     if output and output.exists() and not output.is_file():
         raise UsageError(f"cannot export to {output}: the path exists and is not a regular file")

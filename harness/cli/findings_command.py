@@ -147,7 +147,7 @@ def _report(
     try:
         folder = write_up.saved_run(finding, runs_root)
         if tries:
-            plan, known = plan_file.read(folder), KnownFailure.of(folder, failure.claim, "shrink", failure.subject)
+            plan, known = plan_file.to_repeat(folder), KnownFailure.of(folder, failure.claim, "shrink", failure.subject)
             announce_needs(plan)
             known = replace(known, cause=failure.cause, anomaly=failure.anomaly)
             limits = shrink.Limits(

@@ -9,6 +9,7 @@ import click
 
 from splitbrain.harness.cli._manual.option_groups import GroupedCommand
 from splitbrain.harness.cli.output import echo
+from splitbrain.harness.running.planning._secrets import literal_secrets
 
 FAULTS = ("partition", "kill", "pause", "clock", "packet")
 
@@ -35,7 +36,8 @@ class PassesArguments(GroupedCommand):
                 message = f"unexpected argument {word!a}: {hint}, or put it after -- if it is for the program"
                 raise click.UsageError(message, ctx)
         if stray or any(map(self._option, explicit)):
-            echo(f"splitbrain: passing these arguments to the node program: {shlex.join(words)}", err=True)
+            shown = literal_secrets.replaced(list(words), lambda _secret, _location: "***")
+            echo(f"splitbrain: passing these arguments to the node program: {shlex.join(shown)}", err=True)
         return rest
 
     def _hint(self, word: str) -> str:

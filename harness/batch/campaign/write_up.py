@@ -14,9 +14,8 @@ from splitbrain.harness.batch.campaign._results.findings import Finding
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.running._launch.run import execute
-from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning._resolving.experiment import packages_of, resolve
-from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.planning.plan import Plan, load
 from splitbrain.harness.running.run_directory import RunFolder
 
 
@@ -55,7 +54,7 @@ def shrunk(
 def write_up(finding: Finding, folder: RunFolder) -> Path:
     """Writes the Markdown report of a failure into the directory of one of its runs, and returns its path."""
     write = plugins.load("reports", "markdown")
-    return Path(write(folder.path, versions=_versions(plan_file.read(folder)), wanted=finding.failure.matches))
+    return Path(write(folder.path, versions=_versions(load(folder.plan)), wanted=finding.failure.matches))
 
 
 def _versions(plan: Plan) -> dict[str, str]:

@@ -55,13 +55,16 @@ def make_target(part: PluginSpec, **given: Any) -> Any:
 def call(factory: Callable[..., Any], part: PluginSpec, **given: Any) -> Any:
     """Calls a plugin factory with its options from the plan. Raises `UsageError` for an invalid option."""
     part = part.model_copy(update={"options": spelled_options(factory, part.options)})
-    if why := options.misfit(part.name, factory, given, part.options):
-        raise UsageError(why)
     with revealed_options(part) as revealed:
+        if why := options.misfit(part.name, factory, given, revealed):
+            raise UsageError(why)
         try:
             return factory(**given, **revealed)
         except TypeError as problem:  # an option has a type that the plugin did not expect or validate
             raise UsageError(f"invalid options {part.options} for {part.name}: {problem}") from problem
+        except Exception:  # the plugin may have been given a reference in place of its value
+            Confidential.of(part.options).require()
+            raise
 
 
 @contextmanager

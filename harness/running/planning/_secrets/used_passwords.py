@@ -38,6 +38,9 @@ _FREE_TEXT = re.compile(
 _OUTSIDE_NAME = r"(?:(?<![_./${-])|(?<=:-))", r"(?![_/-]|\.\w|://)"
 """The boundaries of a plain word that is not a part of a name, a path, an option or a placeholder."""
 
+_WITH_DEFAULT = re.compile(r"\$\\?\{\w+:-([^{}]*)\}")
+"""Matches `${NAME:-default}`, also as the given options of a plan store it."""
+
 
 def withheld(target: Mapping[str, Any], files: Sequence[Path], typed: Any = None) -> dict[str, Any]:
     """Returns a target's description without its passwords. Raises `UsageError`.
@@ -54,6 +57,16 @@ def withheld(target: Mapping[str, Any], files: Sequence[Path], typed: Any = None
     remaining = shown_text(_replaced(target, spellings, lambda _value: " "))
     concealable = [password for password in passwords if not masks.shows(remaining, password)]
     return dict(_replaced(target, _spellings(concealable, target, sources), sources.reference))
+
+
+def withheld_from_options(options: Mapping[str, Any], files: Sequence[Path]) -> dict[str, Any]:
+    """Like `withheld`, for the options of a target that is a plugin. Any of them may hold a reference."""
+    return dict(withheld({"given": options}, files, typed=options)["given"])
+
+
+def written_in(settings: Mapping[str, Any]) -> list[str]:
+    """Returns the passwords that a name or a syntax marks in the settings of a target, as the user wrote them."""
+    return list(filter(_is_literal, [*_marked_by_name(settings), *_marked_by_use(settings)]))
 
 
 class _Sources:
@@ -107,20 +120,31 @@ class _Sources:
 
 def _recognised(target: Mapping[str, Any], confidential: Confidential, sources: _Sources) -> list[str]:
     """Returns the passwords that a name or a syntax marks, such as those with which services log in to each other."""
-    passwords = list(sources.written)
-
-    def note(secret: str, _location: str) -> str:
-        if sources.has(secret):
-            passwords.append(secret)
-        return secret
-
-    literal_secrets.replaced(target, note)
+    passwords = [*sources.written, *filter(sources.has, _marked_by_name(target)), *_marked_by_use(target)]
     for source, value in confidential.variables.items():
         if literal_secrets.is_secret_name(confidential.names[source]):
             passwords.append(value.strip())
-    for setting in _settings(target):
-        passwords += password_patterns.used_in(setting)
-    return [password for password in passwords if literal_secrets.is_literal(password) and "$\\{" not in password]
+    return list(filter(_is_literal, passwords))
+
+
+def _marked_by_name(settings: Mapping[str, Any]) -> list[str]:
+    """Returns the passwords in the fields and the options that are named like one, also as defaults of variables."""
+    passwords = []
+
+    def note(secret: str, _location: str) -> str:
+        passwords.append(secret)
+        return secret
+
+    literal_secrets.replaced(references.map_texts(settings, lambda text: _WITH_DEFAULT.sub(r"\1", text)), note)
+    return passwords
+
+
+def _marked_by_use(settings: Mapping[str, Any]) -> list[str]:
+    return [password for setting in _settings(settings) for password in password_patterns.used_in(setting)]
+
+
+def _is_literal(password: str) -> bool:
+    return literal_secrets.is_literal(password) and "$\\{" not in password
 
 
 def _settings(value: Any, key: str = "") -> Iterator[str]:

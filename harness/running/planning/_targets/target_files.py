@@ -18,7 +18,7 @@ import os
 import re
 import shlex
 import sys
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -68,7 +68,7 @@ def expanded(target: Any, folder: Path, document: Document | None = None, locati
         described = withholding.with_secrets(described, withholding.named_in(fields))
     if document:
         described = withheld(described, [Path(document.file)])
-    if isinstance(described, Mapping) and definition(described):
+    if isinstance(described, Mapping):
         return _without_passwords(described, target, folder, document)
     return described
 
@@ -80,8 +80,10 @@ def _without_passwords(described: Mapping[str, Any], target: Any, folder: Path, 
     except ValueError:  # reported when the plan is validated
         return described
     files = [Path(document.file)] if document and not pipes.is_pipe(Path(document.file)) else []
+    is_stored = document is not None and earlier_plans.is_complete(document.value)
+    if not definition(described):
+        return described if is_stored else _plugin_without_passwords(described, [*files, folder])
     if definition(options) and not is_file(word):
-        is_stored = document is not None and earlier_plans.is_complete(document.value)
         return described if is_stored else used_passwords.withheld(described, [*files, folder])
     if COMPOSE in described:
         files[:0] = map(Path, described[COMPOSE]["files"])
@@ -90,6 +92,12 @@ def _without_passwords(described: Mapping[str, Any], target: Any, folder: Path, 
         if is_file(name) and not pipes.is_pipe(folder / name):
             files.insert(0, folder / name)
     return used_passwords.withheld(described, [*files, folder], typed=target)
+
+
+def _plugin_without_passwords(described: Mapping[str, Any], files: Sequence[Path]) -> Any:
+    name, options = spellings.name_and_options(described)
+    withheld_options = options | used_passwords.withheld_from_options(of_system(options), files)
+    return described if withheld_options == options else spellings.written(name, withheld_options)
 
 
 def _refuse_secrets_from_a_pipe(settings: Any, document: Document, location: Location = ()) -> None:
