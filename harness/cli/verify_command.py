@@ -87,7 +87,7 @@ def command(
     budget_s, cpu_budget_s = limit_s(budget), limit_s(cpu_budget)
     others = [expect for expect in plan.expect if expect != failure.expect]
     named = new_build.target_to_test(plan, target, is_portable=claims is not None)
-    with new_build.recorded_variables(plan) as unset:
+    with new_build.recorded_variables(plan, named) as unset:
         build = new_build.build_of(failure.checked_by(plan), named)
         admit(resolve(build))
         build = probed_plan(build, runs_root)
@@ -105,7 +105,7 @@ def command(
             attempts(jobs_for(plan, jobs), failure, progress.tell, others=others) as pool,
         ):
             verification.run(pool, budget_s, cpu_budget_s)
-        regression = _add(claims, verification, new_build.requiring_variables(named, build), others) if claims else ""
+        regression = _add(claims, verification, named, others) if claims else ""
         document = verification.to_json()
         if regression:
             document["regression"] = regression
@@ -125,12 +125,19 @@ def _text(document: VerifyDocument) -> str:
 
 def _add(claims: Path, verification: Verification, target: Json, others: list[Json]) -> str:
     """Adds the regression test, and returns where it is. Without a plan that is known to fail, adds only a note."""
-    from splitbrain.harness.batch._verify import regression
+    from splitbrain.harness.batch._verify import new_build, regression
+    from splitbrain.harness.running.planning._targets.stand_ins import StandIns
 
     rate = verification.old
     if rate is None or not rate.failed or (verification.obstacle and not verification.new.runs):
         verification.notes.append(f"no regression test was added to {claims}")
         return ""
     plan = rate.plan_of(verification.build).model_copy(update={"expect": others})
-    id = regression.add(claims, verification.failure, plan, target, rate.runs_to_recur(verification.confidence))
+    described = verification.build.target.options
+    stand_ins = StandIns([described])
+    target = new_build.requiring_variables(stand_ins.in_target(target, described), verification.build)
+    with stand_ins.being_set():
+        id = regression.add(claims, verification.failure, plan, target, rate.runs_to_recur(verification.confidence))
+    if stand_ins.variables:
+        verification.notes.append(f"the regression test holds no password: {stand_ins.advice}")
     return f"{id} in {claims}"

@@ -19,7 +19,7 @@ from splitbrain.harness.contracts.target import CommandService, Daemon
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.running.planning._reading import documents
 from splitbrain.harness.running.planning._secrets.logins import Logins
-from splitbrain.targets.program import templates
+from splitbrain.targets.program import command_line, templates
 from splitbrain.targets.program._protocol.service import logins_of
 from splitbrain.targets.program.described import ANSWER_S_MAX as ANSWER_S_MAX
 from splitbrain.targets.program.described import POLL_S as POLL_S
@@ -70,6 +70,10 @@ class Program(Described):
     @staticmethod
     def _logins(described: Mapping[str, Any]) -> Logins:
         return logins_of(described.get("client"))
+
+    @staticmethod
+    def _is_script(before: Sequence[str]) -> bool:
+        return command_line.is_script(before)
 
     def upgraded(self) -> Program | None:
         """See `harness.contracts.versions.HasUpgrade`."""

@@ -13,8 +13,9 @@ from splitbrain.harness.contracts._checker_names import printed
 from splitbrain.harness.contracts._documents.gate import FollowUp
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning._loads.scenario import collecting
-from splitbrain.harness.running.planning._reading.spellings import name_and_options
+from splitbrain.harness.running.planning._reading.spellings import target_and_options
 from splitbrain.harness.running.planning._targets import target_files
+from splitbrain.harness.running.planning._targets.stand_ins import StandIns
 
 
 def commands(standing: CaseStatus) -> FollowUp | None:
@@ -33,8 +34,12 @@ def commands(standing: CaseStatus) -> FollowUp | None:
 
 
 def _target_file(case: Case) -> str:
-    """Returns the file, program or test that a claim names as its target. `verify` reads it again only if told to."""
-    word = name_and_options(case.written_target)[0] if case.written_target else ""
-    if not (target_files.is_file(word.partition(":")[0]) or "/" in word or collecting.is_test(word)):
+    """Returns the file, program or test that a claim names as its target. `verify` reads it again only if told to.
+
+    The options are left out: they may hold a password, and `verify` takes them from the run.
+    """
+    word = target_and_options(case.written_target)[0] if case.written_target else ""
+    if not (target_files.is_file(word) or "/" in word or collecting.is_test(word)):
         return ""
+    word = StandIns([case.plan.target.options]).in_name(word, case.plan.target.options)
     return os.path.join(Path(case.file).parent, word.removeprefix("./"))  # noqa: PTH118 - Path drops the "./"

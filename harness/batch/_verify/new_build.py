@@ -6,6 +6,7 @@ A setting that is silently lost, such as a variable that selects the buggy code,
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
@@ -22,6 +23,7 @@ from splitbrain.harness.running.planning._resolving.factories import needed_node
 from splitbrain.harness.running.planning._secrets import secret_references
 from splitbrain.harness.running.planning._targets import given_options, target_files
 from splitbrain.harness.running.planning._targets.protocol_options import ISOLATION
+from splitbrain.harness.running.planning._targets.stand_ins import StandIns
 from splitbrain.harness.running.planning._targets.target_files import COMPOSE, definition
 from splitbrain.harness.running.planning.inputs import Inputs
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
@@ -80,7 +82,7 @@ def _file_options(plan: Plan) -> dict[str, Any]:
     """Returns the options that the run gave to its target file. A variable stands for each password."""
     options = plan.target.options
     selected = {name: options[name] for name in (_VARIANT, ISOLATION) if name in options}
-    return given_options.restored(options, secrets_of(plan).names) | selected
+    return StandIns([options]).in_options(options) | selected
 
 
 def _merged(old: Mapping[str, Any], new: Mapping[str, Any]) -> dict[str, Any]:
@@ -90,14 +92,14 @@ def _merged(old: Mapping[str, Any], new: Mapping[str, Any]) -> dict[str, Any]:
 
 
 @contextmanager
-def recorded_variables(plan: Plan) -> Iterator[list[str]]:
-    """Gives the run's values to the variables that its target needs and that are not set now. Yields their names."""
+def recorded_variables(plan: Plan, target: Any) -> Iterator[list[str]]:
+    """Gives the run's values to the variables that it or `target` needs, and that are not set. Yields their names."""
     confidential = secrets_of(plan)
-    passwords = secret_references.variable_names(plan.target.options.get(given_options.GIVEN))
+    named = re.findall(r"\$\{(\w+)", str(target))
     unset = {
         confidential.names[source]: value
         for source, value in confidential.variables.items()
-        if (source == confidential.names[source] or source in passwords)
+        if (source == confidential.names[source] or confidential.names[source] in named)
         and confidential.names[source] not in os.environ
     }
     os.environ.update(unset)

@@ -193,9 +193,11 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
     measured = {} if given["blind"] else stored_profiles.stored(menus, record)
     found["profiles"] = {target: profile.to_json() for target, profile in measured.items()}
     with saving():
-        by_name = {spec.name: target for spec, target in zip(specs, written, strict=True)}
-        if path := claims_file.write(recorder.path.parent, tours, by_name, measured, record):
-            found["claims_file"] = str(path)
+        by_name = {spec.name: (target, spec) for spec, target in zip(specs, written, strict=True)}
+        if generated := claims_file.write(recorder.path.parent, tours, by_name, measured, record):
+            found["claims_file"] = str(generated.path)
+            if generated.variables:
+                found["claims_variables"] = generated.variables
     if ending is not None:
         found = _stopped_early(found, ending)
     found = with_page(found, runs_root)

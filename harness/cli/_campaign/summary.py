@@ -38,7 +38,7 @@ def show_summary(found: CampaignDocument, runs_root: Path) -> None:
     if found.get("page"):
         lines.append(f"page:     {show.plain(found['page'])}")
     if path := found.get("claims_file"):
-        lines.append(f"claims:   {show.plain(wording.gate_command(path))}")
+        lines.append(f"claims:   {show.plain(wording.gate_command(path, found.get('claims_variables', ())))}")
     lines.append(f"next:     {show.plain(_next_step(found, failures, runs_root))}")
     lines.append(wording.totals(found, with_experiments=False))
     out = show.console()

@@ -73,7 +73,7 @@ def show_answer(found: CampaignDocument, runs_root: Path) -> None:
     if found.get("page"):
         out.print(f"page: {show.plain(found['page'])}")
     if path := found.get("claims_file"):
-        out.print(f"claims: {show.plain(wording.gate_command(path))}")
+        out.print(f"claims: {show.plain(wording.gate_command(path, found.get('claims_variables', ())))}")
     out.print(wording.totals(found, with_experiments=True))
 
 

@@ -12,6 +12,7 @@ from splitbrain.harness.cli import show
 from splitbrain.harness.contracts._checker_names import printed
 from splitbrain.harness.contracts._documents.campaign import CampaignDocument, CampaignFailure, MissingFault
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.planning._targets import stand_ins
 
 _EVIDENCE_MAX = 8
 
@@ -66,9 +67,10 @@ def not_disturbed(target: str) -> str:
     return f"no fault: {target}: {WHY_UNDISTURBED}"
 
 
-def gate_command(claims_file: str) -> str:
+def gate_command(claims_file: str, variables: Sequence[str]) -> str:
     """Returns the command that checks what a campaign has measured, as plain text."""
-    return f"{shlex.join(['splitbrain', 'gate', claims_file])}  # keeps what held"
+    needs = f"; {stand_ins.advice(variables)}" if variables else ""
+    return f"{shlex.join(['splitbrain', 'gate', claims_file])}  # keeps what held{needs}"
 
 
 def totals(found: CampaignDocument, *, with_experiments: bool) -> str:

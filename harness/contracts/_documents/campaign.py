@@ -229,6 +229,8 @@ class CampaignDocument(RunCounts):
     """The path of the campaign page, or null if it could not be written."""
     claims_file: NotRequired[str]
     """The path of the claims file with what held, if anything did."""
+    claims_variables: NotRequired[list[str]]
+    """The variables that stand for passwords in the claims file, if it has any. Its gate needs them."""
 
 
 class FindingDocument(ClaimName):

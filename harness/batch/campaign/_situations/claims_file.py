@@ -37,6 +37,7 @@ from splitbrain.harness.judging._models.consistency_models import expectations_o
 from splitbrain.harness.running.planning._reading import spellings
 from splitbrain.harness.running.planning._resolving.factories import make
 from splitbrain.harness.running.planning._targets import target_files
+from splitbrain.harness.running.planning._targets.stand_ins import StandIns
 from splitbrain.harness.running.planning.plan import PluginSpec
 
 FILE = "claims.yaml"
@@ -63,6 +64,13 @@ _HEAD = """\
 """
 
 
+class Generated(NamedTuple):
+    """A claims file, and the variables that stand for passwords in it."""
+
+    path: Path
+    variables: list[str]
+
+
 class _Claim(NamedTuple):
     """`name` ends its ID. `measured` is the figure from which its bound follows, if it has one."""
 
@@ -83,28 +91,32 @@ class _Section(NamedTuple):
 def write(
     folder: Path,
     tours: Sequence[Tour],
-    written: Mapping[str, JsonObject],
+    written: Mapping[str, tuple[JsonObject, PluginSpec]],
     profiles: Mapping[str, Profile],
     record: Record,
-) -> Path | None:
+) -> Generated | None:
     """Writes the file into a campaign's folder, unless nothing held. Raises `RecordingError`.
 
-    `written` has each target as the user has named it.
+    `written` has each target as the user has named it, and as a plan describes it.
     """
     sections = []
+    stand_ins = StandIns(spec.options for _, spec in written.values())
     for number, tour in enumerate((tour for tour in tours if tour.has_scripts), start=1):
         samples = table.samples_of([run for run in record.runs if run.target == tour.target], *ROWS, OTHER)
-        shared = {"target": _seen_from(folder, written[tour.target]), "seeds": _SEEDS}
+        target, spec = written[tour.target]
         for situation in ROWS:
             if claims := list(_held(tour, situation, samples)):
                 prefix = situation.name if len(tours) == 1 else f"{_id_of(tour.target, number)}-{situation.name}"
+                shared = {"target": _seen_from(folder, stand_ins.in_target(target, spec.options)), "seeds": _SEEDS}
                 fields = shared | tour.fields(situation, profiles.get(tour.target) or Profile())
                 sections.append(_Section(situation.label.capitalize(), prefix, claims, fields))
     if not sections:
         with suppress(OSError):
             (folder / FILE).unlink()
         return None
-    return files.write(folder / FILE, _HEAD + "".join(f"{line}\n" for line in _lines(sections)))
+    head = _HEAD + (f"# This file holds no password: {stand_ins.advice}.\n" if stand_ins.variables else "")
+    path = files.write(folder / FILE, head + "".join(f"{line}\n" for line in _lines(sections)))
+    return Generated(path, stand_ins.variables)
 
 
 def _held(tour: Tour, situation: Situation, samples: Sequence[Sample]) -> Iterator[_Claim]:

@@ -23,8 +23,6 @@ def kept(target: Mapping[str, Any], options: Mapping[str, Any]) -> dict[str, Any
     return {**target, GIVEN: escaped} if options else dict(target)
 
 
-def restored(target_options: Mapping[str, Any], variables: Mapping[str, str]) -> dict[str, Any]:
-    """Reverses `kept`. A password that was withheld becomes a variable, whose name `variables` has by source."""
-    given = target_options.get(GIVEN, {})
-    named = references.replaced(given, lambda found: f"${{{variables[found['source']]}}}")
-    return dict(references.map_texts(named, lambda text: text.replace(_ESCAPED, _OPENING)))
+def restored(target_options: Mapping[str, Any]) -> dict[str, Any]:
+    """Reverses `kept`. A password that was withheld stays a reference."""
+    return dict(references.map_texts(target_options.get(GIVEN, {}), lambda text: text.replace(_ESCAPED, _OPENING)))
