@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import shlex
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -20,6 +20,7 @@ from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.observations import EXIT_CODES, HEALTHY, NO_CRASH, WORKS_AGAIN
 from splitbrain.harness.running.planning._targets import target_files
 from splitbrain.harness.running.planning._targets.compose_starter import Starter
+from splitbrain.harness.running.planning._targets.stand_ins import StandIns
 from splitbrain.harness.running.planning.plan import Plan
 
 TEMPLATES = texts.TEMPLATES
@@ -119,6 +120,8 @@ def write(folder: Path, language: str, client: str, own: str | None, *, with_tes
         sources = {server.source: f"{language}/{server.source}", **sources}
         builds = [*filter(None, [server.build]), *builds]
     start = _from(folder, own) if own else f"{server.start} {{address}} {{port}} {{first}} {{data}}/log"
+    stand_ins = StandIns([{"command": start}])
+    start = stand_ins.in_settings({"command": start})["command"]
     test = fault_test.for_server(folder, language, start) if with_test else None
     claims = CLAIMS.format(name=folder.name)
     if client in plugins.names(database.KIND):
@@ -126,7 +129,7 @@ def write(folder: Path, language: str, client: str, own: str | None, *, with_tes
         claims = COMPOSE_CLAIMS.format(name=folder.name) + database.claims(client, ["partition", "kill"], deployment)
     elif test and test.target:
         claims += "".join(f"  {line}\n" for line in _fault_test_claims(f"target: {test.target}, "))
-    return _write(folder, as_yaml(command=start) + described, claims, sources, builds, test=test)
+    return _advice(stand_ins) + _write(folder, as_yaml(command=start) + described, claims, sources, builds, test=test)
 
 
 def write_for_compose(
@@ -142,7 +145,20 @@ def write_for_compose(
     starter: Starter = plugins.load("definitions", target_files.COMPOSE).starter(
         compose, folder, finds_tests=not client
     )
-    kept, ports = _plain(starter.settings), starter.ports
+    stand_ins = StandIns([starter.settings])
+    kept = stand_ins.in_settings(_plain(starter.settings), is_interpolated=bool(starter.settings.get("interpolate")))
+    instructions = _write_for_starter(folder, compose, replace(starter, settings=kept), language, client, with_test)
+    return _advice(stand_ins) + instructions
+
+
+def _advice(stand_ins: StandIns) -> str:
+    return f"the new files hold no password: {stand_ins.advice}, also in the CI job\n" if stand_ins.variables else ""
+
+
+def _write_for_starter(
+    folder: Path, compose: Path, starter: Starter, language: str, client: str | None, with_test: bool
+) -> str:
+    kept, ports = dict(starter.settings), starter.ports
     if client and "client" in kept:
         raise UsageError(f"{compose} already has a client: leave out --client")
     faults = ["partition", "kill"] if starter.can_partition else ["kill"]
