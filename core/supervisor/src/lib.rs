@@ -37,7 +37,7 @@
 //! | `namespaces` | If `false`, namespaces are not used even where they are available. |
 //! | `shortcuts` | If `false`, Go programs do not skip the reads and polls that would find no data. This affects only performance, except that shortcuts send consecutive output lines together. |
 //! | `split_input` | If `true`, a read of a Maelstrom program's standard input may return part of a line or several lines. |
-//! | `systematic_crashes` | If `true`, sweeps try the outcomes of each crash point in turn, and a power loss also deletes the directories in `/dev/shm`. |
+//! | `systematic_crashes` | If `true`, sweeps try the outcomes of each crash point in turn. Otherwise, the outcome of a power loss is random. |
 //! | `keep_owners` | If `true`, the owners of the files that containers create outlive the simulation. |
 //! | `lookups` | If `true`, the report has the field `lookups`. The history is the same. |
 //! | `trace` | The path of a file in which every emulated system call is logged. |

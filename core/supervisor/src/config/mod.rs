@@ -44,7 +44,7 @@ pub struct Config {
     pub shortcuts: bool,
     /// Whether a Maelstrom program may read partial lines, or several lines at once, from its standard input.
     pub split_input: bool,
-    /// False for the plans of earlier releases, whose sweeps of crash points choose by chance.
+    /// Whether a sweep tries each outcome of a power loss in turn. Otherwise, it leaves the outcome to chance.
     pub systematic_crashes: bool,
     /// Whether the owner of every new file is stored on the host, so that a later simulation can use the file.
     pub keep_owners: bool,

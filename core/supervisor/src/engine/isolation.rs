@@ -67,7 +67,7 @@ impl Engine {
             return;
         }
         if let Ok(directory) = self.root(node).open("/dev/shm", libc::O_PATH) {
-            empty(&directory, if self.config.systematic_crashes { DEPTH_MAX } else { 0 });
+            empty(&directory, DEPTH_MAX);
         }
     }
 

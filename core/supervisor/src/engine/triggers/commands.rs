@@ -1,5 +1,4 @@
 //! The control commands of the triggers. The crate documentation describes them.
-use super::by_chance::Chooser;
 use super::names::{Phase, Point};
 use super::starts::Starts;
 use super::sweep::{Departure, Sweep, Tries};
@@ -36,12 +35,8 @@ fn tries(rows: &Value, group: &str) -> Tries {
     tries
 }
 
-fn sweep(order: &Value, interval: u64, is_systematic: bool) -> Awaited {
+fn sweep(order: &Value, interval: u64) -> Awaited {
     let (group, seed) = (text(&order["group"]), order["seed"].as_u64().unwrap_or(0));
-    if !is_systematic {
-        let tries_of = |row: &Value| Some(((text(&row["role"]), text(&row["point"])), row["hits"][&group].as_u64()?));
-        return Awaited::ByChance(Chooser::new(seed, interval, items(&order["tried"]).filter_map(tries_of).collect()));
-    }
     let departure = |row: &Value| {
         let tries = tries(&row["tried"], &group);
         Some(Departure { role: text(&row["role"]), point: point(row)?, outcome: text(&row["outcome"]), tries })
@@ -50,10 +45,10 @@ fn sweep(order: &Value, interval: u64, is_systematic: bool) -> Awaited {
     Awaited::Sweep(Box::new(Sweep::new(tries(&order["tried"], &group), departures, seed, interval, period(order))))
 }
 
-fn awaited(order: &Value, is_systematic: bool) -> Result<Awaited, String> {
+fn awaited(order: &Value) -> Result<Awaited, String> {
     let interval = order["interval_ns"].as_u64();
     match (text(&order["point"]).as_str(), text(&order["log"]).as_str()) {
-        ("any", _) => Ok(interval.map_or(Awaited::AnyPoint, |interval| sweep(order, interval, is_systematic))),
+        ("any", _) => Ok(interval.map_or(Awaited::AnyPoint, |interval| sweep(order, interval))),
         (name, "") => Point::read(name).map(Awaited::Point).ok_or_else(|| format!("unknown point {name:?}")),
         (_, logged) => Ok(Awaited::Text(logged.into())),
     }
@@ -120,7 +115,7 @@ impl Engine {
                 name: text(&order["name"]),
                 group: text(&order["group"]),
                 nodes: items(&order["nodes"]).map(|name| self.node(name)).collect::<Result<_, _>>()?,
-                awaited: awaited(order, self.config.systematic_crashes)?,
+                awaited: awaited(order)?,
                 outcomes: outcomes(order, self.config.systematic_crashes),
                 outcome: Outcome::read(&text(&order["outcome"])).as_ref().map(Outcome::name),
                 period: period(order),
@@ -141,7 +136,7 @@ impl Engine {
         let offers = &mut self.triggers.roles.entry(text(&command["role"])).or_default().offers;
         let mut pairs = vec![];
         for (point, of_power_loss) in starts.into_iter().flat_map(Starts::first_points) {
-            for outcome in outcomes(command, true).names(of_power_loss) {
+            for outcome in outcomes(command, self.config.systematic_crashes).names(of_power_loss) {
                 let count = offers.entry((point.clone(), outcome.clone(), text(&command["group"]))).or_default();
                 *count += 1;
                 if *count == 1 {

@@ -2,7 +2,6 @@
 //!
 //! As with the sweep of requests, the harness places orders, and learns of each hit at once. While there is no order,
 //! only first starts are followed. A hold differs from a pause in that no other fault sees or ends it.
-mod by_chance;
 mod commands;
 mod names;
 mod starts;
@@ -45,7 +44,6 @@ impl Outcomes {
 
 enum Awaited {
     Sweep(Box<Sweep>),
-    ByChance(by_chance::Chooser),
     AnyPoint,
     Point(Point),
     Text(Vec<u8>),
@@ -105,8 +103,6 @@ type Offers = VecMap<(Point, String, String), u64>;
 #[derive(Default)]
 struct Role {
     frequencies: Frequencies,
-    /// The visits of each point, for `by_chance`.
-    visits: VecMap<Point, u64>,
     offers: Offers,
 }
 
@@ -195,12 +191,9 @@ impl Triggers {
     ) -> Option<(usize, (Point, String))> {
         let phase = self.starts.get(&node).map_or(Some(Phase::Serving), Starts::phase)?;
         let role = self.role_names.get(&node)?;
-        let Role { frequencies, visits, offers } = self.roles.get_mut(role)?;
+        let Role { frequencies, offers } = self.roles.get_mut(role)?;
         let trail = self.trails.entry(node).or_default();
         let by_rarity = of_power_loss.map(|_| frequencies.count(&event, trail));
-        if let Some(point) = &by_rarity {
-            *visits.entry(point.clone()).or_default() += 1;
-        }
         let visit = Visit { role, event: &event, phase, trail, frequencies, now };
         let mut taken = None;
         for (place, order) in self.orders.iter_mut().enumerate() {
@@ -215,8 +208,8 @@ impl Triggers {
             let mut count_offer = |point: &Point, outcome: &str| {
                 *offers.entry((point.clone(), outcome.into(), order.group.clone())).or_default() += 1;
             };
-            let choice = match (&mut order.awaited, &by_rarity) {
-                (Awaited::Sweep(sweep), _) if is_covered => {
+            let choice = match &mut order.awaited {
+                Awaited::Sweep(sweep) if is_covered => {
                     let point = sweep.learn(&visit, &outcomes);
                     outcomes.iter().for_each(|outcome| count_offer(&point, outcome));
                     let choice = sweep.choose(&visit, point.clone(), &outcomes, readiness, &mut self.last_untried);
@@ -225,13 +218,8 @@ impl Triggers {
                     }
                     choice
                 }
-                (Awaited::ByChance(chooser), Some(point)) => {
-                    count_offer(point, "");
-                    (is_ready && chooser.chooses(role, point, visits[point], now))
-                        .then(|| (point.clone(), String::new()))
-                }
-                (Awaited::AnyPoint, _) => by_rarity.clone().or_else(|| Some(visit.point(|_| false))).zip(own_outcome),
-                (Awaited::Point(wanted), _) => wanted.is_reached(&visit).then(|| wanted.clone()).zip(own_outcome),
+                Awaited::AnyPoint => by_rarity.clone().or_else(|| Some(visit.point(|_| false))).zip(own_outcome),
+                Awaited::Point(wanted) => wanted.is_reached(&visit).then(|| wanted.clone()).zip(own_outcome),
                 _ => None,
             };
             taken = taken.or(choice.map(|choice| (place, choice)));
@@ -260,7 +248,7 @@ impl Triggers {
         };
         order.number += 1;
         if let Some(standing) = &mut order.standing {
-            if !matches!(order.awaited, Awaited::Sweep(_) | Awaited::ByChance(_)) {
+            if !matches!(order.awaited, Awaited::Sweep(_)) {
                 order.period.start = now + standing.interval;
             }
             if !standing.only.is_empty() && !standing.only.contains(&hit.number) {

@@ -153,7 +153,7 @@ impl Frequencies {
             false => Event { kind: event.kind.clone(), file: OTHER_FILE.into() },
         }
     }
-    /// Counts an event that follows `trail`. Returns its point as `by_chance` names it, after the rarest earlier event.
+    /// Counts an event that follows `trail`. Returns its point, named after the rarest earlier event.
     pub fn count(&mut self, event: &Event, trail: &Trail) -> Point {
         let event = self.limited(event);
         self.files.insert(event.file.clone());

@@ -99,7 +99,7 @@ impl Engine {
     /// Reports that a program of `node` has started.
     pub(crate) fn begin_start(&mut self, node: usize) {
         self.triggers.trails.remove(&node);
-        if let Some(disk) = self.disks.get_mut(&node).filter(|_| self.config.systematic_crashes) {
+        if let Some(disk) = self.disks.get_mut(&node) {
             disk.begin_script();
             self.triggers.starts.entry(node).or_default().begin();
         }
