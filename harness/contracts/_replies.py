@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Any, Protocol, runtime_checkable
 
-from splitbrain.harness.contracts.optional_attributes import _View
+from splitbrain.harness.contracts._plugin_view import PluginView
 
 WRONG_ANSWER = "wrong-answer"
 """The `type` of the error that `WrongAnswer` records, and of the resulting anomaly."""
@@ -18,7 +18,7 @@ UNACKNOWLEDGED = "unacknowledged"
 """The field of an indeterminate dequeue's error that is true if the broker must deliver the message again."""
 
 
-class OfClient(_View):
+class OfClient(PluginView):
     """The optional attributes of an asynchronous client."""
 
     timeout_details: Mapping[str, Any] = MappingProxyType({})

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from socket import socket
 from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
 
+from splitbrain.harness.contracts._plugin_view import PluginView
 from splitbrain.harness.contracts.cluster import RunsCommands
-from splitbrain.harness.contracts.optional_attributes import _View
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts._deployment import Configured
@@ -84,7 +84,7 @@ class WireProtocol(Protocol):
         ...
 
 
-class OfProtocol(_View):
+class OfProtocol(PluginView):
     """The optional attributes of a protocol."""
 
     large_values: Sequence[str] = ()

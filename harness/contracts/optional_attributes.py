@@ -10,6 +10,8 @@ from collections.abc import Callable, Mapping, Sequence
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any
 
+from splitbrain.harness.contracts._plugin_view import PluginView
+
 if TYPE_CHECKING:
     from pathlib import Path
 
@@ -18,20 +20,7 @@ if TYPE_CHECKING:
 _EMPTY: Mapping[str, Any] = MappingProxyType({})
 
 
-class _View:
-    """Reads an attribute only when it is asked for, because a plugin's property may be costly or change in a run."""
-
-    def __init__(self, plugin: object) -> None:
-        self._plugin = plugin
-
-    if not TYPE_CHECKING:  # a type checker would accept any name
-
-        def __getattribute__(self, name):
-            default = super().__getattribute__(name)
-            return default if name.startswith("_") else getattr(self._plugin, name, default)
-
-
-class OfTarget(_View):
+class OfTarget(PluginView):
     """The optional attributes of a target."""
 
     trials: Sequence[Trial] = ()
@@ -94,7 +83,7 @@ class OfTarget(_View):
     """A directory of this machine that simulated nodes must be able to read."""
 
 
-class OfWorkload(_View):
+class OfWorkload(PluginView):
     """The optional attributes of a workload."""
 
     rate: float = 1.0
@@ -133,7 +122,7 @@ class OfWorkload(_View):
     """The checkers by which `compare` judges an application's consistency, each with its rule in words."""
 
 
-class OfNemesis(_View):
+class OfNemesis(PluginView):
     """The optional attributes of a nemesis, apart from its description (see `harness.contracts.faults.description`)."""
 
     faults_max: int | None = None
@@ -146,7 +135,7 @@ class OfNemesis(_View):
     """`power-loss` or `failed-call` if a sweep of crash points has to try the outcomes of such a fault."""
 
 
-class OfChecker(_View):
+class OfChecker(PluginView):
     """The optional class attributes of a checker."""
 
     covered_by_invocations: bool = False
