@@ -13,4 +13,7 @@ STALE_READ = "stale-read"
 LASTING = (LOST_ITEM, WRONG_LIST, REVIVED_ITEM, LOST_UPDATE, PARTIAL_WRITE)
 """The anomalies that remain after the system has settled. Even an eventually consistent system must avoid them."""
 
-ALL = (*LASTING, SERVER_ERROR, STALE_READ)
+USUAL = (*LASTING, SERVER_ERROR)
+"""The anomalies that are looked for by default."""
+
+ALL = (*USUAL, STALE_READ)

@@ -62,7 +62,7 @@ class Api:
         extent: Annotated[Mapping[str, Any] | None, Takes(_EXTENT)] = None,
     ) -> None:
         self._extent = Extent(**(extent or {}))
-        check = check or self._extent.usual_anomalies
+        check = check or anomalies.USUAL
         self._anomalies = (check,) if isinstance(check, str) else tuple(dict.fromkeys(check))
         self._accepted = accepted or {}
 
@@ -154,13 +154,7 @@ class Api:
 
     def _unexercised(self, usages: Mapping[str, Usage], judged: Mapping[str, Violations]) -> Iterator[str]:
         extent = self._extent
-        if extent.is_legacy:
-            lives = [life for name in judged if name in extent.concurrent for life in judged[name].lives]
-            if lives and anomalies.LOST_UPDATE in self._anomalies:
-                yield evidence.unexercised(anomalies.LOST_UPDATE, lives, ())
         for anomaly in self._anomalies:
-            if extent.is_legacy and anomaly != anomalies.WRONG_LIST:
-                continue
             for name in self._bound(anomaly, usages):
                 applies = name in extent.functions and extent.applies(anomaly, name)
                 if applies and (why := evidence.unexercised(anomaly, judged[name].lives, _final_lists(usages[name]))):

@@ -30,7 +30,6 @@ class Extent:
     `functions` has the kinds of operation of each resource, and `writes` its writing operations in the description.
     `concurrent` lists the resources with several fields. `unchecked` has, for each anomaly, the resources in which a
     failed experiment keeps it from being looked for. `suspected` has those in which an experiment seemed to show it.
-    A plan of splitbrain 0.4.0 `is_legacy`, and keeps the claims of that version.
     """
 
     functions: Mapping[str, Sequence[str]] = field(default_factory=dict)
@@ -40,15 +39,10 @@ class Extent:
     suspected: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     interruptible: Sequence[str] = ()
     without_content: Sequence[str] = ()
-    is_legacy: bool = False
     candidates: int = 0
     operations: int = 0
     digest: str = ""
     file: str = ""
-
-    @property
-    def usual_anomalies(self) -> tuple[str, ...]:
-        return anomalies.LASTING if self.is_legacy else (*anomalies.LASTING, anomalies.SERVER_ERROR)
 
     def operations_of(self, names: Collection[str]) -> int:
         return len({write for name in names for write in self.writes.get(name, ())})
@@ -71,7 +65,7 @@ class Extent:
     def applies(self, anomaly: str, name: str) -> bool:
         """Returns whether every run can put a resource to the test for an anomaly."""
         able = {anomalies.LOST_UPDATE: self.concurrent, anomalies.PARTIAL_WRITE: self.interruptible}
-        if anomaly in able and name in self.functions and not self.is_legacy:
+        if anomaly in able and name in self.functions:
             return name in able[anomaly]
         return self.can_show(anomaly, name)
 
@@ -84,13 +78,13 @@ class Extent:
         """Names the resources to which an anomaly does not apply."""
         failed = self.unchecked.get(anomaly, ())
         exempt = [name for name in names if not self.applies(anomaly, name) and name not in failed]
-        if not exempt or self.is_legacy:
+        if not exempt:
             return ""
         return f"{anomaly} does not apply to {listed(exempt)}, for lack of {PREREQUISITES[anomaly]}"
 
     def uncompared(self, names: Collection[str]) -> str:
         lacking = [name for name in names if name in self.without_content]
-        if not lacking or self.is_legacy:
+        if not lacking:
             return ""
         advice = f"to learn it, delete `digest` in {self.file}; a corrected resource is not learned again"
         return f"the content of {listed(lacking)} was not compared ({advice})"

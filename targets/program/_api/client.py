@@ -141,7 +141,7 @@ class ApiClient:
         rows = [(label, row) for row in listed.rows if (label := marked(listing.mark, row)) is not None]
         labels, nameless = [label for label, _ in rows], asked.get("addresses", ())
         result = {"status": last.status, "items": labels, "pages": len(listed.pages), "complete": listed.complete}
-        if not listing.paging and not self._learned.is_legacy:
+        if not listing.paging:
             result["rows"] = len(listed.rows)
         if (numbers := asked.get("ids")) is not None:
             result["items"] = [numbers[label] for label in labels if label in numbers]

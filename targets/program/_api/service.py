@@ -63,10 +63,10 @@ class ApiService:
         while learning, their claim stays, so that each run reports that it cannot be checked.
         """
         extent = extent_of(self._learned, self._file.name)
-        checked = [*extent.usual_anomalies, *([anomalies.STALE_READ] if self._settings.fresh_reads else [])]
+        checked = [*anomalies.USUAL, *([anomalies.STALE_READ] if self._settings.fresh_reads else [])]
         claimed = [anomaly for anomaly in checked if extent.is_claimed(anomaly, self._accepted.get(anomaly, ()))]
         checks: dict[str, str | list[str]] = {anomaly: anomaly for anomaly in claimed}
-        if claimed != checked and not extent.is_legacy:
+        if claimed != checked:
             checks[anomalies.LOST_ITEM] = [anomalies.LOST_ITEM, *(one for one in checked if one not in claimed)]
         return {f"no-{anomaly}": {WORKLOAD: {"check": check}} for anomaly, check in checks.items()}
 

@@ -318,11 +318,6 @@ class Learned(_Part):
             earlier.add(name)
         return resources
 
-    @property
-    def is_legacy(self) -> bool:
-        """Whether splitbrain 0.4.0 wrote this. Its stored plans keep their requests and claims, so that they replay."""
-        return self.version == 1
-
     def ancestors(self, name: str) -> list[str]:
         """Returns the resources of which an item must exist before one of `name`, in the order of creation."""
         needed = {name}

@@ -94,8 +94,7 @@ class Audit:
                     yield from self._use(record, wanted)
                     performed.update(wanted)
                     yield from self._show_fields(name)
-                    if not self._ledger.learned.is_legacy:
-                        yield from exercise(self._ledger, self._episodes, record)
+                    yield from exercise(self._ledger, self._episodes, record)
 
     def _show_fields(self, name: str) -> Task[None]:
         """Updates alone each field that no read has shown yet. This tells a lost update from a mistyped field."""

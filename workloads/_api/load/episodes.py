@@ -24,9 +24,6 @@ _BACK_OFF_S, _BACK_OFF_S_MAX = 0.1, 1.0
 _SECOND_LOOK_S = 0.5
 """The time after which a read that looks wrong is repeated, because a replica may have been behind."""
 
-_LEGACY_SUSPECTS_MAX = 2
-"""The items that look wrong, and that a resource keeps in a plan of 0.4.0. Today, it keeps all."""
-
 _UNTOUCHED_EVERY = 16
 """The episodes for each item that is never updated. An update may store again what its create failed to store."""
 
@@ -53,7 +50,6 @@ class Episodes:
         self._suspects = Counter[str]()
         self._omitted = Counter[str]()
         self._visits = Counter[str]()
-        self._is_legacy = ledger.learned.is_legacy
         self.latency_s: dict[tuple[str, str], float] = {}
 
     def endless(self, turns: Iterator[str]) -> Task[None]:
@@ -80,7 +76,7 @@ class Episodes:
             if not is_sound or not resource.delete or record.may_be_created_again:
                 return
             # Fewer and fewer items are kept, so that every fault meets some and the lists stay short.
-            odds = self._kept[name] + (2 if self._is_legacy else 1)
+            odds = self._kept[name] + 1
             if self._dice.random.random() < 1 / odds:
                 self._kept[name] += 1
                 return
@@ -210,7 +206,7 @@ class Episodes:
         return replies
 
     def _lag_s(self, record: Record, reply: Reply) -> float:
-        if reply.event.f not in (UPDATE, DELETE) or self._is_legacy:
+        if reply.event.f not in (UPDATE, DELETE):
             return 0.0
         return max(record.resource.delay, DEFERRAL_S if reply.event.value["status"] == ACCEPTED else 0.0)
 
@@ -227,13 +223,13 @@ class Episodes:
         if record.contradicts(read.event.value):
             record.thread = read.thread
             self._suspects[record.name] += 1
-            return self._is_legacy and read.event.value["found"] and self._suspects[record.name] > _LEGACY_SUSPECTS_MAX
+            return False
         if listing and lists[0].ok:
             value = lists[0].event.value
             times = value["items"].count(record.number)
             may_omit = listing.eventual or not value["complete"]
             self._omitted[record.name] += not times
-            is_sampled = not self._is_legacy and self._omitted[record.name] % _OMITTED_EVERY == 1
+            is_sampled = self._omitted[record.name] % _OMITTED_EVERY == 1
             if times > 1 or (not times and (is_sampled or not may_omit)):
                 record.thread = lists[0].thread
                 return False

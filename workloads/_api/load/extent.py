@@ -23,7 +23,6 @@ def extent_of(learned: Learned, file: str) -> Extent:
         operations=learned.writing_operations,
         digest=learned.digest,
         file=file,
-        is_legacy=learned.is_legacy,
     )
 
 

@@ -68,8 +68,7 @@ class Inspection:
 
     def run(self) -> Task[None]:
         collections, records = self.collections, self._records
-        first_s = 0.0 if self._ledger.learned.is_legacy else _ABANDONED_S
-        for pause_s in (first_s, *_EARLY_PAUSES_S, None):
+        for pause_s in (_ABANDONED_S, *_EARLY_PAUSES_S, None):
             self._pause_s = self._patience_s if pause_s is None else pause_s
             marks = {"audit": True, "settled": True} if pause_s is None else {"audit": True}
             yield from self._list(collections, marks)
