@@ -16,6 +16,10 @@ plan:
     - {name: kill, when: command, interval: 500ms}
   nodes: 3
   time: 6s
+  arrivals: adaptive
+  served_min: 0
+  track_primary: false
+  extra_reads: false
 shows_as: [replicas-agree]
 broken:
   version: 3.5.5

@@ -15,6 +15,10 @@ plan:
   nemeses: [{name: kill, interval: 500ms}]
   nodes: 3
   time: 20s
+  arrivals: adaptive
+  served_min: 0
+  track_primary: false
+  extra_reads: false
 shows_as: [replicas-agree]
 broken:
   version: 3.5.1

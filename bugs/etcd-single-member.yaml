@@ -14,6 +14,11 @@ plan:
   time: 12s
   settle: 2s
   expect: [set-final]
+  arrivals: adaptive
+  served_min: 0
+  track_primary: false
+  extra_reads: false
+  systematic_crashes: false
 shows_as: [lost]
 broken:
   version: 3.5.1

@@ -20,6 +20,10 @@ plan:
     upgrade-2: {at: 37s, lasts: 100ms}
   nodes: 4
   time: 41s
+  arrivals: adaptive
+  served_min: 0
+  track_primary: false
+  extra_reads: false
 shows_as: [no-crash]
 broken:
   version: 3.5.19

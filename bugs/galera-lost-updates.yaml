@@ -15,6 +15,11 @@ plan:
   time: 5s
   settle: 1s
   expect: [snapshot-isolation]
+  arrivals: adaptive
+  served_min: 0
+  track_primary: false
+  extra_reads: false
+  statements: []
 shows_as: [lost-update, incompatible-order]
 broken: {version: "10.11"}
 repaired: {version: "10.11", plan: {target: {name: galera, writes: rewrite, for_update: true}}}

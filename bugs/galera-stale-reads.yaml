@@ -13,6 +13,11 @@ plan:
   time: 3s
   settle: 1s
   expect: [linearizable]
+  arrivals: adaptive
+  served_min: 0
+  track_primary: false
+  extra_reads: false
+  statements: []
 shows_as: [linearizable]
 broken: {version: "10.11"}
 repaired: {version: "10.11", plan: {target: {name: galera, sync_wait: true}}}

@@ -14,6 +14,11 @@ plan:
   nodes: 3
   time: 4s
   settle: 30s
+  arrivals: adaptive
+  served_min: 0
+  track_primary: false
+  extra_reads: false
+  statements: []
 shows_as: [lost]
 broken: {version: "10.11"}
 repaired: {version: "10.11", plan: {target: {name: galera, settings: {innodb_flush_log_at_trx_commit: 1}}}}

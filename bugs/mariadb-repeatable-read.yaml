@@ -12,6 +12,11 @@ plan:
   nodes: 1
   time: 5s
   expect: [snapshot-isolation]
+  arrivals: adaptive
+  served_min: 0
+  track_primary: false
+  extra_reads: false
+  statements: []
 shows_as: [G-single-item]
 broken: {version: "10.11"}  # the installed version
 repaired:

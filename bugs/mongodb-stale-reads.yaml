@@ -15,6 +15,10 @@ plan:
   settle: 3s
   timeout: 500ms
   expect: [linearizable]
+  arrivals: adaptive
+  served_min: 0
+  track_primary: false
+  extra_reads: false
 shows_as: [linearizable]
 broken: {version: 4.2.10, package: {conda: mongodb, version: 4.2.10}}
 repaired:

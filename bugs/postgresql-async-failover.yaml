@@ -15,6 +15,11 @@ plan:
   concurrency: 20
   time: 12s
   expect: [set-final]
+  arrivals: adaptive
+  served_min: 0
+  track_primary: false
+  extra_reads: false
+  statements: []
 shows_as: [lost]
 broken: {version: "15", package: {conda: postgresql, version: "15"}}
 repaired: {version: "15", plan: {target: {name: postgresql, failover: true, synchronous: any}}}

@@ -12,6 +12,11 @@ plan:
   nodes: 1
   time: 3s
   expect: [snapshot-isolation]
+  arrivals: adaptive
+  served_min: 0
+  track_primary: false
+  extra_reads: false
+  statements: []
 shows_as: [snapshot-isolation]
 broken: {version: "15", package: {conda: postgresql, version: "15"}}
 repaired: {version: "15", plan: {target: {name: postgresql, isolation: repeatable-read, writes: rewrite}}}

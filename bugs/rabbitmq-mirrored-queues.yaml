@@ -15,6 +15,10 @@ plan:
   time: 27s
   settle: 60s
   expect: [{total-queue: {redelivery: true}}]
+  arrivals: adaptive
+  served_min: 0
+  track_primary: false
+  extra_reads: false
 shows_as: [lost]
 broken: {version: "3.10"}
 repaired: {version: "3.10", plan: {target: {name: rabbitmq, queues: quorum, partitions: autoheal}}}

@@ -15,6 +15,10 @@ plan:
   nodes: 5
   time: 20s
   settle: 3s
+  arrivals: adaptive
+  served_min: 0
+  track_primary: false
+  extra_reads: false
 shows_as: [replicas-agree]
 broken:
   version: 3.9.3
