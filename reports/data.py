@@ -38,6 +38,7 @@ from splitbrain.harness.judging.messages import Heard
 from splitbrain.harness.running._timeline.affected_nodes import affected
 from splitbrain.harness.running._timeline.history_entries import fault_words
 from splitbrain.harness.running.planning import plan_file
+from splitbrain.harness.running.planning._script.layout import plan_text
 from splitbrain.harness.running.results.explanation import Explanation
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.reports.logs import Logs
@@ -263,6 +264,7 @@ class RunData:
         history = History.read(run.history) if run.history.exists() else History(Recorder(None).history())
         return replace(
             cls.of(verdict, plan, history, faults),
+            plan=plan_text(plan.model_dump(include=plan.model_fields_set)),  # an older run had other defaults
             explanation=Explanation.read(run),
             folder=run,
             messages=_messages(run.messages),
@@ -278,7 +280,7 @@ class RunData:
     def file_system(self) -> str:
         """The file system on which faults lost unsynced data, such as `ext4`. Empty if no evidence names one."""
         measured = [one.measured for fault in self.faults for one in fault.nodes.values()]
-        # The unordered disk of Python stores does not name itself, so that older runs replay identically.
+        # The unordered disk of Python stores does not name itself.
         unnamed = "unordered" if any("unsynced_writes" in one for one in measured) else ""
         return show(next((one["file_system"] for one in measured if "file_system" in one), unnamed), 40)
 

@@ -55,7 +55,7 @@ class Queue(BaseWorkload):
     """
 
     demands_redelivery = True
-    """Whether a message must return after a dequeue that was never acknowledged. Plans of earlier releases unset it."""
+    """A message must always return after a dequeue that was never acknowledged. Only plugins read this attribute."""
 
     def __init__(
         self, *, keys: int = 10, rate: float = 100, mix: Mapping[str, int] | None = None, concurrency: int = 10

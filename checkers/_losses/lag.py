@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 class JudgesEveryNode:
     """The base class of checkers for which every final read counts, provided that the run waited for every node.
 
-    Other tools do not wait, and their histories have no phase "settle". The plans of earlier releases do not wait for
+    Other tools do not wait, and their histories have no phase "settle". The runs of earlier releases did not wait for
     every node either. Their histories do not show that, so the judge calls `_excusing_lag`.
     """
 

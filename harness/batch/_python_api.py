@@ -14,7 +14,7 @@ from splitbrain.harness.contracts.history import History
 from splitbrain.harness.running._launch.run import Outcome as Outcome
 from splitbrain.harness.running._launch.run import execute
 from splitbrain.harness.running.planning._nemeses.unused_options import refuse_unused_options
-from splitbrain.harness.running.planning._reading import earlier_plans
+from splitbrain.harness.running.planning._reading import generated_plans
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan
 
@@ -29,7 +29,7 @@ def run(target: str | dict[str, Any], *, runs: str | Path = "runs", **fields: An
     starts if the plan is invalid.
     """
     experiment = resolve(Plan.build({"target": target, **fields}))
-    if not earlier_plans.is_complete(fields):
+    if not generated_plans.is_complete(fields):
         refuse_unused_options(experiment)
     depends_on_hashes = issubclass(experiment.cluster_class, SimCluster) and sys.flags.hash_randomization
     if depends_on_hashes and (outcome := _in_pinned_process(experiment, Path(runs))):

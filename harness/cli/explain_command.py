@@ -80,11 +80,13 @@ def explained(
     """Runs the experiments with a progress line, and regenerates the report, also after an interrupt."""
     from splitbrain.harness.batch._known_failures.attempts import attempts, jobs_for
     from splitbrain.harness.batch.explain.experiments import Experiments
+    from splitbrain.harness.cli._other_versions import note_other_version
     from splitbrain.harness.cli.attempts_progress import AttemptsProgress
     from splitbrain.harness.contracts import plugins
     from splitbrain.harness.running._replay.importing import as_recorded
     from splitbrain.harness.running.planning import plan_file
 
+    note_other_version(folder)
     jobs = jobs_for(plan_file.read(folder), jobs)
     with as_recorded(folder):
         experiments = Experiments(folder, failure, budget_s, runs_max, jobs, cpu_budget_s)

@@ -19,6 +19,7 @@ from splitbrain.harness.cli.completion import runs
 from splitbrain.harness.cli.output import echo
 
 if TYPE_CHECKING:
+    from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
     from splitbrain.harness.contracts._documents.run_commands import (
         ExecDocument,
         ReplayComparison,
@@ -26,6 +27,7 @@ if TYPE_CHECKING:
         SnapshotDocument,
         TraceDocument,
     )
+    from splitbrain.harness.running.results.outcome import Outcome
     from splitbrain.harness.running.run_directory import RunFolder
 
 
@@ -83,8 +85,10 @@ def command(
     that the file names or contains, with your permissions.
 
     Simulated runs are deterministic, so a different history is an error (exit code 4). On real clusters the timing
-    varies, so the histories may differ.
+    varies, so the histories may differ. So may that of a run which another version of splitbrain recorded. If its
+    failure does not recur in the simulator, the replay is inconclusive (exit code 3).
     """
+    from splitbrain.harness.cli._other_versions import note_other_version
     from splitbrain.harness.contracts.units import duration_s
     from splitbrain.harness.running._replay import importing
     from splitbrain.harness.running.run_directory import RunFolder
@@ -99,6 +103,7 @@ def command(
         )
     at_s = None if until is None else duration_s(until)
     folder = _import(run, runs_root) if importing.is_export(run) else RunFolder.find(run)
+    note_other_version(folder)
     with importing.as_recorded(folder):
         if at_s is not None and question:
             return _ask(folder, at_s, *question, as_json)
@@ -140,13 +145,15 @@ def _replay(folder: RunFolder, runs_root: Path, message_log: Path, as_json: bool
     from splitbrain.harness.running._replay import differences
     from splitbrain.harness.running._replay.disk_log import is_worth_logging
     from splitbrain.harness.running.planning import plan_file
+    from splitbrain.harness.running.planning._resolving import earlier_runs
     from splitbrain.harness.running.planning._resolving.experiment import resolve
 
     warn_of_missing_files(folder.plan)
     plan = plan_file.to_repeat(folder)
     experiment = resolve(plan)
     history = History.read(folder.history)  # refuses a damaged history before anything starts
-    if _has_failed(folder):
+    failures = _failures(folder)
+    if failures:
         disk_log = message_log.with_name("disk-log") if is_worth_logging(history) else None
         experiment = replace(experiment, message_log=message_log, disk_log=disk_log)
     with Live(plan) as live:
@@ -154,10 +161,20 @@ def _replay(folder: RunFolder, runs_root: Path, message_log: Path, as_json: bool
     difference = differences.explain(folder, outcome.folder)
     identical = outcome.history is not None and difference is None
     simulated = plan.cluster.name == "sim"
-    broken = [Verdict.ERROR] if simulated and not identical else []
-    verdict = Verdict.worst([outcome.verdict, *broken])
+    recorder = earlier_runs.other_version(folder)
+    has_recurred = any(_is_shown(failure, outcome) for failure in failures)
+    verdicts = [outcome.verdict]
+    if simulated and not identical and not recorder:
+        verdicts.append(Verdict.ERROR)
+    elif simulated and not identical and failures:  # another history that passes proves no fix
+        verdicts.append(Verdict.INCONCLUSIVE)
+    verdict = Verdict.worst(verdicts)
     if as_json:
         comparison: ReplayComparison = {"identical": identical}
+        if recorder:
+            comparison["recorded_by"] = recorder
+        if failures:
+            comparison["recurred"] = has_recurred
         if difference and simulated:
             comparison["difference"] = difference.to_json()
         document: ReplayDocument = {**outcome.to_json(), **comparison, "exit_code": verdict.exit_code}
@@ -168,20 +185,32 @@ def _replay(folder: RunFolder, runs_root: Path, message_log: Path, as_json: bool
         echo(f"  the history is {'identical' if identical else 'different'}{real}")
         for line in difference.lines() if difference and simulated else ():
             echo(f"  {line}")
+        if failures and (recorder or not identical):
+            echo(f"  the failure {'recurred' if has_recurred else 'did not recur, which proves no fix'}")
     replay_for_messages(outcome)
     if not as_json:
         show_story(outcome)
     return verdict.exit_code
 
 
-def _has_failed(folder: RunFolder) -> bool:
+def _failures(folder: RunFolder) -> list[KnownFailure]:
+    """Returns a failure of each claim that the recorded run has violated."""
+    from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
     from splitbrain.harness.contracts._documents import reading
     from splitbrain.harness.contracts._documents.run import RunDocument
 
     try:
-        return reading.read(RunDocument, folder.verdict)["verdict"] == "fail"
+        claims = reading.read(RunDocument, folder.verdict)["claims"]
     except reading.UnreadableDocument:
-        return False
+        return []
+    return [KnownFailure.of(folder, claim["id"], "replay") for claim in claims if claim["verdict"] == "fail"]
+
+
+def _is_shown(failure: KnownFailure, outcome: Outcome) -> bool:
+    from splitbrain.harness.contracts.verdict import Verdict
+
+    violated = (claim for claim in outcome.claims if claim.id == failure.claim and claim.verdict is Verdict.FAIL)
+    return any(not claim.anomalies or any(map(failure.matches, claim.anomalies)) for claim in violated)
 
 
 def _keep_moment(folder: RunFolder, at_s: float, last: int, core_nodes: Sequence[str], as_json: bool) -> int:

@@ -74,6 +74,7 @@ def command(
     from splitbrain.harness.batch._shrink.tries import SHRUNK, first_failing, keep_shrunk
     from splitbrain.harness.cli import show
     from splitbrain.harness.cli._linux.stored_runs import announce_needs
+    from splitbrain.harness.cli._other_versions import note_other_version
     from splitbrain.harness.cli._stories import show_story
     from splitbrain.harness.cli.live import replay_for_messages
     from splitbrain.harness.cli.shrink_progress import ShrinkProgress
@@ -82,6 +83,7 @@ def command(
 
     folder = RunFolder.find(run)
     plan, failure = shrinking.aim(folder, claim), KnownFailure.of(folder, claim, "shrink")
+    note_other_version(folder)
     announce_needs(plan)
     is_real = plan.cluster.name != "sim"
     if repeat is not None and not is_real:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from types import MappingProxyType
-from typing import Any, Protocol, runtime_checkable
+from typing import Any
 
 from splitbrain.harness.contracts._plugin_view import PluginView
 
@@ -23,10 +23,3 @@ class OfClient(PluginView):
 
     timeout_details: Mapping[str, Any] = MappingProxyType({})
     """Further fields for the error of the current operation, if it times out now."""
-
-
-@runtime_checkable
-class DemandsRedelivery(Protocol):
-    """A workload whose clients report `UNACKNOWLEDGED` only if the plan waits for the message to be delivered again."""
-
-    demands_redelivery: bool

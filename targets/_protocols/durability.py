@@ -25,7 +25,7 @@ def lost_under(faults: str, cause: str, advice: str = OWN_CLAIMS) -> str:
 def except_under(claims: Sequence[Mapping[str, Any]], unsafe: Collection[str]) -> list[Mapping[str, Any]]:
     """Removes faults from the claims. Under those faults, the servers must still start again and keep running.
 
-    That claim is `no-crash`, which unlike `works-again` adds no request, so that stored plans keep their histories.
+    That claim is `no-crash`, which unlike `works-again` adds no request.
     """
     kept = [{**claim, "nemeses": [fault for fault in claim["nemeses"] if fault not in unsafe]} for claim in claims]
     widest: dict[str, Sequence[str]] = {}

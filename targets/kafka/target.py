@@ -32,7 +32,7 @@ NAME = "kafka"
 class _Load:
     """The workload that the target has met, and the protocol that serves it.
 
-    Only `stream` gets settings for the coordinators, so that the stored plans of `log` keep their histories.
+    Only `stream` gets settings for the coordinators, because `log` uses neither groups nor transactions.
     """
 
     workload: str = "log"

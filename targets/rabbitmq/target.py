@@ -93,7 +93,7 @@ class RabbitMQ:
         for node in nodes:
             with closing(await _channel(cluster, node)) as channel:
                 _check_release(channel.version, mirrored=self.mirrored, partitions=self.partitions)
-        quorum = quorum_queue(len(nodes), demands_redelivery=self._protocol.demands_redelivery)
+        quorum = quorum_queue(len(nodes))
         for key in range(self.queues):
             with closing(await _channel(cluster, nodes[key % len(nodes)])) as leader:
                 await leader.declare(queue_name(key), {} if self.mirrored else quorum)

@@ -116,7 +116,7 @@ UNACKNOWLEDGED = '5 invoke dequeue\n5 info dequeue !{"unacknowledged": true}\n'
 FINAL = "-- final\n"
 
 
-def test_an_unacknowledged_dequeue_excuses_a_loss_only_in_a_plan_of_an_earlier_release() -> None:
+def test_an_unacknowledged_dequeue_excuses_a_loss_only_in_a_run_of_an_earlier_release() -> None:
     text = PUT + UNACKNOWLEDGED + FINAL + EMPTY
     assert only(judged(TotalQueue(), text)).ops == (0, 1, 5, 6)
     assert judged(TotalQueue()._excusing_lag(), text).stats["maybe_taken"] == 1

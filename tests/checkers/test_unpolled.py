@@ -50,7 +50,7 @@ def test_a_node_lacks_messages_only_if_waiting_brings_no_more(rounds, verdict: V
     assert Log().check(history(rounds), budget=Budget()).verdict is Verdict.PASS
 
 
-def test_a_plan_of_an_earlier_release_neither_waits_for_a_node_nor_blames_it() -> None:
+def test_a_run_of_an_earlier_release_blames_no_node_that_it_did_not_wait_for() -> None:
     result = Log(every_node=True)._excusing_lag().check(history([[]]), budget=Budget())
     assert (result.verdict, result.stats["unseen"]) == (Verdict.PASS, 0)
 

@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import json
-from pathlib import Path
 
-import pytest
 import yaml
 from cli.conftest import Splitbrain
 
@@ -39,9 +37,3 @@ def test_a_finding_with_the_weaker_ordering_says_so(splitbrain: Splitbrain) -> N
     plan = _plan(splitbrain, {"name": "sim", "file_system": "unordered"})
     run = splitbrain.folder / splitbrain.json("run", "--plan", plan)["run"]
     assert "`unordered`. The failure may be impossible on ext4." in write_finding(run).read_text(encoding="utf-8")
-
-
-@pytest.mark.parametrize("stored", ["earlier-simulator", "format1/runs/multi-leader/*"])
-def test_an_older_run_is_repeated_with_the_disk_that_it_had(stored: str) -> None:
-    [run] = (Path(__file__).parents[1] / "stored").glob(stored)
-    assert plan_file.to_repeat(RunFolder.find(run)).cluster.options["file_system"] == "unordered"

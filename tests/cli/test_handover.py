@@ -293,7 +293,7 @@ def test_a_run_of_the_earlier_simulator_opens_and_its_replay_says_why_it_differs
     shutil.copytree(STORED / "earlier-simulator", splitbrain.folder / "old")
     assert splitbrain.json("check", "old")["verdict"] == "pass"
     replayed = splitbrain.json("replay", "old")
-    assert (replayed["identical"], replayed["exit_code"]) == (False, 4)
+    assert (replayed["identical"], replayed["exit_code"]) == (False, 0)
     assert replayed["difference"]["causes"][0].startswith("the simulator has changed")
 
 

@@ -131,7 +131,7 @@ def test_a_failed_sync_is_followed_by_a_power_loss(
         ("/var/tmp", "correct", True, Verdict.PASS),
         ("/dev/shm", "correct", True, Verdict.FAIL),
     ],
-    ids=["unsynced", "stored-plan", "synced", "memory"],
+    ids=["unsynced", "spared", "synced", "memory"],
 )
 def test_a_power_loss_reaches_temporary_files(
     tmp_path: Path, engine: Path, directory: str, design: str, is_systematic: bool, verdict: Verdict

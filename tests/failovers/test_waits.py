@@ -108,12 +108,6 @@ def test_ordinary_faults_show_their_failovers_and_the_questions_change_nothing(t
     assert client_answers(tracked).completed_ns == client_answers(stored).completed_ns
 
 
-def test_a_plan_of_an_earlier_release_records_no_primary(tmp_path: Path) -> None:
-    fields = Plan.build({"target": "raft", "seed": 1}).model_dump(exclude={"track_primary", "await_failovers"})
-    (tmp_path / "plan.yaml").write_text(yaml.safe_dump(fields))
-    assert not Plan.build({}, tmp_path / "plan.yaml").track_primary
-
-
 def test_a_replaced_primary_that_claims_its_role_again_has_not_taken_over() -> None:
     async def main() -> None:
         in_force = InForce(["n1", "n2", "n3"])

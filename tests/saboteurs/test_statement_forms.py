@@ -21,7 +21,7 @@ from splitbrain.harness.running._launch.run import Outcome, prepare, record_and_
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning._loads.statements import forms_of
 from splitbrain.harness.running.planning._resolving.experiment import resolve
-from splitbrain.harness.running.planning.plan import Plan, load
+from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run_directory import RunFolder
 from tests.saboteurs.cluster import WireCluster
 from tests.saboteurs.forms import Server
@@ -184,14 +184,6 @@ def test_the_seed_chooses_among_the_accepted_forms(bench: Bench) -> None:
     chosen = {tuple(forms_of(plan.model_copy(update={"seed": seed}), target)) for seed in range(1200)}
     assert len(chosen) == 2 ** len(accepted)
     assert {form for forms in chosen for form in forms} == accepted
-
-
-def test_a_plan_of_an_earlier_release_has_only_plain_statements(bench: Bench) -> None:
-    plain = bench.run(bench.plan(statements=[], workload={"name": "append", "rate": 50}))
-    text = plain.folder.plan.read_text()
-    plain.folder.plan.write_text(text.replace("statements: []\n", ""))
-    assert plain.folder.plan.read_text() != text
-    assert list(bench.run(load(plain.folder.plan)).history) == list(plain.history)
 
 
 def test_a_form_that_the_target_lacks_is_refused(bench: Bench) -> None:

@@ -135,7 +135,7 @@ def test_a_file_with_its_own_claims_gets_no_reason(tmp_path: Path) -> None:
             ["linearizable", KEPT_BY_PLUGIN, "works-again"],
             ["works-again"],
         ),
-        ({"replicated": True}, [], []),
+        ({"replicated": True}, ["works-again"], ["works-again"]),
     ],
     ids=["4.2", "5.0", "standalone", "earlier-plan"],
 )

@@ -271,7 +271,7 @@ def test_amqp_lets_a_broker_notice_that_its_proxy_has_vanished(behind, heartbeat
 
 
 @pytest.mark.parametrize("extra_reads", [True, False])
-def test_amqp_sends_and_records_what_the_release_of_a_plan_did(extra_reads: bool) -> None:
+def test_amqp_demands_redelivery_under_any_plan(extra_reads: bool) -> None:
     requests, protocol = [], Amqp(user="app", queues="quorum")
     experiment = resolve(Plan.build({"target": "rabbitmq", "workload": "queue", "extra_reads": extra_reads}))
     protocol.meet(experiment.workload)
@@ -285,11 +285,11 @@ def test_amqp_sends_and_records_what_the_release_of_a_plan_did(extra_reads: bool
         system = System((*servers.system.nodes, SystemNode("broker", serves_clients=False)))
         client = protocol.client("queue", replace(servers, system=system), "db")
         [(_, error)] = await outcomes(client, Operation("dequeue", 0))
-        assert ("unacknowledged" in error) is extra_reads
+        assert "unacknowledged" in error
 
     against(script, dequeue)
-    assert (b"x-delivery-limit" in b"".join(requests)) is extra_reads
-    assert (struct.pack(">HHHIH", *amqp.TUNE_OK, 1, 4096, 60) in b"".join(requests)) is extra_reads
+    assert b"x-delivery-limit" in b"".join(requests)
+    assert struct.pack(">HHHIH", *amqp.TUNE_OK, 1, 4096, 60) in b"".join(requests)
 
 
 def zookeeper(*, code: int = 0, children: tuple[str, ...] = (), elections: int = 0) -> Script:

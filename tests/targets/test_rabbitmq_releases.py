@@ -17,7 +17,6 @@ from splitbrain.harness.downloads.fetching import cache, preferred
 from splitbrain.harness.downloads.package import Package
 from splitbrain.targets._protocols.amqp import protocol
 from splitbrain.targets._protocols.amqp.clients import queue_name
-from splitbrain.targets._protocols.amqp.setup import quorum_queue
 from splitbrain.targets.rabbitmq import rabbitmq
 from splitbrain.targets.rabbitmq.daemons import CLIENT_PORT
 from tests.targets.local import LocalCluster, running, until
@@ -102,7 +101,7 @@ def test_rabbitmq_4_keeps_a_message_whose_delivery_fails_again_and_again(tmp_pat
             assert await outlasts_cut_dequeues(cluster, queue_name(0))
             with closing(await protocol.Channel.open(partial(cluster.dial, "n1", CLIENT_PORT))) as channel:
                 assert channel.version == "4.2.5"
-                await channel.declare("limited", quorum_queue(1, demands_redelivery=False))
+                await channel.declare("limited", {"x-queue-type": "quorum"})
             assert not await outlasts_cut_dequeues(cluster, "limited")
 
     with preferred([Package.model_validate(package) for package in target.service.downloads], cache()):

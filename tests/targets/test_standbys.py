@@ -67,7 +67,7 @@ def test_a_stuck_replica_violates_convergence_but_no_claim_about_the_primary(tmp
 
 @needs("redis-server")
 @pytest.mark.parametrize("extra_reads", [True, False])
-def test_a_run_without_a_claim_reports_a_stuck_replica_unless_its_plan_is_older(
+def test_a_run_without_a_claim_reports_a_stuck_replica_unless_its_plan_omits_the_extra_reads(
     tmp_path: Path, extra_reads: bool
 ) -> None:
     target = redis(resumes=False, clients=["primary"])

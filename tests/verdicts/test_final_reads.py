@@ -81,7 +81,7 @@ def test_a_node_may_lag_in_the_final_phase_of_an_imported_history(shape: str) ->
     assert with_hole_on_n2(shape, NODES, Script().phase("final", 5)).verdict is Verdict.PASS
 
 
-@pytest.mark.parametrize("extra_reads", [True, False])
+@pytest.mark.parametrize("has_waited", [True, False])
 @pytest.mark.parametrize(
     ("shape", "workload", "expect"),
     [
@@ -93,16 +93,17 @@ def test_a_node_may_lag_in_the_final_phase_of_an_imported_history(shape: str) ->
         ("list", "append", "lost_writes"),
     ],
 )
-def test_a_node_may_lag_under_an_earlier_plan(shape: str, workload: str, expect: str, extra_reads: bool) -> None:
-    """Without a violation or a partly seen write, a replay adds no round of final reads either."""
+def test_a_node_may_lag_in_a_run_of_an_earlier_release(
+    shape: str, workload: str, expect: str, has_waited: bool
+) -> None:
     script = Script().phase("settle", 4).phase("final", 5)
     with_hole_on_n2(shape, NODES, script)
     target = "dynamo" if workload == "siblings" else "raft"
-    plan = Plan.build({"target": target, "workload": workload, "expect": [expect], "extra_reads": extra_reads})
-    [claim] = resolve(plan).judge(script.history())
+    plan = Plan.build({"target": target, "workload": workload, "expect": [expect], "extra_reads": False})
+    [claim] = replace(resolve(plan), awaits_every_node=has_waited).judge(script.history())
     assert claim.verdict is not Verdict.ERROR, claim.why
-    assert (claim.verdict is Verdict.FAIL) == extra_reads
-    assert extra_reads or "partly_seen" not in claim.stats
+    assert (claim.verdict is Verdict.FAIL) == has_waited
+    assert has_waited or "partly_seen" not in claim.stats
 
 
 def test_the_figure_of_lost_writes_leaves_out_a_sibling_that_some_node_has() -> None:

@@ -119,12 +119,6 @@ def test_a_node_that_first_declines_a_probe_must_serve_again(
     assert ("n3 no longer served" in claim.why) == (verdict is Verdict.INCONCLUSIVE)
 
 
-def test_an_earlier_plan_gets_no_further_probes_after_a_declined_one(tmp_path: Path) -> None:
-    store = {"effect": "declines", "extent": "node-writes", "began_s": LOAD_S + 0.5, "lasts_s": 1000}
-    [claim] = judged(tmp_path, "set", store, expect=SERVES_AGAIN, extra_reads=False)
-    assert claim.verdict is Verdict.PASS, claim.why
-
-
 @pytest.mark.parametrize("beginning", ["always", "fault", "never"])
 def test_a_pass_names_the_node_that_declines_every_compare_and_set(tmp_path: Path, beginning: str) -> None:
     """The node has too few successes before the fault to be compared with the others."""

@@ -10,7 +10,6 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.batch._judged_runs import judged_run
-from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import phases
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.target import NodeService
@@ -88,8 +87,3 @@ def test_a_claim_of_no_lost_writes_stops_a_set_too(tmp_path: Path) -> None:
     outcome = execute(blanking(Plan.build(_PLAN | {"expect": ["lost-writes"]}), NEVER_S), tmp_path, with_replay=False)
     assert outcome.verdict is Verdict.FAIL
     assert load_s(outcome.history) < TIME_S
-
-
-def test_a_plan_of_an_earlier_release_suspects_nothing(tmp_path: Path) -> None:
-    with pytest.raises(UsageError, match="none of the claims"):
-        execute(blanking(Plan.build(_PLAN | {"extra_reads": False}), NEVER_S), tmp_path)

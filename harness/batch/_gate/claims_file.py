@@ -37,7 +37,7 @@ from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.running.execution._starting.admission import check_nodes
 from splitbrain.harness.running.execution.streaming import watching
 from splitbrain.harness.running.planning._nemeses.unused_options import refuse_unused_options
-from splitbrain.harness.running.planning._reading import documents, earlier_plans
+from splitbrain.harness.running.planning._reading import documents
 from splitbrain.harness.running.planning._reading.documents import Document, Location
 from splitbrain.harness.running.planning._regions import regions
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
@@ -255,7 +255,7 @@ def _regression(claim: _Claim, name: str, target: PluginSpec) -> Case:
     file = claim.document.folder / str(claim.entry.plan)
     if not file.is_file():
         raise claim.error(f"plan: there is no file {file}", "plan")
-    plan = earlier_plans.as_stored(Plan.build({"target": target}, file))
+    plan = Plan.build({"target": target}, file)
     case = _case(claim, name, dict(plan) | {"nodes": needed_nodes(plan.target) or plan.nodes})
     checked = case.plan.model_copy(update={"expect": plan.expect})
     obstacle = older_regressions.obstacle(checked, plan.nodes, file)

@@ -17,7 +17,6 @@ from splitbrain.harness.contracts._documents.failures import UNRECORDED_REVISION
 from splitbrain.harness.contracts._documents.fields import Json
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.running.planning import plan_file
-from splitbrain.harness.running.planning._reading import earlier_plans
 from splitbrain.harness.running.planning._resolving.factories import needed_nodes
 from splitbrain.harness.running.planning.inputs import REVISION
 from splitbrain.harness.running.planning.plan import Plan
@@ -89,7 +88,7 @@ class FailureRate(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's bas
         """Returns the plan with the target of `build`, and with its number of nodes if the target sets that."""
         nodes = needed_nodes(build.target)
         fields = self.plan | build.model_dump(include=_BUILD) | ({"nodes": nodes} if nodes else {})
-        return earlier_plans.as_stored(Plan.model_validate(fields))
+        return Plan.model_validate(fields)
 
     def variations(self, build: Plan) -> Iterator[Plan]:
         """Yields the variations that were not tried yet, with the target of `build`."""

@@ -15,7 +15,7 @@ from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.contracts import files
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.errors import SplitbrainError, UsageError
-from splitbrain.harness.running.planning._reading import documents, earlier_plans
+from splitbrain.harness.running.planning._reading import documents
 from splitbrain.harness.running.planning._reading.spellings import name_and_options, written
 from splitbrain.harness.running.planning._resolving.factories import needed_nodes
 from splitbrain.harness.running.planning._script.layout import plan_text
@@ -74,7 +74,7 @@ def _text(failure: KnownFailure, plan: Plan) -> str:
     """Returns the contents of the stored plan."""
     others = [expect for expect in plan.expect if expect != failure.expect]
     plan = plan.model_copy(update={"expect": others})
-    stated = {"workload", "nodes", "concurrency", *earlier_plans.DEFAULTS}
+    stated = {"workload", "nodes", "concurrency", "arrivals"}  # their defaults depend on the target or the claim
     fields = plan.model_dump(include=stated) | plan.model_dump(exclude_defaults=True)
     omitted = _OF_THE_CLAIM | ({"nodes"} if needed_nodes(plan.target) else set())  # a service may be added
     return plan_text({name: value for name, value in fields.items() if name not in omitted})

@@ -27,6 +27,7 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule.tally import Tally
 from splitbrain.harness.running.execution._starting.admission import check_nodes
 from splitbrain.harness.running.planning import plan_file
+from splitbrain.harness.running.planning._resolving import earlier_runs
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.inputs import REVISION
 from splitbrain.harness.running.planning.plan import Plan
@@ -139,7 +140,8 @@ class Verification:
             self.stage = "old build"
         else:
             self.old, self.obstacle = older_rates.with_named_nodes(stored, self.folder, self.build, pool)
-            if self.old.revision != REVISION and recorded.cluster.name == "sim":
+            has_other_simulator = stored.revision != REVISION and recorded.cluster.name == "sim"
+            if has_other_simulator or earlier_runs.lacks_fields(stored.plan):
                 if not (yield from self._measured_again(self.old, pool, goes_on)):
                     return
             elif self.old.failed >= FAILURES_ENOUGH or not pool.first_failure([recorded]):
@@ -149,14 +151,14 @@ class Verification:
     def _measured_again(
         self, stored: FailureRate, pool: Attempts, goes_on: Callable[[], bool]
     ) -> Generator[Attempt, None, bool]:
-        """Replaces a rate that an earlier simulator measured, and returns whether the old build still fails."""
+        """Replaces a rate that an earlier version measured, and returns whether the old build still fails."""
         rate = FailureRate.of(self.failure, stored.plan_of(plan_file.to_repeat(self.folder)))
         for attempt in islice(rate.measure(self.folder, pool, goes_on), stored.runs_to_recur(_RECURRENCE)):
             if attempt.failed:
                 self.old = rate
                 yield attempt
                 return True
-        earlier = "the stored rate was measured with an earlier version of the simulator"
+        earlier = "the stored rate was measured with an earlier version of splitbrain"
         if older_rates.is_old_build_intact(self.folder):
             self.obstacle = (
                 f"{earlier}, and must be measured again, but none of {rate.runs} variations of the old build failed: "

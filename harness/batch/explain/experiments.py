@@ -26,6 +26,7 @@ from splitbrain.harness.judging._failures.log_text import severity
 from splitbrain.harness.running._timeline.stored_violations import stored_violations
 from splitbrain.harness.running._timeline.story.telling import Stories
 from splitbrain.harness.running.planning import plan_file
+from splitbrain.harness.running.planning._resolving import earlier_runs
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning._script.single_hits import grouped, with_single_hits
 from splitbrain.harness.running.planning.plan import Branch, Plan
@@ -84,9 +85,16 @@ class Experiments:
     def run(self, pool: Attempts) -> None:
         self._pool = pool
         self._faults()
-        if self._plan.cluster.name == "sim":
+        if self._plan.cluster.name == "sim" and self._is_repeatable():
             self._moment()
         self.found.is_complete = self._within(1)
+
+    def _is_repeatable(self) -> bool:
+        """Returns whether the plan still fails. The continuations of a run that passes would explain nothing."""
+        if not earlier_runs.other_version(self._folder):
+            return True
+        _, failing = self._measure([self._plan], 1)
+        return failing is not None
 
     def _faults(self) -> None:
         """Finds a small set of faults that causes the failure, and measures its rate with and without each."""

@@ -15,7 +15,7 @@ from splitbrain.harness.contracts.errors import UnknownName
 from splitbrain.harness.contracts.scalars import ReadAs
 from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.downloads.package import Package
-from splitbrain.harness.running.planning._reading import documents, earlier_plans
+from splitbrain.harness.running.planning._reading import documents
 from splitbrain.harness.running.planning._targets import target_files
 from splitbrain.harness.running.planning.plan import Plan
 
@@ -119,7 +119,7 @@ class PublishedBug(Strict):
     def plan_of(self, release: Release, seed: int) -> Plan:
         """Returns the plan for a release and a seed. Raises `PlanError`."""
         fields = {**self.plan, **release.plan, "packages": self.packages_of(release), "seed": seed}
-        return earlier_plans.as_stored(Plan.build(fields))
+        return Plan.build(fields)
 
 
 class Campaign(Strict):

@@ -63,6 +63,10 @@ class DifferenceDocument(TypedDict):
 class ReplayComparison(TypedDict):
     identical: bool
     difference: NotRequired[DifferenceDocument]
+    recorded_by: NotRequired[str]
+    """Present if another version of splitbrain recorded the run. The history may then differ."""
+    recurred: NotRequired[bool]
+    """Present if the recorded run failed. True if the replay shows the failure of one of its violated claims."""
 
 
 class ReplayDocument(RunDocument, ReplayComparison):

@@ -15,7 +15,7 @@ field `drops`, which maps each node to the senders that cannot reach it. For oth
 `nodes`, a list of names. A fault is active from the completion of `start` to the invocation of `stop`.
 
 `description` is the recorded part of a `FaultDescription`. It is left out if it equals the one that format 1 implies
-(`description.implied`), so that the runs of earlier releases replay identically. faults.jsonl always has it.
+(`description.implied`). faults.jsonl always has it.
 
 A completion with an `error` means that injecting or healing failed, so the fault may be partly active. A fault may be
 healed more than once. The fault counts as active until the first `stop`, and as possibly active until the first

@@ -29,7 +29,7 @@ class Planned:
     """Whether the history is that of a whole run, whose last phase is `end`."""
 
     awaits_every_node: bool = True
-    """Whether the run waits for a node that lacks a write which another has. Plans of earlier releases do not."""
+    """Whether the run waits for a node that lacks a write which another has. Some stored runs did not."""
 
     scripted: Collection[str] = ()
     """The IDs of the faults that the plan's script is to inject."""

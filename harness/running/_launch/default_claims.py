@@ -53,6 +53,7 @@ from splitbrain.harness.judging._failures.start_errors import failed_starts
 from splitbrain.harness.judging._pass_rule import extra_reads
 from splitbrain.harness.judging._replies.verdicts import with_replies
 from splitbrain.harness.judging.judge import ClaimVerdict
+from splitbrain.harness.running._launch import weakened_checks
 from splitbrain.harness.running.execution._clients import guessed_client
 from splitbrain.harness.running.execution._probes import probes
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
@@ -74,6 +75,7 @@ def judge(experiment: Experiment, history: History, logs: Path) -> tuple[list[Cl
     verdicts = replace(experiment, claims=[*experiment.claims, *defaults]).judge(history, logs)
     own = len(experiment.claims)
     verdicts[:own] = [with_replies(verdict, history) for verdict in verdicts[:own]]
+    verdicts[:own] = weakened_checks.disclosed(verdicts[:own], experiment, history, logs)
     target = experiment.target
     if advice := guessed_client.advice(target, history):
         verdicts = [
@@ -107,7 +109,7 @@ def _unclaimed_replicas(experiment: Experiment, history: History) -> list[str]:
     """Reports the replicas that were not seen to agree, if no claim does."""
     names = {claim.expect.name for claim in experiment.claims}
     compared = recorded_comparison(history)
-    if not (compared and experiment.plan.extra_reads) or not names.isdisjoint(("replicas-agree", "converges")):
+    if not compared or not names.isdisjoint(("replicas-agree", "converges")):
         return []
     if serve_reads(compared) and not names.isdisjoint(("set-full", "log")):
         return []
@@ -171,7 +173,7 @@ def _recovery_bound_s(experiment: Experiment, history: History) -> float:
     plan, marks = experiment.plan, phases(history)
     if "final" not in marks or plan.settle >= plan.recovery:
         return plan.recovery
-    compared_ns = [op.time for op in nemesis_ops(history) if op.f == REPLICAS and plan.extra_reads]
+    compared_ns = [op.time for op in nemesis_ops(history) if op.f == REPLICAS]
     compared_s = (max(compared_ns, default=0) - marks["settle"].time) / 1e9
     if compared_s >= plan.recovery - PROBE_TIMEOUT_S:
         return math.ceil(max(compared_s, plan.recovery)) + PROBE_TIMEOUT_S

@@ -40,6 +40,7 @@ from splitbrain.harness.running.execution.lifecycle import Progress
 from splitbrain.harness.running.execution.live_checks import Stop
 from splitbrain.harness.running.execution.streaming import Watched, ending, watching
 from splitbrain.harness.running.planning import plan_file
+from splitbrain.harness.running.planning._resolving import earlier_runs
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning._secrets import unmasked
 from splitbrain.harness.running.results import node_errors
@@ -263,7 +264,7 @@ def conclude(experiment: Experiment, folder: RunFolder) -> Outcome:
     with suppress(UsageError):  # judging again is the remedy for a missing or damaged file
         earlier = reading.read(EarlierResult, folder.verdict)
         stats = reading.validate(EarlierStats, earlier.get("stats"), "stats")
-    problem = earlier.get("problem")
+    problem, experiment = earlier.get("problem"), earlier_runs.as_recorded(experiment, folder)
     outcome = assess(experiment, folder, problem=str(problem) if problem else None)
     if (stopped := stats.get("stopped")) and stopped.get("unconfirmed"):
         outcome = stopped_in_vain(outcome, stopped)

@@ -12,7 +12,6 @@ from pathlib import PurePosixPath
 from splitbrain.harness.clusters.supervised.view import View
 from splitbrain.harness.contracts._documents.run_commands import DifferenceDocument
 from splitbrain.harness.contracts.history import History
-from splitbrain.harness.judging._pass_rule import extra_reads
 from splitbrain.harness.running.planning.inputs import File, Inputs, field_hashes
 from splitbrain.harness.running.run_directory import RunFolder
 
@@ -66,19 +65,10 @@ def explain(run: RunFolder, replay: RunFolder) -> Difference | None:
     """Compares the histories of two runs. Returns None if they are identical."""
     pairs = enumerate(zip_longest(_events(run), _events(replay)))
     first = next(((index, one, other) for index, (one, other) in pairs if one != other), None)
-    if first is None or _only_adds_probes(*first[1:]):
+    if first is None:
         return None
     found = causes(run, replay)
     return Difference(*first, found, [] if found else list(_circumstances(run, replay)))
-
-
-def _only_adds_probes(recorded: str | None, replayed: str | None) -> bool:
-    """Returns whether a replay goes on to probe the system where the run of an earlier release had reached its end."""
-    then, now = json.loads(recorded or "{}"), json.loads(replayed or "{}")
-    had_ended = (then.get("f"), then.get("value")) == ("phase", "end")
-    if now.get("f") == extra_reads.START:  # they precede the probes, which write
-        return had_ended or then.get("f") == "probes"
-    return had_ended and now.get("f") == "probes"
 
 
 def _events(run: RunFolder) -> Iterator[str]:
@@ -93,9 +83,7 @@ def causes(run: RunFolder, replay: RunFolder) -> list[str]:
         return ["the simulator has changed since an earlier version of splitbrain recorded this run; use that version"]
     found = []
     if (then.version, then.revision) != (now.version, now.revision):
-        found.append(
-            f"the simulator has changed: the run was recorded by {_simulator(then)}, this is {_simulator(now)}"
-        )
+        found.append(f"the simulator has changed: the run was recorded by {then.recorder}, this is {now.recorder}")
     fields = field_hashes(run.plan.read_text(encoding="utf-8")) if then.plan else {}
     found += [f"the setting `{name}` in plan.yaml was edited" for name, *_ in _changes(then.plan, fields)]
     found += [f"the image of {node} was {old} and is {new}" for node, old, new in _changes(then.images, now.images)]
@@ -105,10 +93,6 @@ def causes(run: RunFolder, replay: RunFolder) -> list[str]:
         changes = _changes(_variables(then), _variables(now))
         found += [f"the nodes' {name} was {old or 'empty'} and is {new or 'empty'}" for name, old, new in changes]
     return found
-
-
-def _simulator(inputs: Inputs) -> str:
-    return f"splitbrain {inputs.version} (revision {inputs.revision})"
 
 
 def _changes(then: Mapping[str, str], now: Mapping[str, str]) -> list[tuple[str, str | None, str | None]]:

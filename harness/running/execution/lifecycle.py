@@ -43,7 +43,7 @@ from splitbrain.harness.running.execution._observing.quotas import within
 from splitbrain.harness.running.execution._observing.replicas import compare_replicas
 from splitbrain.harness.running.execution._observing.watchdog import WATCHDOG, Watchdog
 from splitbrain.harness.running.execution._settling.deadline_reads import settle_time
-from splitbrain.harness.running.execution._settling.patience import is_patient, time_for_replicas_s
+from splitbrain.harness.running.execution._settling.patience import patience_s, time_for_replicas_s
 from splitbrain.harness.running.execution._starting.running_system import RunningSystem
 from splitbrain.harness.running.execution.background import Spawn, background
 from splitbrain.harness.running.execution.interpreter import interpret
@@ -233,7 +233,6 @@ class _Lifecycle:
             *load.after_heal(),
             mark_of("settle"),
             settle_time(self.experiment, injectors),
-            *(IfConnected(injectors, phase) for phase in load.settling()),
             mark_of("final"),
             IfConnected(injectors, phases(*load.final())),
             mark_of("end"),
@@ -257,7 +256,7 @@ class _Lifecycle:
     async def _mark(self, op: Operation) -> Any:
         if op.f == REPLICAS:
             compared = await self._compare_replicas(History(self.recorder.history()))
-            has_waited = self.experiment.plan.extra_reads and is_patient(self.experiment.plan)
+            has_waited = patience_s(self.experiment) > 0
             return {**compared, "has_waited": True} if compared["different"] and has_waited else compared
         if op.f == PHASE:
             self._report_phase(op.value)

@@ -80,13 +80,13 @@ def watching(experiment: Experiment) -> dict[str, Watched]:
 
 
 def _watched(claim: Claim, experiment: Experiment) -> Watched:
-    """A suspicion serves only to end the load. The plans of earlier releases keep their whole load."""
+    """A suspicion serves only to end the load."""
     name, plan, workload = claim.expect.name, experiment.plan, experiment.workload
     flow, options = flows.separate({**workload.checker_options(name), **claim.expect.options}, workload)
     checker = checker_factory(name)(**options)
     if isinstance(checker, Streaming) and checker.stream(_nothing) is not None:
         return Watched(checker, flow, claim.expect.negated)
-    if isinstance(checker, Suspects) and plan.stop_on_violation and plan.extra_reads:
+    if isinstance(checker, Suspects) and plan.stop_on_violation:
         return Watched(checker._suspector(workload), flow, claim.expect.negated)
     return Watched(None, flow, claim.expect.negated)
 

@@ -16,7 +16,7 @@ from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.running.planning._secrets import secret_store
 from splitbrain.harness.running.run_directory import RunFolder
 
-REVISION = 7
+REVISION = 8
 """The version of the simulators' behaviour. Increase it whenever a change alters the history of a given seed."""
 
 DEPTH_MAX = 200
@@ -113,6 +113,11 @@ class Inputs(_Record):
     images: dict[str, str] = {}
     secrets: dict[str, Annotated[str, Field(pattern=f"^{secret_store.KEY}$")]] = {}
     layout: Layout | None = None
+
+    @property
+    def recorder(self) -> str:
+        """The name of the splitbrain that recorded these inputs."""
+        return f"splitbrain {self.version} (revision {self.revision})"
 
     @classmethod
     def read(cls, run: RunFolder) -> Inputs | None:

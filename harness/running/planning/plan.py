@@ -37,7 +37,7 @@ from splitbrain.harness.contracts.quotas import Quotas
 from splitbrain.harness.contracts.units import duration_s, format_size, size_bytes
 from splitbrain.harness.downloads.package import Package
 from splitbrain.harness.running.planning._loads.capacity import Capacity, Origin
-from splitbrain.harness.running.planning._reading import documents, earlier_plans, overriding
+from splitbrain.harness.running.planning._reading import documents, generated_plans, overriding
 from splitbrain.harness.running.planning._reading.plugin_types import CLUSTER, EXPECTATION, NEMESIS, TARGET, WORKLOAD
 from splitbrain.harness.running.planning._reading.spellings import name_and_options as name_and_options
 from splitbrain.harness.running.planning._regions import regions as _regions
@@ -126,8 +126,8 @@ class Plan(Strict):
       Unlike `recovery`, it claims nothing about the service. By default, it is 90 s, or more for a slow target.
     - `extra_reads`: reads what the load does not: every standby at the end, and the sets before the first fault if a
       claim judges only that time.
-    - `systematic_crashes`: false in the plans of earlier releases, whose sweeps of crash points choose by chance, and
-      whose power losses spare temporary files.
+    - `systematic_crashes`: makes a sweep try each outcome of a power loss in turn, and lets faults reach /tmp and
+      /var/tmp. Without it, the outcome is left to chance.
     - `served_min`: the share of operations that must succeed for a pass, of those that have no known reason to fail.
     - `keep_quorum`: skips any fault that would leave no quorum, taking the active faults into account. A quorum exists
       while more than half of the nodes are up and can reach a majority.
@@ -298,8 +298,6 @@ class Plan(Strict):
         recorded = target_paths.recorded_inputs(document) if document else None
         document = document and target_paths.relocated(document)
         fields = overriding.fields_of(document, _with_implied_patience(overrides))
-        if document and earlier_plans.is_complete(document.value):
-            fields = earlier_plans.DEFAULTS | fields
         if recorded and recorded.secrets:
             fields |= _with_recorded_secrets(fields, recorded.secrets)
         fields.setdefault("seed", secrets.randbits(31))
@@ -323,7 +321,12 @@ class Plan(Strict):
 
 
 def _with_implied_patience(fields: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Turns off the wait for the final reads if the fields set `recovery` to 0."""
+    """Turns off the wait for the final reads if the fields set `recovery` to 0.
+
+    A complete plan lists every default, so its `recovery` of 0 is no such request.
+    """
+    if generated_plans.is_complete(fields):
+        return fields
     with suppress(UsageError):  # the field reports its own error
         if "recovery" in fields and not duration_s(fields["recovery"]):
             return {"patience": 0, **fields}

@@ -15,9 +15,6 @@ from splitbrain.harness.running.planning.inputs import Inputs, field_hashes
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec, load
 from splitbrain.harness.running.run_directory import RunFolder
 
-_EXT4_REVISION = 3
-"""The first revision of the simulators whose disks follow ext4 by default."""
-
 _UNUSED_OPTIONS_REVISION = 6
 """The first revision with which an option that has no effect on a test's fault is refused."""
 
@@ -48,10 +45,7 @@ def _shown(part: PluginSpec | Entry, folder: RunFolder) -> PluginSpec | Entry:
 
 
 def to_repeat(folder: RunFolder) -> Plan:
-    """Returns the plan that repeats a stored run: its own plan, with the defaults that applied when it was recorded.
-
-    Raises `UsageError`.
-    """
+    """Returns the plan that repeats a stored run: its own, with the recorded inputs. Raises `UsageError`."""
     plan, inputs = load(folder.plan), Inputs.read(folder)
     if inputs:
         plan._absent_bytecode = inputs.absent_bytecode
@@ -59,10 +53,7 @@ def to_repeat(folder: RunFolder) -> Plan:
         plan._allows_unused_options = inputs.revision < _UNUSED_OPTIONS_REVISION
     if folder.simulation.exists():
         _require_same_architecture(folder, inputs)
-    if plan.cluster.name != "sim" or (inputs and inputs.revision >= _EXT4_REVISION):
-        return plan
-    options = {"file_system": "unordered"} | plan.cluster.options
-    return plan.model_copy(update={"cluster": PluginSpec(name="sim", options=options)})
+    return plan
 
 
 def _require_same_architecture(folder: RunFolder, inputs: Inputs | None) -> None:

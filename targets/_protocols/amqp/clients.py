@@ -28,19 +28,12 @@ def queue_name(key: object) -> str:
 class QueueClient:
     """A queue client that reconnects after an error and never sends a message twice.
 
-    The names of its queues begin with `prefix`. `system` is the type of the broker's errors in the history. Without
-    `demands_redelivery`, the errors are those of earlier releases, and excuse a loss.
+    The names of its queues begin with `prefix`. `system` is the type of the broker's errors in the history.
     """
 
     def __init__(
-        self,
-        connect: Callable[[], Awaitable[Channel]],
-        *,
-        prefix: str = "",
-        system: str = "rabbitmq",
-        demands_redelivery: bool = True,
+        self, connect: Callable[[], Awaitable[Channel]], *, prefix: str = "", system: str = "rabbitmq"
     ) -> None:
-        self._demands_redelivery = demands_redelivery
         self._prefix = prefix
         self._system = system
         self._connect = connect
@@ -55,7 +48,7 @@ class QueueClient:
             raise Failed({"type": "unknown", "text": f"this client does not support the operation {op.f!r}"})
         definite, sent = NO_ROUTE if op.f == "enqueue" else NOT_FOUND, False
         queue = self._prefix + queue_name(op.key)
-        self.timeout_details = {UNACKNOWLEDGED: True} if op.f == "dequeue" and self._demands_redelivery else {}
+        self.timeout_details = {UNACKNOWLEDGED: True} if op.f == "dequeue" else {}
         try:
             if self._channel is None or self._channel.ended:
                 await self.close()

@@ -8,7 +8,6 @@ from functools import partial
 from typing import Any
 
 from splitbrain.harness.contracts._deployment import Configured, Deployment
-from splitbrain.harness.contracts._replies import DemandsRedelivery
 from splitbrain.harness.contracts._wire_protocol import Servers
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.options import choices, integer
@@ -76,7 +75,6 @@ class Amqp:
         self._security = Security(Tls.of(NAME, tls))
         self._kind = None if queues is None else choices(NAME, "queues", str(queues), ("quorum", "classic"))[0]
         self._queues = 1
-        self.demands_redelivery = True
         self._unsynced = ""
 
     @staticmethod
@@ -112,20 +110,19 @@ class Amqp:
 
     def meet(self, workload: Workload) -> None:
         self._queues = queues_of(self.name, workload)
-        self.demands_redelivery = not isinstance(workload, DemandsRedelivery) or workload.demands_redelivery
 
     async def prepare(self, workload: str, servers: Servers) -> None:
         queues = [self.prefix + queue_name(key) for key in range(self._queues)]
         access = self._security.access(servers)
-        attempt = partial(declare, access, self._login, queues, self._kind, demands_redelivery=self.demands_redelivery)
+        attempt = partial(declare, access, self._login, queues, self._kind)
         await prepared(NAME, access, GREETING, attempt)
 
     def client(self, workload: str, servers: Servers, node: str) -> QueueClient:
         may_be_a_proxy = len(servers.nodes) < len(servers.system.nodes)
-        heartbeat_s = _HEARTBEAT_S if may_be_a_proxy and self.demands_redelivery else 0
+        heartbeat_s = _HEARTBEAT_S if may_be_a_proxy else 0
         dial = self._security.access(servers).dialer(node)
         connect = partial(Channel.open, dial, self._login, heartbeat_s=heartbeat_s)
-        return QueueClient(connect, prefix=self.prefix, system=self.name, demands_redelivery=self.demands_redelivery)
+        return QueueClient(connect, prefix=self.prefix, system=self.name)
 
 
 def _options(environment: Mapping[str, str], variables: Mapping[str, str]) -> dict[str, str]:

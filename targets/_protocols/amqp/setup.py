@@ -36,21 +36,18 @@ _ADVICE = {
 """The errors that waiting rarely cures, each with its remedy."""
 
 
-def quorum_queue(replicas: int, *, demands_redelivery: bool) -> dict[str, str | int]:
-    """Returns the arguments of a quorum queue. It can be made to keep a message however often a delivery fails."""
-    arguments: dict[str, str | int] = {"x-queue-type": "quorum", "x-quorum-initial-group-size": replicas}
-    return {**arguments, "x-delivery-limit": _DELIVERIES_MAX} if demands_redelivery else arguments
+def quorum_queue(replicas: int) -> dict[str, str | int]:
+    """Returns the arguments of a quorum queue that keeps a message however often a delivery fails."""
+    return {"x-queue-type": "quorum", "x-quorum-initial-group-size": replicas, "x-delivery-limit": _DELIVERIES_MAX}
 
 
-async def declare(
-    servers: Access, login: Login, queues: Sequence[str], kind: str | None, *, demands_redelivery: bool
-) -> None:
+async def declare(servers: Access, login: Login, queues: Sequence[str], kind: str | None) -> None:
     """Declares empty queues once all nodes are up, so that each can get a replica. Raises `Unanswered` or `UsageError`.
 
     Without a `kind`, RabbitMQ gets quorum queues, and any other broker plain durable ones.
     """
     nodes = servers.nodes
-    quorum = quorum_queue(max(len(nodes), _USUAL_REPLICAS), demands_redelivery=demands_redelivery)
+    quorum = quorum_queue(max(len(nodes), _USUAL_REPLICAS))
     node = nodes[0]
     try:
         for node in nodes:

@@ -1,6 +1,6 @@
 """A minimal client for one Kafka broker and the first partition of a topic. It works with Kafka 3 and 4.
 
-Its requests have fixed versions, because the histories of stored plans depend on them.
+Its requests have fixed versions, which all supported brokers accept.
 
 Client libraries are not used, because their automatic retries and rerouting hide the outcome of a request.
 """

@@ -19,7 +19,7 @@ from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.observations import WORKS_AGAIN
 from splitbrain.harness.contracts.options import choices, flag, integer
 from splitbrain.targets._protocols.access import Security
-from splitbrain.targets._protocols.copies import Holders, agreement_claims
+from splitbrain.targets._protocols.copies import OUTDATED_PROBE, Holders, agreement_claims
 from splitbrain.targets._protocols.durability import lost_under, reason
 from splitbrain.targets._protocols.mongodb import setup
 from splitbrain.targets._protocols.mongodb.clients import CLIENTS, Concerns
@@ -140,7 +140,7 @@ class Mongodb:
         claims = [*self._safety(faults), *agreement_claims(self._holders, self._of_the_primary, FAULTS)]
         if self._replica_level:
             claims += replica_claims(self._replica_level, faults, FAULTS)
-        if faults == FAULTS or self._is_earlier_plan:
+        if faults == FAULTS:
             return claims
         return [*claims, *(_claim(workload, WORKS_AGAIN, FAULTS) for workload in self._of_the_primary)]
 
@@ -160,6 +160,8 @@ class Mongodb:
         if self._replica_level == "monotonic":
             cause = "the secondaries do not accept the read concern `snapshot`, which needs version 5.0"
             reasons.append(reason("allow replicas to show a part of a transaction", cause))
+        if self._accepted.get("replicated") and "default_write_concern" not in self._accepted:
+            reasons.append(OUTDATED_PROBE)
         return reasons
 
     def follow(self, deployment: Deployment) -> None:
@@ -182,7 +184,7 @@ class Mongodb:
 
     async def prepare(self, workload: str, servers: Servers) -> None:
         """Creates the collection on a majority whatever the clients' concern, so that no failover undoes that."""
-        is_probed_set = bool(self._accepted) and self._is_replicated and not self._is_earlier_plan
+        is_probed_set = bool(self._accepted) and self._is_replicated
         concerns = replace(self.concerns, write="majority") if is_probed_set else self.concerns
         access = self._security.access(servers)
         await prepared(NAME, access, GREETING, partial(setup.create, access, data_of(workload), concerns))
@@ -212,11 +214,6 @@ class Mongodb:
     @property
     def _replica_level(self) -> Level | None:
         return self._holders.replica_level if self._holders and "append" in self._of_the_primary else None
-
-    @property
-    def _is_earlier_plan(self) -> bool:
-        """Whether release 0.6 probed the servers. More claims would add requests to the history of its plan."""
-        return bool(self._accepted) and "default_write_concern" not in self._accepted
 
     @property
     def _lossless_faults(self) -> Sequence[str]:

@@ -15,7 +15,7 @@ from splitbrain.harness.contracts._statements import FORMS, Form, Variation
 from splitbrain.harness.contracts._wire_protocol import Servers
 from splitbrain.harness.contracts.client import Client
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.targets._protocols.copies import agreement_claims
+from splitbrain.targets._protocols.copies import OUTDATED_PROBE, agreement_claims
 from splitbrain.targets._protocols.replica_reads import data_of
 from splitbrain.targets._protocols.sql.accepted import NO_LEVEL, Accepted, Level, Safety
 from splitbrain.targets._protocols.sql.access import Access
@@ -117,7 +117,8 @@ class SqlProtocol:
     @property
     def claim_reasons(self) -> Sequence[str]:
         replicas, wrong = self._replicas, self._accepted.forms.wrong
-        return [*self._promises.reasons, *(replicas.reasons if replicas else ()), *doubts(wrong)]
+        outdated = [OUTDATED_PROBE] if self._accepted.routing.replicated and self._accepted.safety is None else []
+        return [*self._promises.reasons, *(replicas.reasons if replicas else ()), *doubts(wrong), *outdated]
 
     @property
     def statement_forms(self) -> Sequence[Form]:

@@ -147,9 +147,9 @@ def test_a_stated_patience_also_waits_for_the_checks_that_no_claim_names(tmp_pat
     assert rounds_s(slow(tmp_path, 25, other_claim, patience=90))[-1] > 25
 
 
-def test_a_run_that_claims_nothing_waits_until_the_nodes_agree_unless_its_plan_is_older(tmp_path: Path) -> None:
+def test_a_run_that_claims_nothing_waits_until_the_nodes_agree(tmp_path: Path) -> None:
     assert rounds_s(slow(tmp_path, 25, NO_CLAIM))[-1] > 25
-    assert rounds_s(slow(tmp_path, 25, NO_CLAIM, extra_reads=False)) == [5]
+    assert rounds_s(slow(tmp_path, 25, NO_CLAIM, extra_reads=False))[-1] > 25
 
 
 @pytest.mark.parametrize("effect", ["refuses", "hangs"])
@@ -179,12 +179,12 @@ def test_a_stored_plan_keeps_its_patience(tmp_path: Path, fields: dict[str, Any]
 
 
 @pytest.mark.parametrize("omitted", [{"patience"}, {"patience", "recovery"}])
-def test_the_plan_of_an_earlier_release_does_not_wait(tmp_path: Path, omitted: set[str]) -> None:
+def test_the_plan_of_an_earlier_release_waits_as_long_as_any(tmp_path: Path, omitted: set[str]) -> None:
     fields = Plan.build({"target": "raft"}).model_dump(exclude=omitted)
     (file := tmp_path / "plan.yaml").write_text(yaml.safe_dump(fields))
     plan = Plan.build({}, file)
-    assert patience_s(resolve(plan)) == 0
-    assert "--recovery 0s" in command_line.command(plan)
+    assert patience_s(resolve(plan)) == 90
+    assert "--recovery 0s" in command_line.command(Plan.build({"recovery": "0s"}, file))
 
 
 def test_a_gate_restores_the_choice_of_an_earlier_release() -> None:
@@ -193,7 +193,7 @@ def test_a_gate_restores_the_choice_of_an_earlier_release() -> None:
     chosen = plan.model_copy(update={"recovery": 90.0}).model_dump(mode="json", exclude={"patience"})
     assert stated.digest == "9e888d3aad2e01fa"
     restored = choices.restored({"claim": stated.digest, "plan": chosen}, stated)
-    assert restored and (restored.recovery, restored.patience) == (90, 0)
+    assert restored and (restored.recovery, restored.patience) == (90, None)
 
 
 @pytest.mark.parametrize(
@@ -204,7 +204,7 @@ def test_a_gate_restores_the_choice_of_an_earlier_release() -> None:
         ({"expect": [{"works-again": {"within": "2s"}}]}, {"within": "2s"}),
         ({"patience": 0}, {}),
     ],
-    ids=["default", "recovery", "stated", "stored plan"],
+    ids=["default", "recovery", "stated", "no patience"],
 )
 def test_works_again_allows_the_same_time_unless_it_states_another(fields: dict, options: dict) -> None:
     [claim] = resolve(Plan.build({"target": "raft", "expect": ["works-again"]} | fields)).claims

@@ -103,10 +103,10 @@ def test_replicas_that_all_lag_have_not_lost_a_write(tmp_path: Path) -> None:
     assert claim(outcome, "kept").verdict is Verdict.PASS, claim(outcome, "kept").why
 
 
-def test_a_stored_plan_stops_waiting_for_a_write_that_every_replica_lacks(tmp_path: Path) -> None:
+def test_a_recovery_is_waited_for_even_without_patience(tmp_path: Path) -> None:
     outcome = run(tmp_path, "drops", 0.5, time=3, patience=0)
     assert {anomaly.type for anomaly in claim(outcome, "kept").anomalies} == {"lost"}
-    assert 10 < settling_s(outcome) < 20
+    assert settling_s(outcome) == pytest.approx(60, abs=0.1)
 
 
 def test_a_healthy_system_is_asked_little(tmp_path: Path) -> None:

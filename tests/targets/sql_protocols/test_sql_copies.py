@@ -66,6 +66,14 @@ def test_a_stored_probe_of_an_earlier_release_reads_and_claims_no_copies() -> No
     assert "replicas-agree" not in [claim["expect"] for claim in protocol.claims]
 
 
+@pytest.mark.parametrize("omitted", [(), ("holders", "safety")], ids=["today", "earlier"])
+def test_the_claims_say_if_a_stored_probe_did_not_look_for_standbys(omitted: tuple[str, ...]) -> None:
+    second = standby()
+    deployment = Deployment(Server(followers=[second]), second)
+    protocol = deployment.protocol({name: value for name, value in deployment.probe().items() if name not in omitted})
+    assert any("omit the standbys" in reason for reason in protocol.claim_reasons) == bool(omitted)
+
+
 @pytest.mark.parametrize("is_replicating", [True, False])
 @pytest.mark.parametrize(
     ("workload", "write", "read"),

@@ -48,7 +48,7 @@ def can_hit_first_start(nemesis: Nemesis, experiment: Experiment) -> bool:
     can_be_erased = _can_be_erased(experiment.system) and not plan.reuse_disks
     has_plain_load = load.has_clients and not load.needs_preparation
     is_crash = description_of(nemesis).has(Effect.RESTARTS)
-    return plan.systematic_crashes and can_be_erased and has_plain_load and is_crash
+    return can_be_erased and has_plain_load and is_crash
 
 
 def _can_be_erased(system: System) -> bool:

@@ -19,7 +19,7 @@ from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.running.execution._loads.clients import ClientLoad
 from splitbrain.harness.running.execution._loads.load import SYSTEM_FIELDS, Rehearse
-from splitbrain.harness.running.execution._settling.patience import is_patient, patience_s
+from splitbrain.harness.running.execution._settling.patience import patience_s
 from splitbrain.harness.running.execution.live_checks import Standings
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning._targets import target_files
@@ -75,7 +75,7 @@ class ApiLoad(ClientLoad):
     def _final_rounds(self) -> Generator:
         """Returns the audit. It changes the data, so it is not repeated; it asks again where an answer looks wrong."""
         workload, plan = self._experiment.workload, self._experiment.plan
-        if not is_patient(plan) or not isinstance(workload, _Audits):
+        if not isinstance(workload, _Audits):
             return self._final_reads()
         return clients(workload.audit(max(patience_s(self._experiment) - plan.settle, 0)))
 

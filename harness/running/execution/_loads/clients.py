@@ -18,8 +18,6 @@ from splitbrain.harness.running.execution._loads.load_phase import after_first_s
 from splitbrain.harness.running.execution._probes.opening import after_opening
 from splitbrain.harness.running.execution._probes.probes import Probes
 from splitbrain.harness.running.execution._settling.final_rounds import FinalRounds
-from splitbrain.harness.running.execution._settling.patience import is_patient
-from splitbrain.harness.running.execution._settling.settling import settling
 
 _FINAL_READERS_PER_NODE = 2
 """The clients of each node that make the final reads of a fixed load: as many as in a plan with the usual defaults."""
@@ -71,11 +69,6 @@ class ClientLoad(Load):
     def after_heal(self) -> list[Generator]:
         return list(map(self._unless_rejected, self._probes.after_heal()))
 
-    def settling(self) -> list[Generator]:
-        if is_patient(self._experiment.plan) or not self._experiment.plan.recovery:
-            return []
-        return [self._unless_rejected(settling(self._experiment, self._recorder))]
-
     def final(self) -> list[Generator]:
         return [
             self._unless_rejected(self._final_rounds()),
@@ -89,8 +82,6 @@ class ClientLoad(Load):
         self._probes.follow(op)
 
     def _final_rounds(self) -> Generator:
-        if not is_patient(self._experiment.plan):
-            return self._final_reads()
         return FinalRounds(self._experiment, self._recorder, self._final_reads, mark_of("final")).generator()
 
     def _final_reads(self) -> Generator:

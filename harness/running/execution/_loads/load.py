@@ -116,10 +116,6 @@ class Load(LoadTraits):
         """Returns the phases between the last heal and the plan's `settle` time."""
         return []
 
-    def settling(self) -> list[Generator]:
-        """Returns the phases that wait for the system beyond the `settle` time."""
-        return []
-
     def final(self) -> list[Generator]:
         """Returns the phases that examine the final state."""
         return self.stage.monitors.final(HARNESS)

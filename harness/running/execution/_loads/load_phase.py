@@ -110,7 +110,7 @@ def _requests(
         return fixed_arrivals(workload, rate=rate, concurrency=plan.concurrency, streams=streams, demand=demand)
     operations = clients(workload)
     triggered = [injector.nemesis.family for injector in injectors if isinstance(injector, TriggerInjector)]
-    if triggered and plan.systematic_crashes and plan.workload.name in REGISTERS:
+    if triggered and plan.workload.name in REGISTERS:
         operations = rereading(operations, triggered)
     if stand_ins:
         operations = StandingIn(stand_ins, operations)

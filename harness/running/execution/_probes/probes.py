@@ -5,9 +5,9 @@ They are recorded as markers and not as operations, so no other checker sees the
 that the others work, so the probes also return to the keys on which an operation was last left unanswered.
 
 Without that claim, the first round (`needs`) probes only the kinds that have not succeeded since the last fault ended.
-The second round (`doubts`) probes the nodes and keys for which the rule for a pass still lacks evidence. The rounds are
-separate so that the runs of releases that had only the first still replay. A third follows up the nodes that served
-until a probe failed. It comes last, so that it cannot take the time in which another loss would be proved.
+The second round (`doubts`) probes the nodes and keys for which the rule for a pass still lacks evidence.
+A third follows up the nodes that served until a probe failed. It comes last, so that it cannot take the time in which
+another loss would be proved.
 """
 
 from __future__ import annotations
@@ -29,7 +29,6 @@ from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.optional_attributes import OfTarget, OfWorkload
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.judging._pass_rule import collapses, extra_reads, outcomes
-from splitbrain.harness.judging._pass_rule.attempts import Reply
 from splitbrain.harness.judging._pass_rule.breadth import Breadth, failed_last_probes, losses
 from splitbrain.harness.judging._pass_rule.coverage import coverage
 from splitbrain.harness.judging._pass_rule.unfinished import PROBES
@@ -42,7 +41,7 @@ from splitbrain.harness.running.execution._probes.needs import Needs
 from splitbrain.harness.running.execution._probes.probing import Probing
 from splitbrain.harness.running.execution._probes.resuming import Deferred, Load, Remembering, UntilServed
 from splitbrain.harness.running.execution._probes.unread_nodes import UnreadNodes
-from splitbrain.harness.running.execution._settling.patience import is_patient, patience_s
+from splitbrain.harness.running.execution._settling.patience import patience_s
 from splitbrain.harness.running.execution.background import Spawn
 from splitbrain.harness.running.execution.interpreter import interpret
 from splitbrain.harness.running.execution.journal import Journal
@@ -69,7 +68,7 @@ _OVERTIME_S = 120.0
 """The time that the probes get beyond the bound, for their pauses and for a workload with a low rate."""
 
 _RECOVERIES = 10
-"""Without a bound, a plan without `patience` allows this multiple of the target's recovery time, or `RECOVERY_S`."""
+"""Without a bound, a plan with a `patience` of 0 allows this multiple of the target's recovery time, or a minute."""
 
 
 def longest_s(experiment: Experiment) -> float:
@@ -80,15 +79,17 @@ def longest_s(experiment: Experiment) -> float:
 
 def _refusal_s(experiment: Experiment) -> float:
     """Returns the time that a refusal gets to end. Only its end reveals a rate limit, however short the bound is."""
-    return max(bound_s(experiment), patience_s(experiment)) if is_patient(experiment.plan) else 0.0
+    return max(bound_s(experiment), patience_s(experiment))
+
+
+def _allowed_s(experiment: Experiment) -> float:
+    """Returns the time after the last heal for which a run waits until each kind of operation works again."""
+    return bound_s(experiment) or patience_s(experiment)
 
 
 def _time_to_serve_s(experiment: Experiment) -> float:
-    """Returns the time after the last heal by which the system must serve as widely as before."""
-    if is_patient(experiment.plan):
-        return bound_s(experiment) or patience_s(experiment)
-    usual_s = _RECOVERIES * (OfTarget(experiment.target).recovery_s or 0)
-    return bound_s(experiment) or max(RECOVERY_S, usual_s, experiment.plan.recovery)
+    """Returns the time after the last heal by which the system must serve as widely as before. It is never 0."""
+    return _allowed_s(experiment) or max(RECOVERY_S, _RECOVERIES * (OfTarget(experiment.target).recovery_s or 0))
 
 
 def bound_s(experiment: Experiment) -> float:
@@ -110,8 +111,7 @@ class Probes:
     def __init__(self, experiment: Experiment, journal: Journal, spawn: Spawn, clients: Callable[[str], Any]) -> None:
         self._experiment = experiment
         self._bound_s = bound_s(experiment)
-        self._is_patient = is_patient(experiment.plan)
-        self._first_round_s = _time_to_serve_s(experiment) if self._is_patient else self._bound_s
+        self._first_round_s = _allowed_s(experiment)
         self._refusal_ns = round(_refusal_s(experiment) * 1e9)
         self._timeout_s = max(experiment.plan.timeout, PROBE_TIMEOUT_S)
         self._journal = journal
@@ -139,7 +139,7 @@ class Probes:
         probes_begin_s = max(plan.settle, patience_s(self._experiment)) + PROBE_TIMEOUT_S
         early = [within_s for within_s in _claimed_bounds_s(self._experiment) if within_s < probes_begin_s]
         in_time = [self._until_served(self._not_served_since_heal, max(early) + _OVERDUE_S)] if early else []
-        under_load = [self._until_served(_collapsed, _time_to_serve_s(self._experiment))] if self._is_patient else []
+        under_load = [self._until_served(_collapsed, self._first_round_s)] if self._first_round_s else []
         return [*in_time, *under_load, self._until_served(_unlucky, _SECOND_CHANCE_S)] if self._is_active else []
 
     def _until_served(self, kinds_of: Callable[[History], Collection[str]], limit_s: float) -> Generator:
@@ -153,8 +153,7 @@ class Probes:
     def _not_served_since_heal(self, history: History) -> list[str]:
         healed_ns = max((fault.healed_at_ns or 0 for fault in spans(history)), default=self._journal.now())
         latest = outcomes.of_operations(history, client_answers(history))
-        left_out = _ONCE_PER_CLIENT if self._is_patient else ()
-        return [f for f, last in latest.items() if 0 <= last.served_ns < healed_ns and f not in left_out]
+        return [f for f, last in latest.items() if 0 <= last.served_ns < healed_ns and f not in _ONCE_PER_CLIENT]
 
     def final(self, thread: str) -> list[Generator]:
         """Returns the phases that run the probes. `thread` is the harness's thread."""
@@ -201,10 +200,8 @@ class Probes:
         if self._bound_s:
             served = compress(zip(answers.node, answers.f, strict=True), answers.served)
             pairs = {(answers.nodes[at], answers.fs[f]) for at, f in set(served) if at >= 0}
-            if self._experiment.plan.track_primary:  # a node that has taken over may never have served a write
-                pairs |= {
-                    (at, f) for at in answers.nodes if at in nodes for f in outcomes.unconfirmed(history, answers)
-                }
+            # A node that has taken over may never have served a write.
+            pairs |= {(at, f) for at in answers.nodes if at in nodes for f in outcomes.unconfirmed(history, answers)}
             suspects = _suspects(answers, OfWorkload(self._experiment.workload).blocking)
         else:
             unconfirmed = outcomes.unconfirmed(history, answers)
@@ -229,7 +226,7 @@ class Probes:
         if not may_wait and not _keeps_failing(history):
             return None
         deadline_ns = phases(history)["settle"].time + round(_time_to_serve_s(self._experiment) * 1e9)
-        breadth = Breadth(history, compares_conditions=self._is_patient)
+        breadth = Breadth(history)
         blocking = OfWorkload(self._experiment.workload).blocking
         doubts = Doubts(breadth, blocking, self._journal, deadline_ns, self._refusal_ns)
         return partial(self._probe, doubts) if doubts.nodes() else None
@@ -237,9 +234,7 @@ class Probes:
     def _third_round(self) -> _Round | None:
         """Probes until a relapse ends. No bound applies to it, because the node had recovered."""
         history = self._history()
-        failing = failed_last_probes(history) if self._is_patient else {}
-        if not self._experiment.plan.extra_reads:  # the plan of an earlier release keeps its history
-            failing = {pair: reply for pair, reply in failing.items() if reply is Reply.FAILED}
+        failing = failed_last_probes(history)
         if not failing or _may_stop_for_good(history) or _has_stopped(history) or losses(history):
             return None
         breadth = Breadth(history)

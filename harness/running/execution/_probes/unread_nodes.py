@@ -14,7 +14,7 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule import extra_reads
 from splitbrain.harness.judging._pass_rule.attempts import TXN
 from splitbrain.harness.judging.answers import client_answers
-from splitbrain.harness.running.execution._settling.patience import is_patient, patience_s
+from splitbrain.harness.running.execution._settling.patience import patience_s
 from splitbrain.harness.running.execution.journal import Journal
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 
@@ -39,7 +39,7 @@ class UnreadNodes:
 
     def _has_comparable_reads(self) -> bool:
         """Returns whether the final operations change nothing, and should have the same results on every node."""
-        if not is_patient(self._experiment.plan) or not self._experiment.load.has_clients:
+        if not self._experiment.load.has_clients:
             return False
         history = History(self._journal.recorder.history())
         answers = client_answers(history)
@@ -59,7 +59,7 @@ class UnreadNodes:
             pause_s *= 2
 
     def _agree(self, history: History) -> bool:
-        if is_patient(self._experiment.plan) and extra_reads.objection(history):
+        if extra_reads.objection(history):
             return False
         return all(claim.verdict is not Verdict.FAIL for claim in self._experiment.judge(history, is_running=True))
 

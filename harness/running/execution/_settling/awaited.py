@@ -39,10 +39,10 @@ def awaited_claims(experiment: Experiment) -> list[Claim]:
     One that claims nothing waits at least until the nodes agree.
     """
     plan, checks = experiment.plan, set(experiment.workload.expectations)
-    if plan.extra_reads and plan.workload.name in TRANSACTIONAL:
+    if plan.workload.name in TRANSACTIONAL:
         checks.add(_CONVERGES)
     if not plan.patience:
-        checks &= {_CONVERGES} if plan.extra_reads and plan.expect == [NO_CLAIM] else set()
+        checks &= {_CONVERGES} if plan.expect == [NO_CLAIM] else set()
     claims = [replace(claim, expect=replace(claim.expect, negated=False)) for claim in experiment.claims]
     unclaimed = checks.intersection(plugins.names("checkers")) - {claim.expect.name for claim in claims}
     claims += [Claim.of(name, name, workload=plan.workload.name, nemeses=()) for name in sorted(unclaimed)]

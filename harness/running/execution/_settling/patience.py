@@ -7,12 +7,6 @@ from splitbrain.harness.contracts.faults import phases
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning._resolving.time_to_recover import time_to_recover_s
-from splitbrain.harness.running.planning.plan import Plan
-
-
-def is_patient(plan: Plan) -> bool:
-    """Returns whether a run repeats its final observations. The stored plans of earlier releases do not."""
-    return plan.patience != 0
 
 
 def patience_s(experiment: Experiment) -> float:
@@ -22,16 +16,14 @@ def patience_s(experiment: Experiment) -> float:
 
 def claims_on_replicas(experiment: Experiment) -> list[Claim]:
     """Returns the claims for which a run waits until the nodes' own copies are equal."""
-    claims = experiment.claims if is_patient(experiment.plan) else ()
+    claims = experiment.claims if patience_s(experiment) else ()
     return [claim for claim in claims if claim.expect.name == "replicas-agree"]
 
 
 def time_for_replicas_s(experiment: Experiment, history: History) -> float:
     """Returns the patience that is left for the nodes' own copies to become equal, or 0 if the run does not wait.
 
-    The comparison is a measurement even if no claim judges it. Plans of earlier releases wait only for a claim.
+    The comparison is a measurement even if no claim judges it.
     """
-    if not (claims_on_replicas(experiment) or experiment.plan.extra_reads):
-        return 0.0
     waited_ns = history[len(history) - 1].time - phases(history)["settle"].time
     return max(patience_s(experiment) - waited_ns / 1e9, 0)

@@ -19,7 +19,7 @@ def with_time_waited(verdicts: list[ClaimVerdict], experiment: Experiment, histo
         return verdicts
     ends_ns = _ends_of_waits_ns(experiment, history)
     return [
-        _with_sentence(verdict, (ends_ns[verdict.id] - phases(history)["settle"].time) / 1e9)
+        with_sentence(verdict, _time_waited(ends_ns[verdict.id] - phases(history)["settle"].time))
         if verdict.anomalies and verdict.id in ends_ns
         else verdict
         for verdict in verdicts
@@ -40,9 +40,13 @@ def _ends_of_waits_ns(experiment: Experiment, history: History) -> dict[str, int
     return ends_ns
 
 
-def _with_sentence(verdict: ClaimVerdict, waited_s: float) -> ClaimVerdict:
+def _time_waited(waited_ns: int) -> str:
+    return f"splitbrain waited {waited_ns / 1e9:.0f} s for the system to settle"
+
+
+def with_sentence(verdict: ClaimVerdict, sentence: str) -> ClaimVerdict:
     """Extends the first anomaly, and the reason if it quotes that anomaly."""
     first, *others = verdict.anomalies
-    message = f"{first.message.removesuffix('.')}; splitbrain waited {waited_s:.0f} s for the system to settle"
+    message = f"{first.message.removesuffix('.')}; {sentence}"
     why = verdict.why.replace(first.message, message)
     return replace(verdict, why=why, anomalies=[replace(first, message=message), *others])

@@ -17,7 +17,7 @@ _TIMING = frozenset({"interval", LASTS, "when", "turns", "trigger"})
 
 def has_lone_crashes(plan: Plan) -> bool:
     """Returns whether a single simulated node has several kinds of crash, whose timing the plan leaves open."""
-    if not (plan.systematic_crashes and plan.nodes == 1 and plan.cluster.name == "sim") or plan.timed_faults:
+    if plan.nodes != 1 or plan.cluster.name != "sim" or plan.timed_faults:
         return False
     crashes = [fault for fault in plan.nemeses if fault.name in _CRASHES]
     return len(crashes) > 1 and not any(fault.options.keys() & _TIMING for fault in crashes)

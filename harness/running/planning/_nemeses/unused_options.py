@@ -1,7 +1,7 @@
 """Refuses an option of a nemesis that has no effect, because its author expects a fault that is never injected.
 
 Only what a user has written is checked, where it enters splitbrain. A search may narrow the behaviours of a fault and
-keep its other options, and a stored plan must run as it did, so `resolve` accepts such options.
+keep its other options, and a stored plan must still run, so `resolve` accepts such options.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from splitbrain.harness.contracts._plugin_options import spelled_options
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.nemesis import MeetsSystem, MeetsTarget
 from splitbrain.harness.running.planning._nemeses import aiming
-from splitbrain.harness.running.planning._reading import documents, earlier_plans
+from splitbrain.harness.running.planning._reading import documents, generated_plans
 from splitbrain.harness.running.planning._reading.documents import Document
 from splitbrain.harness.running.planning._reading.overriding import plugins_in
 from splitbrain.harness.running.planning._regions import region_names
@@ -34,7 +34,7 @@ def refuse_unused_options(experiment: Experiment, plan_file: Path | None = None)
     """Raises `UsageError` for the first option in `nemeses` or `script` that affects none of its faults."""
     plan = experiment.plan
     document = documents.read(plan_file, Plan) if plan_file else None
-    if document and earlier_plans.is_generated(document.value):
+    if document and generated_plans.is_generated(document.value):
         return
     listed = {part.name: part for part in plan.nemeses}
     for family in plan.families:

@@ -45,7 +45,7 @@ def claims_of(plan: Plan, target: Target, nemeses: Sequence[Nemesis] = ()) -> li
 
 
 def _with_default_bound(claim: Claim, plan: Plan, target: Target) -> Claim:
-    """Gives `works-again` the plan's time to recover, unless it states its own. Plans of earlier releases have none."""
+    """Gives `works-again` the plan's time to recover, unless it states its own or the plan has no patience."""
     if claim.expect.name != WORKS_AGAIN or "within" in claim.expect.options or plan.patience == 0:
         return claim
     options = {**claim.expect.options, "within": format_duration(time_to_recover_s(plan, target))}

@@ -20,7 +20,6 @@ from splitbrain.harness.contracts._draws.points import is_sweep
 from splitbrain.harness.contracts._layout import DelaysLinks, FollowsLayout, Layout
 from splitbrain.harness.contracts._load.own_faults import IN_TEST, AnnouncesFaults
 from splitbrain.harness.contracts._load.traits import LoadTraits, traits_of
-from splitbrain.harness.contracts._replies import DemandsRedelivery
 from splitbrain.harness.contracts.checker import Budget, ReadsLogs
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.cluster import ChecksOptions, Cluster, SupervisedCluster
@@ -89,6 +88,8 @@ class Experiment:
     run waits for slow replicas whatever it claims."""
     disk_log: Path | None = None
     """Like `message_log`, for the nodes' calls on their files."""
+    awaits_every_node: bool = True
+    """False only for a stored run that did not wait for a lagging node (see `earlier_runs`)."""
 
     @property
     def load(self) -> type[LoadTraits]:
@@ -130,7 +131,7 @@ class Experiment:
             list(self.system.roles.values()),
             listed,
             marks_end=True,
-            awaits_every_node=self.plan.extra_reads,
+            awaits_every_node=self.awaits_every_node,
             scripted=scripted,
             served_min=self.plan.served_min,
             may_overload=self.plan.arrivals == "fixed" or bool(capacity.of_nodes(self.system)),
@@ -214,8 +215,6 @@ def resolve(plan: Plan) -> Experiment:
             large_values.require(target, plan.workload.name)
     with about("statements"):
         statements.forms_of(plan, target)
-    if isinstance(workload, DemandsRedelivery):
-        workload.demands_redelivery = plan.extra_reads
     if isinstance(target, MeetsWorkload) and plan.workload.name in target.workloads:
         with about("workload", "target"):
             target.meet(workload)

@@ -30,7 +30,7 @@ from splitbrain.harness.contracts.scalars import Numeral, Record
 from splitbrain.harness.running.planning._loads import capacity
 from splitbrain.harness.running.planning._loads.scenario import collecting
 from splitbrain.harness.running.planning._loads.scenario.description import SCENARIO
-from splitbrain.harness.running.planning._reading import documents, earlier_plans, pipes, spellings
+from splitbrain.harness.running.planning._reading import documents, generated_plans, pipes, spellings
 from splitbrain.harness.running.planning._reading.documents import Document, Location
 from splitbrain.harness.running.planning._secrets import password_patterns, used_passwords, withholding
 from splitbrain.harness.running.planning._secrets.literal_secrets import replaced, withheld
@@ -80,7 +80,7 @@ def _without_passwords(described: Mapping[str, Any], target: Any, folder: Path, 
     except ValueError:  # reported when the plan is validated
         return described
     files = [Path(document.file)] if document and not pipes.is_pipe(Path(document.file)) else []
-    is_stored = document is not None and earlier_plans.is_complete(document.value)
+    is_stored = document is not None and generated_plans.is_complete(document.value)
     if not definition(described):
         return described if is_stored else _plugin_without_passwords(described, [*files, folder])
     if definition(options) and not is_file(word):

@@ -186,7 +186,7 @@ MOVED = {
     "harness.running.execution.sdk_messages": "harness.running.execution._observing.sdk_messages",
     "harness.running.execution.self_checks": "harness.running.execution._observing.monitors",
     "harness.running.execution.series": "harness.running.execution._faults.series",
-    "harness.running.execution.settling": "harness.running.execution._settling.settling",
+    "harness.running.execution.settling": "_compat.settling",
     "harness.running.execution.startup": "harness.running.execution._starting.startup",
     "harness.running.execution.threads": "harness.running.execution._clients.threads",
     "harness.running.execution.timed_faults": "harness.running.execution._faults.timed_faults",

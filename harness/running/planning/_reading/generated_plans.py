@@ -1,22 +1,9 @@
-"""Keeps the histories and the verdicts of plans that were stored before a default changed."""
+"""Recognizes the plans that splitbrain has written, as opposed to those of a user."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, TypeVar
-
-from pydantic import BaseModel
-
-DEFAULTS = {
-    "arrivals": "adaptive",
-    "patience": 0.0,
-    "served_min": 0.0,
-    "track_primary": False,
-    "extra_reads": False,
-    "systematic_crashes": False,
-    "statements": [],
-}
-"""The values that a stored plan implies by omitting these fields. Whatever stores a plan must therefore state them."""
+from typing import Any
 
 _ALWAYS_WRITTEN = {
     "cluster",
@@ -37,8 +24,6 @@ _OF_A_FINDING = {"workload", "nodes", "seed", "extend"}
 _OF_A_REGRESSION = {"workload", "concurrency", "seed"}
 """Fields of the plan of a regression test, which also fixes its faults and has no target."""
 
-_Plan = TypeVar("_Plan", bound=BaseModel)
-
 
 def is_complete(fields: Mapping[str, Any]) -> bool:
     """Returns whether a file has the fields of a plan from a run directory, wherever it has been copied since."""
@@ -51,9 +36,3 @@ def is_generated(fields: Mapping[str, Any]) -> bool:
     has_fixed_faults = not fields.keys().isdisjoint(("script", "faults", "fault_times"))
     is_regression = not has_target and has_fixed_faults and fields.keys() >= _OF_A_REGRESSION
     return is_complete(fields) or fields.keys() >= _OF_A_FINDING or is_regression
-
-
-def as_stored(plan: _Plan) -> _Plan:
-    """Returns the plan with the earlier default of each field that it does not set."""
-    omitted = {name: value for name, value in DEFAULTS.items() if name not in plan.model_fields_set}
-    return plan.model_copy(update=omitted)

@@ -1,0 +1,162 @@
+"""A plan runs in today's way wherever it came from, and a stored run is judged on what it recorded."""
+
+from __future__ import annotations
+
+import html
+import json
+import shutil
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+
+from splitbrain.harness.batch._gate import claims_file
+from splitbrain.harness.batch._verify.failure_rate import FailureRate
+from splitbrain.harness.running.planning import plan_file
+from splitbrain.harness.running.planning._resolving import earlier_runs
+from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.run_directory import RunFolder
+from tests.cli.conftest import Splitbrain
+from tests.supervised import needs_supervisor
+
+STORED = Path(__file__).parents[1] / "stored"
+PAIR = Path(__file__).with_name("diverging_pair")
+
+ADDED = ("arrivals", "patience", "served_min", "track_primary", "extra_reads", "systematic_crashes", "statements")
+"""The fields whose defaults differ from what runs did before the fields existed."""
+
+TODAY = Plan.build({"target": "raft"}).model_dump(include=set(ADDED))
+
+
+def of_each(pattern: str) -> pytest.MarkDecorator:
+    files = sorted(STORED.glob(pattern))
+    assert files
+    return pytest.mark.parametrize("file", files, ids=lambda file: "-".join(file.relative_to(STORED).parts[:3]))
+
+
+def fields_of(file: Path) -> dict[str, Any]:
+    return yaml.safe_load(file.read_text())
+
+
+def has_todays_defaults(plan: Plan, stated: dict[str, Any]) -> bool:
+    return all(getattr(plan, name) == TODAY[name] for name in ADDED if name not in stated)
+
+
+def test_a_field_that_the_plan_of_a_stored_run_omits_has_todays_default() -> None:
+    for file in STORED.glob("*/runs/*/*/plan.yaml"):
+        assert has_todays_defaults(Plan.build({}, file), fields_of(file)), file
+
+
+@of_each("*/runs/*/*/failure-rate.json")
+def test_a_field_that_a_stored_rate_omits_has_todays_default(file: Path) -> None:
+    rate = FailureRate.model_validate_json(file.read_text())
+    assert has_todays_defaults(rate.plan_of(plan_file.to_repeat(RunFolder(file.parent))), rate.plan)
+    assert earlier_runs.lacks_fields(rate.plan) == ("extra_reads" not in rate.plan)
+
+
+@of_each("*/regressions/*.yaml")
+def test_a_stored_regression_plan_gets_the_verdict_of_the_same_plan_written_today(
+    splitbrain: Splitbrain, file: Path
+) -> None:
+    folder, name = splitbrain.folder, f"regressions/{file.name}"
+    [claim] = [claim for claim in fields_of(file.parents[1] / "regressions.yaml")["claims"] if claim["plan"] == name]
+    shutil.copy(file, folder / "stored.yaml")
+    (folder / "today.yaml").write_text(yaml.safe_dump(TODAY | fields_of(file)))
+    targets = {"fixed": claim["target"], "broken": claim["target"] | {"r": 1, "w": 1}}
+    claims = [
+        claim | {"id": f"{build}-{age}", "target": target, "plan": f"{age}.yaml"}
+        for build, target in targets.items()
+        for age in ("stored", "today")
+    ]
+    (folder / "claims.yaml").write_text(yaml.safe_dump({"claims": claims}))
+    plans = [case.plan.model_dump() for case in claims_file.load(folder / "claims.yaml")]
+    assert plans[0::2] == plans[1::2]
+    cases = splitbrain.json("gate", "claims.yaml", "--jobs", "1")["cases"]
+    assert {case["name"]: case["verdict"] for case in cases} == {
+        "fixed-stored": "pass",
+        "fixed-today": "pass",
+        "broken-stored": "fail",
+        "broken-today": "fail",
+    }
+
+
+def as_if_recorded_by_0_6(run: Path) -> None:
+    plan, inputs = run / "plan.yaml", run / "inputs.json"
+    later = ("track_primary", "extra_reads", "systematic_crashes", "statements")
+    fields = {name: value for name, value in fields_of(plan).items() if name not in later}
+    plan.write_text(yaml.safe_dump(fields | {"patience": None}))
+    inputs.write_text(json.dumps(json.loads(inputs.read_text()) | {"version": "0.6.0", "revision": 6, "plan": {}}))
+
+
+@pytest.fixture
+def pair(splitbrain: Splitbrain) -> Path:
+    """A directory with a primary and a standby that diverge, and a plan of 0.6.0 for them."""
+    return Path(shutil.copytree(PAIR, splitbrain.folder, dirs_exist_ok=True))
+
+
+@needs_supervisor
+@pytest.mark.parametrize("stated", ["", "extra_reads: false\n"], ids=["omitted", "stated"])
+def test_an_older_plan_finds_the_writes_that_one_node_has_lost(splitbrain: Splitbrain, pair: Path, stated: str) -> None:
+    (pair / "plan.yaml").write_text((pair / "older.yaml").read_text() + stated)
+    answer = splitbrain.json("run", "--plan", "plan.yaml")
+    [claim] = answer["claims"]
+    assert claim["verdict"] == "fail"
+    assert "waited 90 s" in claim["why"]
+    as_if_recorded_by_0_6(pair / answer["run"])
+    assert splitbrain.json("check", answer["run"])["verdict"] == "fail", "the history shows that the run has waited"
+
+
+@needs_supervisor
+def test_an_older_regression_test_finds_them_too(splitbrain: Splitbrain, pair: Path) -> None:
+    fields = {name: value for name, value in fields_of(pair / "older.yaml").items() if name not in ("target", "expect")}
+    (pair / "regression.yaml").write_text(yaml.safe_dump(fields))
+    claim = {"id": "kept", "target": "pair.yaml", "plan": "regression.yaml", "expect": "lost-writes", "seeds": 1}
+    (pair / "claims.yaml").write_text(yaml.safe_dump({"claims": [claim]}))
+    [case] = splitbrain.json("gate", "claims.yaml", "--jobs", "1")["cases"]
+    assert case["verdict"] == "fail"
+
+
+@needs_supervisor
+def test_an_old_run_that_did_not_wait_for_a_node_passes_and_says_so(splitbrain: Splitbrain, pair: Path) -> None:
+    (pair / "plan.yaml").write_text(yaml.safe_dump(fields_of(pair / "older.yaml") | {"patience": 0}))
+    run = pair / splitbrain.json("run", "--plan", "plan.yaml")["run"]
+    [claim] = splitbrain.json("check", str(run))["claims"]
+    assert claim["verdict"] == "fail" and "the node may only lag" in claim["why"]
+    as_if_recorded_by_0_6(run)
+    [claim] = splitbrain.json("check", str(run))["claims"]
+    [assumed] = claim["coverage"]["assumptions"]
+    assert claim["verdict"] == "pass"
+    assert assumed.startswith("the run did not wait for every node") and assumed in claim["why"]
+    assert "did not wait for every node" in html.unescape((run / "report.html").read_text(encoding="utf-8"))
+
+
+def copy_of(splitbrain: Splitbrain, pattern: str) -> Path:
+    [stored] = STORED.glob(pattern)
+    return Path(shutil.copytree(stored, splitbrain.folder / "run"))
+
+
+def test_the_report_of_an_old_run_shows_only_the_fields_that_it_had(splitbrain: Splitbrain) -> None:
+    run = copy_of(splitbrain, "9cfaa24/runs/raft/*")
+    claims = splitbrain.json("check", "run")["claims"]
+    assert not any("assumptions" in claim["coverage"] for claim in claims)
+    report = (run / "report.html").read_text(encoding="utf-8")
+    assert "served_min" in report and "extra_reads" not in report
+
+
+def test_the_replay_of_another_version_says_that_its_failure_recurred(splitbrain: Splitbrain) -> None:
+    copy_of(splitbrain, "9cfaa24/runs/quorum/*")
+    replayed = splitbrain.json("replay", "run")
+    assert (replayed["recorded_by"], replayed["recurred"]) == ("splitbrain 0.6.0 (revision 6)", True)
+    done = splitbrain("replay", "run")
+    assert done.returncode == 1
+    assert "so the history may differ" in done.stderr and "the failure recurred" in done.stdout
+
+
+def test_the_replay_of_another_version_is_inconclusive_if_its_failure_does_not_recur(splitbrain: Splitbrain) -> None:
+    plan = copy_of(splitbrain, "9cfaa24/runs/quorum/*") / "plan.yaml"
+    fields = fields_of(plan)
+    plan.write_text(yaml.safe_dump(fields | {"target": fields["target"] | {"r": 2, "w": 2}}))
+    replayed = splitbrain.json("replay", "run")
+    assert (replayed["verdict"], replayed["recurred"], replayed["exit_code"]) == ("pass", False, 3)
+    assert "the failure did not recur" in splitbrain("replay", "run").stdout

@@ -1,0 +1,69 @@
+"""A pass says what a field of its plan kept the run from showing, but only if that mattered."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from splitbrain.harness.batch._judged_runs.judged_run import _caveats
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging.judge import ClaimVerdict
+from splitbrain.harness.running._launch import weakened_checks
+from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
+from splitbrain.harness.running.planning.plan import Plan
+from tests.histories import Script
+from tests.verdicts.test_few_successes import MOVED, load
+
+
+def planned(target: str, **fields: Any) -> Experiment:
+    return resolve(Plan.build({"target": target, "nodes": 3, **fields}))
+
+
+def assumed(experiment: Experiment, script: Script) -> str:
+    """Returns what a gate prints beside a pass of the first claim."""
+    experiment = replace(experiment, claims=experiment.claims[:1])
+    passed = ClaimVerdict("claim", None, Verdict.PASS, "it holds", {})
+    [verdict] = weakened_checks.disclosed([passed], experiment, script.history(), Path())
+    assert verdict.why == "; ".join(filter(None, ["it holds", _caveats(verdict)]))
+    return _caveats(verdict)
+
+
+@pytest.mark.parametrize(("one_in", "is_said"), [(12, True), (3, False)])
+def test_a_low_served_min_is_named_if_the_usual_one_would_not_pass(one_in: int, is_said: bool) -> None:
+    experiment = planned("raft", workload="append", expect=["serializable"], served_min=0)
+    sentence = assumed(experiment, load(MOVED, one_in=one_in))
+    assert sentence.startswith("`served_min: 0` accepts that only 50 of 600") if is_said else not sentence
+
+
+@pytest.mark.parametrize(
+    ("target", "fields", "is_said"),
+    [
+        ("redis", {"extra_reads": False}, True),
+        ("redis", {}, False),
+        ("redis", {"extra_reads": False, "nodes": 1}, False),
+        ("crdt", {"extra_reads": False}, False),
+    ],
+)
+def test_unread_standbys_are_named_if_there_may_be_any(target: str, fields: dict[str, Any], is_said: bool) -> None:
+    experiment = planned(target, workload="set", expect=["set-final"], **fields)
+    assert ("without `extra_reads`" in assumed(experiment, Script().op(1))) is is_said
+
+
+@pytest.mark.parametrize(
+    ("target", "family", "is_systematic", "is_said"),
+    [
+        ("etcd", "power", False, True),
+        ("etcd", "power", True, False),
+        ("etcd", "kill", False, False),
+        ("raft", "power", False, False),
+    ],
+)
+def test_mild_crashes_are_named_if_a_program_has_lost_power(
+    target: str, family: str, is_systematic: bool, is_said: bool
+) -> None:
+    experiment = planned(target, nemeses=[family], systematic_crashes=is_systematic)
+    script = Script().op(1).fault(f"{family}-1", 2, 3, ["n1"])
+    assert ("without `systematic_crashes`" in assumed(experiment, script)) is is_said
