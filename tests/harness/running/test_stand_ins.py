@@ -203,8 +203,14 @@ def test_a_blocked_writer_gets_stand_ins_while_the_watcher_polls() -> None:
     assert {event.process for event in events if event.f == "poll"} == {1}
 
 
-def test_every_plan_gets_stand_ins_by_default(tmp_path: Path) -> None:
+def test_a_plan_gets_stand_ins_unless_it_states_other_arrivals(tmp_path: Path) -> None:
     copy = tmp_path / "copy.yaml"
     for text in "target: raft", Plan.build({"target": "raft"}).to_yaml():
         copy.write_text(text)
         assert Plan.build({}, copy).arrivals == "sustained"
+    stored = Path(__file__).parents[2] / "stored"
+    found = set()
+    for file in (*stored.rglob("plan.yaml"), *stored.rglob("shrunk.yaml")):
+        copy.write_text(file.read_text())
+        found.add(Plan.build({}, copy).arrivals)
+    assert found == {"adaptive", "fixed", "sustained"}
