@@ -12,10 +12,6 @@ plan:
   nodes: 1
   time: 6s
   expect: [fencing]
-  arrivals: adaptive
-  served_min: 0
-  track_primary: false
-  extra_reads: false
 shows_as: [fencing]
 broken: {version: 3.4.16, package: {conda: etcd, version: 3.4.16}}
 repaired: {version: 3.4.16, plan: {target: {name: etcd, fencing: true}}}

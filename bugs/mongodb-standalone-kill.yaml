@@ -25,10 +25,6 @@ plan:
   nemeses: [{name: exchange-kill, callers: clients, sides: callee, interval: 2s}]
   time: 16s
   expect: [set-final]
-  arrivals: adaptive
-  served_min: 0
-  track_primary: false
-  extra_reads: false
 shows_as: [lost]
 broken: {version: 8.3.7, package: {conda: mongodb, version: 8.3.7}}
 repaired: {version: 8.3.7, plan: {target: {name: mongodb-standalone, program: *server, variant: transaction-sync}}}

@@ -12,10 +12,6 @@ plan:
   nemeses: [{name: kill, targets: all, interval: 3s}]
   nodes: 3
   time: 15s
-  arrivals: adaptive
-  served_min: 0
-  track_primary: false
-  extra_reads: false
 shows_as: [lost]
 broken: {version: 2.10.20, package: {go: github.com/nats-io/nats-server/v2, version: 2.10.20}}
 repaired: {version: 2.10.23, package: {go: github.com/nats-io/nats-server/v2, version: 2.10.23}}

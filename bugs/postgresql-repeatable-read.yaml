@@ -12,11 +12,6 @@ plan:
   nodes: 1
   time: 4s
   expect: [repeatable-read]
-  arrivals: adaptive
-  served_min: 0
-  track_primary: false
-  extra_reads: false
-  statements: []
 shows_as: [G2-item]
 broken: {version: "15", package: {conda: postgresql, version: "15"}}
 repaired: {version: "15", plan: {target: {name: postgresql, isolation: serializable}}}

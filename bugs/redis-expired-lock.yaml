@@ -13,10 +13,6 @@ plan:
   nodes: 1
   time: 8s
   expect: [linearizable]
-  arrivals: adaptive
-  served_min: 0
-  track_primary: false
-  extra_reads: false
 shows_as: [linearizable]
 broken: {version: "7.0"}  # the installed version
 repaired: {version: "7.0", plan: {target: {name: redis, lock: 1h}}}

@@ -14,10 +14,6 @@ plan:
   time: 20s
   settle: 15s
   expect: [set-final]
-  arrivals: adaptive
-  served_min: 0
-  track_primary: false
-  extra_reads: false
 shows_as: [lost]
 broken: {version: "7.0"}  # the installed version
 repaired: {version: "7.0", plan: {target: {name: redis, copies: 1}}}

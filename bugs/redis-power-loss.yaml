@@ -13,11 +13,6 @@ plan:
   time: 8s
   settle: 2s
   expect: [set-final]
-  arrivals: adaptive
-  served_min: 0
-  track_primary: false
-  extra_reads: false
-  systematic_crashes: false
 shows_as: [lost]
 broken: {version: "7.0"}  # the installed version
 repaired: {version: "7.0", plan: {target: {name: redis, sync: always}}}
