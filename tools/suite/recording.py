@@ -56,12 +56,16 @@ class Recorder:
         return result
 
     @pytest.hookimpl(wrapper=True)
-    def pytest_runtest_protocol(self, item: pytest.Item) -> Iterator[None]:
-        """Measures a case with its fixtures. A case that uses several cores costs its CPU time."""
+    def pytest_runtest_protocol(self, item: pytest.Item, nextitem: pytest.Item | None) -> Iterator[None]:
+        """Measures a case with its fixtures. A case that uses several cores costs its CPU time.
+
+        The CPU time of the last case is unknown: it reaps the fork server, and with it that of all forked processes.
+        """
         self._start_up_s = 0.0
         wall, cpu = time.monotonic(), cpu_seconds()
         result = yield
-        self._seconds[item] = max(time.monotonic() - wall, cpu_seconds() - cpu) - self._start_up_s
+        cpu_s = cpu_seconds() - cpu if nextitem else 0.0
+        self._seconds[item] = max(time.monotonic() - wall, cpu_s) - self._start_up_s
         return result
 
     def _fixtures_s(self, item: pytest.Item) -> float:
