@@ -117,7 +117,8 @@ class SqlProtocol:
     @property
     def claim_reasons(self) -> Sequence[str]:
         replicas, wrong = self._replicas, self._accepted.forms.wrong
-        outdated = [OUTDATED_PROBE] if self._accepted.routing.replicated and self._accepted.safety is None else []
+        lacks_standbys = self._is_probed and self._accepted.routing.replicated and self._accepted.safety is None
+        outdated = [OUTDATED_PROBE] if lacks_standbys else []
         return [*self._promises.reasons, *(replicas.reasons if replicas else ()), *doubts(wrong), *outdated]
 
     @property
