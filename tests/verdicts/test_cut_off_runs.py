@@ -176,3 +176,17 @@ def test_a_loss_is_undecided_if_the_extra_reads_were_cut_off() -> None:
     claim = judged(script, "set", "set-full")
     assert claim.verdict is Verdict.INCONCLUSIVE
     assert not claim.anomalies
+
+
+@pytest.mark.parametrize(
+    ("has_ended", "verdict", "anomalies"), [(False, Verdict.INCONCLUSIVE, []), (True, Verdict.FAIL, ["lost"])]
+)
+def test_a_message_that_was_not_polled_is_lost_only_if_the_run_has_ended(
+    has_ended: bool, verdict: Verdict, anomalies: list[str]
+) -> None:
+    script = Script()
+    for message in (1, 2):
+        script.op(message, f="send", key=None, value=[["send", 0, message]])
+    script.phase("catch-up", 7).op(8, f="poll", key=None, value=[["poll", {"0": [[1, 1]]}]])
+    claim = judged(script.phase("end", 9) if has_ended else script, "log", "log")
+    assert (claim.verdict, [found.type for found in claim.anomalies]) == (verdict, anomalies)

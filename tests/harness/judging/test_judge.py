@@ -231,3 +231,19 @@ def test_options_a_checker_does_not_take_are_refused_before_anything_starts(expe
 
 def test_what_can_be_judged_is_let_through() -> None:
     validate([claim("holds"), claim({"not": {"availability": {"min": 0.5, "after": "2s"}}})], Nothing(), Shelf())
+
+
+@pytest.mark.parametrize("is_outage", [True, False])
+def test_an_outage_that_only_the_checker_has_found_is_one_of_the_claim(is_outage: bool) -> None:
+    checker = Verbatim(Result(Verdict.INCONCLUSIVE, "unsure", why="n1 does not answer", is_outage=is_outage))
+    [one] = judge(
+        TESTED.history(),
+        [claim("unsure")],
+        workload=Nothing(),
+        families=["kill"],
+        checkers=lambda _name: lambda: checker,
+        budget=Budget(),
+    )
+    assert (one.verdict, one.coverage["complete"]) == (Verdict.INCONCLUSIVE, True)
+    assert one.result.is_outage is is_outage
+    assert one.to_json()["coverage"].get("outage", False) is is_outage

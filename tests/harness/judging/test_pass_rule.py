@@ -10,7 +10,7 @@ import pytest
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule import measuring, rule
-from splitbrain.harness.judging._pass_rule.planned import Planned
+from splitbrain.harness.judging._pass_rule.planned import LEADER, UNKNOWN, Planned
 from tests.histories import FAIL, INFO, OK, Script, applied, indeterminate
 
 TIMEOUT = {"type": "timeout"}
@@ -246,3 +246,24 @@ def test_isolation_needs_a_committed_write() -> None:
     script = Script().op(1, f="txn", value=[["r", 1, None]]).op(2, type=FAIL, f="txn", value=[["w", 1, 1]])
     assert "none of 1 updates is known to have taken effect" in why_not(script)
     assert why_not(script.op(3, f="txn", value=[["w", 1, 2]])) == ""
+
+
+def test_faults_at_the_leader_need_a_known_leader_only_once() -> None:
+    script = fault(Script().steady(0, 9, ["web1"]), "pause-1", 1, {LEADER: UNKNOWN})
+    assert "no leader was known, so the pause faults hit random nodes" in why_not(script, "pause")
+    assert why_not(fault(script, "pause-2", 3, {}), "pause") == ""
+
+
+@pytest.mark.parametrize(
+    ("pauses", "is_outage"),
+    [([(2, 3)], False), ([(2, 3), (7, 8)], True), ([(2, 9), (10, 11)], False)],
+    ids=["one heal", "two heals", "two heals with little calm"],
+)
+def test_requests_must_not_hang_through_two_heals(pauses: list[tuple[int, int]], is_outage: bool) -> None:
+    script = Script().phase("load", 0).phase("heal", 12).phase("settle", 14)
+    for number, (at, until) in enumerate(pauses, 1):
+        script.fault(f"pause-{number}", at, until, ["db"])
+    script.steady(0, 2.5, ["web1"]).steady(2.5, 14, ["web1"], INFO, every=0.25, error=TIMEOUT, took=2).op(20, "web1")
+    assert measuring.of_run(script.history(), ["pause"], APPLICATION).is_outage is is_outage
+    why = why_not(script, "pause")
+    assert "through 2 heals" in why if is_outage else why == ""

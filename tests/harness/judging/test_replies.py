@@ -61,3 +61,10 @@ def test_a_pass_quotes_a_reply_that_could_not_be_judged(error) -> None:
 )
 def test_other_errors_need_no_mention(error) -> None:
     assert judged(error).why == "checked"
+
+
+@pytest.mark.parametrize(("at", "verdict"), [(1, Verdict.FAIL), (5, Verdict.PASS), (9, Verdict.PASS)])
+def test_the_first_damage_to_files_excuses_every_later_wrong_answer(at: int, verdict: Verdict) -> None:
+    script = Script().fault("corruption-1", 2, 3, ["n2"]).fault("corruption-2", 7, 8, ["n2"])
+    history = script.op(at, "n2", INFO, error=WRONG).history()
+    assert with_replies(ClaimVerdict("claim", "linearizable", Verdict.PASS, "checked", {}), history).verdict is verdict

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -9,10 +10,13 @@ import pytest
 
 from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
 from splitbrain.harness.clusters.sim.machine import Process
+from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running._launch import default_claims
 from splitbrain.harness.running._launch.run import Outcome, conclude, execute
-from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan
+from tests.observations import Script
 
 KILL = {"nemeses": [{"name": "kill", "targets": ["n1"]}], "fault_times": {"kill-1": {"at": 0.1, "lasts": 0.3}}}
 
@@ -97,3 +101,25 @@ def test_a_campaign_gets_the_finding_with_the_log(tmp_path: Path, monkeypatch: p
     break_n1(monkeypatch, from_start=1, after_s=1.5)
     judged = run_and_judge(plan(), [], tmp_path, Keep.FAILURES).judged[-1]
     assert judged.claim == "no-crash" and "KeyError: 'torn record'" in judged.sightings[0].witness
+
+
+def judged_with_defaults(experiment: Experiment, script: Script, logs: Path) -> dict[str, Verdict]:
+    verdicts, _ = default_claims.judge(experiment, script.mark(0, "phase", "load").history(), logs)
+    return {claim.id: claim.verdict for claim in verdicts}
+
+
+@pytest.mark.parametrize(("expect", "is_blamed"), [("set-final", True), ({"not": "set-final"}, False)])
+def test_a_known_limit_is_no_promise_to_survive_its_faults(tmp_path: Path, expect: Any, is_blamed: bool) -> None:
+    experiment = resolve(plan(nemeses=["pause"]))
+    claims = [Claim.of("paused", expect, workload="set", nemeses=["pause"])]
+    experiment = replace(experiment, target=replace(experiment.target, claims=claims))
+    verdicts = judged_with_defaults(experiment, Script().fault("pause", 1, 2).exit(9), tmp_path)
+    assert (verdicts["no-crash"] is Verdict.FAIL) is is_blamed
+
+
+@pytest.mark.parametrize(("start", "verdict"), [("incomplete", Verdict.ERROR), ("", None)])
+def test_a_plan_with_its_own_expectations_keeps_only_the_errors_of_default_claims(
+    tmp_path: Path, start: str, verdict: Verdict | None
+) -> None:
+    verdicts = judged_with_defaults(resolve(plan(expect=["set-final"])), Script().exit(1, start=start), tmp_path)
+    assert verdicts.get("no-crash") is verdict
