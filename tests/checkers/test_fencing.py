@@ -98,3 +98,9 @@ def test_nothing_is_proven_where_nothing_was_written() -> None:
 def test_what_is_no_history_of_locks_is_refused(wrong: Did) -> None:
     with pytest.raises(HistoryError, match="event "):
         judge(wrong)
+
+
+def test_a_read_may_find_nothing_unless_it_began_after_the_first_write_had_ended() -> None:
+    write = did(0, "write", [4, 1], [4, 1], took=20)
+    assert judge(write, did(19, "read", None, None)).verdict is Verdict.PASS
+    assert only(judge(write, did(21, "read", None, None))).type == "lost-write"

@@ -244,3 +244,25 @@ def test_invalid_figures_are_ignored(raw: Any) -> None:
 
 def test_a_stored_file_cannot_add_a_model() -> None:
     assert Impact.from_json({"models": {"<b>": True, "eventual": True}}) == Impact(models={"eventual": True})
+
+
+@pytest.mark.parametrize(
+    ("product", "are_orders_read", "lost"),
+    [(2, True, 0), (2, False, None), (1, False, 1)],
+    ids=["kept", "unread", "lost"],
+)
+def test_no_loss_is_a_result_only_if_every_flow_was_measured(
+    product: int, are_orders_read: bool, lost: int | None
+) -> None:
+    script = phases().op(1, f="write", key="browse/1", value=1).op(2, f="write", key="browse/1", value=2)
+    script.op(3, f="order", key="checkout/1", value={"id": 7, "units": 1}).op(36, key="browse/1", value=product)
+    if are_orders_read:
+        script.op(36, key="checkout/1", value={"stock": 39, "orders": [[7, 1]]})
+    assert measure(script, "shop").figures.lost_writes == lost
+
+
+@pytest.mark.parametrize(("allowed", "verdict"), [(0, Verdict.FAIL), (1, Verdict.INCONCLUSIVE), (2, Verdict.PASS)])
+def test_a_bound_on_losses_must_cover_lost_and_partly_seen_writes_together(allowed: int, verdict: Verdict) -> None:
+    result = checked(failover(old_primary=[1, 2, 4]), {"lost_writes": allowed})
+    assert (result.stats["lost"], result.stats["partly_seen"]) == (1, 1)
+    assert result.verdict is verdict
