@@ -94,3 +94,12 @@ def test_an_unchanged_rate_is_rarely_called_higher(runs):
     for share in (0.1, 0.3, 0.5, 0.7, 0.9):
         chance = [comb(runs, failed) * share**failed * (1 - share) ** (runs - failed) for failed in counts]
         assert sum(chance[then] * chance[now] for then, now in alarms) < 0.05 * (1 - chance[0])
+
+
+@pytest.mark.parametrize(
+    ("then", "now", "is_higher"),
+    [(32, 64, True), (32, 63, False), (192, 224, True), (192, 223, False)],
+    ids=["failures doubled", "failures almost doubled", "passes halved", "passes almost halved"],
+)
+def test_a_rate_is_higher_if_its_failures_have_doubled_or_its_passes_have_halved(then, now, is_higher):
+    assert Rate(now, 256).exceeds(Rate(then, 256), 0.05) is is_higher

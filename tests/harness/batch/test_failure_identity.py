@@ -124,3 +124,16 @@ def test_an_updated_baseline_names_the_subject_and_the_cause() -> None:
 def test_many_violations_of_one_kind_do_not_crowd_out_another() -> None:
     frequent, rare = BUGS[2][0], BUGS[3][0]
     assert _retained([frequent] * 50 + [rare] * 2) == [frequent] * ANOMALIES_MAX + [rare]
+
+
+@pytest.mark.parametrize(
+    ("known", "seen", "is_same"),
+    [
+        ("lost-write", "stale-read", True),
+        ("duplicate", "doubled", True),
+        ("lost-write", "duplicate", False),
+        ("duplicate", "lost-write", False),
+    ],
+)
+def test_a_repeated_effect_is_another_failure_than_a_missing_one(known: str, seen: str, is_same: bool) -> None:
+    assert KnownFailure.named("held", known).matches(Anomaly(seen, "")) is is_same

@@ -48,3 +48,14 @@ def test_the_regression_test_needs_the_assertion_too(tmp_path: Path) -> None:
     regression.add(tmp_path / "claims.yaml", failure, Plan.build({"target": "raft"}), "raft", seeds=2)
     [case] = claims_file.load(tmp_path / "claims.yaml")
     assert case.expect.options == {"must_reach": "recovers"}
+
+
+@pytest.mark.parametrize("must_be_reached", [True, False])
+@pytest.mark.parametrize(("is_hit", "verdict"), [(True, Verdict.PASS), (False, Verdict.INCONCLUSIVE)])
+def test_a_catalogued_assertion_counts_towards_a_fix_only_if_it_was_reached(
+    must_be_reached: bool, is_hit: bool, verdict: Verdict
+) -> None:
+    value = {"kind": "always", "message": "recovers", "hit": is_hit, "condition": is_hit}
+    history = Script().nemesis(1, ASSERTION, value, done=1).history()
+    failure = KnownFailure("assertions", "assertions", "recovers", must_be_reached=must_be_reached)
+    assert evidence_in(history, failure, Objections()).verdict is verdict

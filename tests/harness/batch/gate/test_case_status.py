@@ -5,10 +5,14 @@ from __future__ import annotations
 from datetime import date
 from typing import Any
 
+import pytest
+
+from splitbrain.harness.batch._gate import remembered
 from splitbrain.harness.batch._gate.baseline import Accepted
 from splitbrain.harness.batch._gate.case_status import CaseStatus
 from splitbrain.harness.batch._gate.claims_file import Case
 from splitbrain.harness.batch._gate.demand import ERRORS_MAX
+from splitbrain.harness.batch._gate.recheck import Recheck, State
 from splitbrain.harness.batch._gate.runs import PlannedRun, Purpose
 from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun, Violation
 from splitbrain.harness.contracts.claims import Expectation
@@ -119,3 +123,36 @@ def test_runs_with_the_same_seed_have_different_names() -> None:
         reasons.append(status.why)
     assert reasons[:2] == ["seed 0: 7 was lost", "seed 0 (short run): 7 was lost"]
     assert len(set(reasons)) == len(reasons)
+
+
+@pytest.mark.parametrize(
+    ("purpose", "is_outage", "verdict"),
+    [
+        (Purpose.REPLAY, True, Verdict.INCONCLUSIVE),
+        (Purpose.VARIATION, True, Verdict.INCONCLUSIVE),
+        (Purpose.VARIATION, False, Verdict.PASS),
+        (Purpose.MEASURING, True, Verdict.PASS),
+    ],
+)
+def test_an_outage_in_an_additional_run_prevents_a_pass_unless_the_run_only_measures(
+    purpose: Purpose, is_outage: bool, verdict: Verdict
+) -> None:
+    status = after(standing(), CLEAN, CLEAN, CLEAN)
+    unserved = Judged("claim", False, Verdict.INCONCLUSIVE, "no read succeeded", is_outage=is_outage)
+    status.note(JudgedRun(7, (unserved,), "", "", 100, 12.0, 0.5), unserved, PlannedRun(purpose, 7, status.case.plan))
+    assert status.verdict is verdict
+
+
+@pytest.mark.parametrize(
+    ("causes", "state"), [(("stock",), State.ACCEPTED), (("stock", "money"), State.RECURRED)], ids=["all", "some"]
+)
+def test_an_earlier_failure_is_accepted_only_if_all_causes_of_its_violation_are(
+    causes: tuple[str, ...], state: State
+) -> None:
+    status = standing(accepted=(Accepted("a", "command-failed", "known", subject="check", cause="stock"),))
+    failure = remembered.failure_of(status.case, 0, TODAY)
+    failure |= {"anomaly": "command-failed", "subject": "check", "causes": ["stock"]}
+    recheck = Recheck(failure, status.case)
+    status.rechecks = [recheck]
+    after(status, Judged("claim", False, Verdict.FAIL, "", (Violation("command-failed", "", (), "check", causes),)))
+    assert recheck.state is state
