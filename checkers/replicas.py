@@ -37,7 +37,10 @@ class ReplicasAgree:
         """
         value = recorded_comparison(history)
         if value is None:
-            why = "no comparison is recorded: the target cannot read a node's local copy, or the run ended early"
+            why = (
+                "no comparison is recorded: the target cannot read a node's local copy, "
+                "the plan turns `extra_reads` off, or the run ended early"
+            )
             return Result(Verdict.INCONCLUSIVE, "replicas-agree", why=why)
         result = _judged(value)
         unread = [f"{node} was not read, because {why}" for node, why in value.get("unread", {}).items()]

@@ -132,6 +132,7 @@ def _properties(element: Element, case: CaseDocument) -> None:
         "runs": case["runs"],
         "operations": case["operations"],
         "rate_upper_bound": case["bound"],
+        "evidence": case["why"] if case["verdict"] == "pass" else None,
         "seed": case["shown"]["seed"] if case["shown"] else None,
         "known": ", ".join(f"{known['anomaly']}: {known['reason']}" for known in case["known"]) or None,
     }

@@ -18,6 +18,12 @@ if TYPE_CHECKING:
 TRANSACTIONAL = ("append", "txn")
 """The workloads whose final reads `converges` can compare, although their `expectations` omit it."""
 
+OUTDATED_PROBE = (
+    "the default claims omit the standbys, because the plan holds the probe of an earlier release, "
+    "which did not look for them; remove `accepted` to probe again"
+)
+"""The entry of `claim_reasons` with which a protocol says that it knows no copies, although there may be some."""
+
 
 class OnAnotherShard(Exception):
     """The error of a reader whose server is not meant to hold the key."""

@@ -13,16 +13,9 @@ from splitbrain.checkers._replica_reads.levels import Level
 from splitbrain.harness.contracts._copies import Copies
 from splitbrain.harness.contracts._wire_protocol import Servers
 from splitbrain.harness.contracts.client import Client
-from splitbrain.targets._protocols.durability import reason
 from splitbrain.targets._protocols.nodes import Address
 
 DELAYED = "it is a delayed replica"
-
-OUTDATED_PROBE = reason(
-    "omit the standbys",
-    "the plan holds the probe of an earlier release, which did not look for them",
-    "remove `accepted` to probe again",
-)
 
 
 class Holders(BaseModel):

@@ -47,3 +47,8 @@ def test_a_claim_without_an_answer_is_an_error_and_never_skipped(verdict: str) -
 def test_hostile_words_are_text(text: str) -> None:
     xml = read(hostile(text))
     assert (xml.tests, xml.failures, xml.errors) == (2, 1, 1)
+
+
+def test_a_pass_has_its_evidence_and_what_it_assumed() -> None:
+    why = "1 passing run; seed 1: a standby may lack data"
+    assert f'<property name="evidence" value="{why}"' in junit(answer(case(why=why)))

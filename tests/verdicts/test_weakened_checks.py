@@ -9,6 +9,8 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.batch._judged_runs.judged_run import _caveats
+from splitbrain.harness.contracts._copies import OUTDATED_PROBE
+from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running._launch import weakened_checks
@@ -67,3 +69,18 @@ def test_mild_crashes_are_named_if_a_program_has_lost_power(
     experiment = planned(target, nemeses=[family], systematic_crashes=is_systematic)
     script = Script().op(1).fault(f"{family}-1", 2, 3, ["n1"])
     assert ("without `systematic_crashes`" in assumed(experiment, script)) is is_said
+
+
+@pytest.mark.parametrize(("promised", "is_said"), [("replicas-agree", True), ("no-crash", False)])
+def test_unread_standbys_are_named_for_any_claim_if_the_target_promises_that_they_agree(
+    monkeypatch: pytest.MonkeyPatch, promised: str, is_said: bool
+) -> None:
+    experiment = planned("redis", workload="set", expect=["no-crash"], extra_reads=False)
+    monkeypatch.setattr(type(experiment.target), "claims", [Claim.of("own", promised, workload="set", nemeses=())])
+    assert ("without `extra_reads`" in assumed(experiment, Script().op(1))) is is_said
+
+
+def test_the_probe_of_an_earlier_release_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
+    experiment = planned("redis", workload="set", expect=["set-final"])
+    monkeypatch.setattr(type(experiment.target), "claim_reasons", [OUTDATED_PROBE], raising=False)
+    assert assumed(experiment, Script().op(1)).startswith("an earlier release probed the servers")

@@ -57,6 +57,8 @@ class Attempt:
     """True if the run is inconclusive because the system did not work again, or the test command hung."""
     cpu_s: float = 0.0
     """The CPU time of the worker and its child processes, which include the nodes only in a simulation."""
+    assumptions: Sequence[str] = ()
+    """What the verdicts on the claims rest on, such as a check that the plan has turned off."""
 
     @property
     def passed(self) -> bool:
@@ -100,6 +102,7 @@ def _attempt(plan: Plan, outcome: Outcome) -> Attempt:
         is_covered=all(claim.coverage.get("complete", True) for claim in outcome.claims),
         violated=next((claim.expect for claim in outcome.claims if claim.verdict is Verdict.FAIL), None),
         is_outage=outcome.result.is_outage,
+        assumptions=[sentence for claim in outcome.claims for sentence in claim.coverage.get("assumptions", ())],
     )
 
 

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Generator, Iterator
+from collections.abc import Callable, Generator, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import islice, takewhile
@@ -54,6 +54,7 @@ class Verification:
 
     `failing` is a plan with which the new build fails. If it violates another claim, `violation` describes how.
     `obstacle` is the reason why no number of passes would show a fix, and `notes` qualify the conclusion.
+    `assumptions` are those of the first passing run that has any.
     """
 
     folder: RunFolder
@@ -70,6 +71,7 @@ class Verification:
     violation: str = ""
     obstacle: str = ""
     notes: list[str] = field(default_factory=list)
+    assumptions: Sequence[str] = ()
     new: Tally[Attempt] = field(default_factory=Tally, init=False)
 
     def run(self, pool: Attempts, budget_s: float, cpu_budget_s: float = math.inf) -> None:
@@ -116,12 +118,14 @@ class Verification:
     def _note_new(self, attempt: Attempt) -> None:
         self.new.add(attempt, attempt)
         self.tried, self.passed = self.new.runs, self.new.passes
-        if attempt.failed:
+        if attempt.passed:
+            self.assumptions = self.assumptions or attempt.assumptions
+        elif attempt.failed:
             self.failing = attempt.plan
         elif attempt.violated is not None:
             self.failing = attempt.plan.model_copy(update={"expect": [attempt.violated]})
             self.violation = attempt.why
-        elif not attempt.passed:
+        else:
             self.undecided += 1
             self.why_undecided = attempt.why
             if attempt.verdict is Verdict.ERROR:
@@ -251,6 +255,7 @@ class Verification:
         confidence = f"{self.confidence * 100:g} % confidence"
         if self.verdict is Verdict.PASS:
             yield f"at {confidence}, the failure is gone, or at least {RARER} times rarer"
+            yield from (f"in a passing run: {sentence}" for sentence in dict.fromkeys(self.assumptions))
         elif self.failing:
             if not self.tried:
                 yield "the rate is stored; change the system, and run this command again"

@@ -1,8 +1,8 @@
 # mypy: disallow-any-explicit
 """Says in a verdict what the run could not show, because its plan turned a check off or an old release recorded it.
 
-In a pass, each sentence becomes one of the claim's assumptions, which every output repeats. It is given only if the run
-has met the situation that the missing check is for.
+In a pass, each sentence becomes one of the claim's assumptions, which gates and `verify` repeat. It is given only if
+the run has met the situation that the missing check is for.
 """
 
 from __future__ import annotations
@@ -11,11 +11,11 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from splitbrain.harness.contracts._copies import HasCopies, recorded_comparison
+from splitbrain.harness.contracts._copies import OUTDATED_PROBE, HasCopies, recorded_comparison
 from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.faults import Status, spans
 from splitbrain.harness.contracts.history import History
-from splitbrain.harness.contracts.optional_attributes import OfChecker
+from splitbrain.harness.contracts.optional_attributes import OfChecker, OfTarget
 from splitbrain.harness.contracts.target import Replicated
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule import few_successes
@@ -71,6 +71,7 @@ def _assuming(verdict: ClaimVerdict, assumed: Sequence[str]) -> ClaimVerdict:
 def _assumptions(experiment: Experiment, history: History, logs: Path) -> Iterator[str]:
     yield _lagging_node(experiment, history, logs)
     yield _unread_standbys(experiment, history)
+    yield _outdated_probe(experiment)
     yield _mild_crashes(experiment, history)
     if not _checker(experiment).covered_by_invocations:
         yield _few_successes(experiment, history)
@@ -87,10 +88,9 @@ def _lagging_node(experiment: Experiment, history: History, logs: Path) -> str:
 
 
 def _has_dropped_comparison(experiment: Experiment) -> bool:
-    """Returns whether the target claims that its replicas agree, and the plan leaves the claims to the target."""
-    plan = experiment.plan
-    offered = (claim for claim in experiment.offer.claims if claim.workload == plan.workload.name)
-    return not plan.expect and any(claim.expect.name == "replicas-agree" for claim in offered)
+    """Returns whether the target claims that its replicas agree. Regression tests and `verify` demand that too."""
+    offered = (claim for claim in experiment.offer.claims if claim.workload == experiment.plan.workload.name)
+    return any(claim.expect.name == "replicas-agree" for claim in offered)
 
 
 def _unread_standbys(experiment: Experiment, history: History) -> str:
@@ -101,6 +101,12 @@ def _unread_standbys(experiment: Experiment, history: History) -> str:
     if not (_checker(experiment).judges_final_reads or _has_dropped_comparison(experiment)):
         return ""
     return "without `extra_reads`, the servers' own copies were not compared, so a standby may lack data"
+
+
+def _outdated_probe(experiment: Experiment) -> str:
+    if not (experiment.load.has_clients and OUTDATED_PROBE in OfTarget(experiment.target).claim_reasons):
+        return ""
+    return "an earlier release probed the servers and did not look for standbys, so a standby may lack data"
 
 
 def _mild_crashes(experiment: Experiment, history: History) -> str:

@@ -11,7 +11,7 @@ from pydantic import ValidationError
 
 from splitbrain.checkers._replica_reads.levels import NAME as REPLICA_READS
 from splitbrain.checkers._replica_reads.levels import Level
-from splitbrain.harness.contracts._copies import Copies
+from splitbrain.harness.contracts._copies import OUTDATED_PROBE, Copies
 from splitbrain.harness.contracts._deployment import Configured, Deployment
 from splitbrain.harness.contracts._wire_protocol import Servers
 from splitbrain.harness.contracts.client import Client
@@ -19,7 +19,7 @@ from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.observations import WORKS_AGAIN
 from splitbrain.harness.contracts.options import choices, flag, integer
 from splitbrain.targets._protocols.access import Security
-from splitbrain.targets._protocols.copies import OUTDATED_PROBE, Holders, agreement_claims
+from splitbrain.targets._protocols.copies import Holders, agreement_claims
 from splitbrain.targets._protocols.durability import lost_under, reason
 from splitbrain.targets._protocols.mongodb import setup
 from splitbrain.targets._protocols.mongodb.clients import CLIENTS, Concerns

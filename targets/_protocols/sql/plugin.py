@@ -9,13 +9,13 @@ from typing import Any
 
 from splitbrain.checkers._replica_reads.levels import NAME as REPLICA_READS
 from splitbrain.harness.contracts import payloads
-from splitbrain.harness.contracts._copies import Copies
+from splitbrain.harness.contracts._copies import OUTDATED_PROBE, Copies
 from splitbrain.harness.contracts._deployment import Deployment
 from splitbrain.harness.contracts._statements import FORMS, Form, Variation
 from splitbrain.harness.contracts._wire_protocol import Servers
 from splitbrain.harness.contracts.client import Client
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.targets._protocols.copies import OUTDATED_PROBE, agreement_claims
+from splitbrain.targets._protocols.copies import agreement_claims
 from splitbrain.targets._protocols.replica_reads import data_of
 from splitbrain.targets._protocols.sql.accepted import NO_LEVEL, Accepted, Level, Safety
 from splitbrain.targets._protocols.sql.access import Access

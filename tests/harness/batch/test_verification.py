@@ -31,6 +31,7 @@ PLAN = Plan.build({"target": "raft", "script": SCRIPT, "time": 2, "seed": 1, "ex
 
 RESULTS: dict[str, dict[str, Any]] = {
     "pass": {"verdict": Verdict.PASS},
+    "assuming": {"verdict": Verdict.PASS, "assumptions": ["a standby may lack data"] * 2},
     "fail": {"verdict": Verdict.FAIL, "failed": True},
     "undecided": {"verdict": Verdict.INCONCLUSIVE, "why": "too few reads"},
     "hang": {"verdict": Verdict.INCONCLUSIVE, "why": "it hung", "is_outage": True},
@@ -232,3 +233,9 @@ def test_the_printed_command_drops_no_setting(setting: dict[str, Any]) -> None:
     usual = {"target": "raft", "seed": 1, "watchdog": True}
     assert command_line.command(Plan.build(usual)) == "splitbrain run raft --time 60s --watchdog --seed 1"
     assert "--plan plan.yaml" in command_line.command(Plan.build(usual | setting))
+
+
+def test_a_fix_names_what_its_passes_assumed(tmp_path: Path) -> None:
+    verification = verified(tmp_path, "pass assuming")
+    assert verification.conclusion == "fixed"
+    assert list(verification.lines()).count("in a passing run: a standby may lack data") == 1
