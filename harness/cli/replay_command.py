@@ -163,6 +163,7 @@ def _replay(folder: RunFolder, runs_root: Path, message_log: Path, as_json: bool
     simulated = plan.cluster.name == "sim"
     recorder = earlier_runs.other_version(folder)
     has_recurred = any(_is_shown(failure, outcome) for failure in failures)
+    tells_recurrence = has_recurred or (bool(failures) and outcome.verdict is not Verdict.ERROR)
     verdicts = [outcome.verdict]
     if simulated and not identical and not recorder:
         verdicts.append(Verdict.ERROR)
@@ -173,7 +174,7 @@ def _replay(folder: RunFolder, runs_root: Path, message_log: Path, as_json: bool
         comparison: ReplayComparison = {"identical": identical}
         if recorder:
             comparison["recorded_by"] = recorder
-        if failures:
+        if tells_recurrence:
             comparison["recurred"] = has_recurred
         if difference and simulated:
             comparison["difference"] = difference.to_json()
@@ -185,7 +186,7 @@ def _replay(folder: RunFolder, runs_root: Path, message_log: Path, as_json: bool
         echo(f"  the history is {'identical' if identical else 'different'}{real}")
         for line in difference.lines() if difference and simulated else ():
             echo(f"  {line}")
-        if failures and (recorder or not identical):
+        if tells_recurrence and (recorder or not identical):
             echo(f"  the failure {'recurred' if has_recurred else 'did not recur, which proves no fix'}")
     replay_for_messages(outcome)
     if not as_json:

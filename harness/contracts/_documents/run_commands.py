@@ -66,7 +66,7 @@ class ReplayComparison(TypedDict):
     recorded_by: NotRequired[str]
     """Present if another version of splitbrain recorded the run. The history may then differ."""
     recurred: NotRequired[bool]
-    """Present if the recorded run failed. True if the replay shows the failure of one of its violated claims."""
+    """Present if the recorded run failed, unless the replay ended in an error. True if it shows the same failure."""
 
 
 class ReplayDocument(RunDocument, ReplayComparison):
