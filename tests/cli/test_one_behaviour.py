@@ -81,6 +81,19 @@ def test_a_stored_regression_plan_gets_the_verdict_of_the_same_plan_written_toda
     }
 
 
+@pytest.mark.parametrize(("served_min", "patience"), [(0.0, None), (0.2, 0)], ids=["inherited", "chosen"])
+def test_a_stored_test_waits_unless_its_author_turned_that_off(
+    tmp_path: Path, served_min: float, patience: float | None
+) -> None:
+    fields = {"workload": "register", "concurrency": 2, "seed": 1, "patience": 0.0, "served_min": served_min}
+    (tmp_path / "plan.yaml").write_text(yaml.safe_dump(fields))
+    claim = {"id": "kept", "target": "raft", "plan": "plan.yaml", "expect": "linearizable"}
+    (tmp_path / "claims.yaml").write_text(yaml.safe_dump({"claims": [claim]}))
+    [case] = claims_file.load(tmp_path / "claims.yaml")
+    rate = FailureRate(claim="linearizable", plan=fields, revision=7)
+    assert case.plan.patience == rate.plan_of(case.plan).patience == patience
+
+
 def as_if_recorded_by_0_6(run: Path) -> None:
     plan, inputs = run / "plan.yaml", run / "inputs.json"
     later = ("track_primary", "extra_reads", "systematic_crashes", "statements")
@@ -160,3 +173,10 @@ def test_the_replay_of_another_version_is_inconclusive_if_its_failure_does_not_r
     replayed = splitbrain.json("replay", "run")
     assert (replayed["verdict"], replayed["recurred"], replayed["exit_code"]) == ("pass", False, 3)
     assert "the failure did not recur" in splitbrain("replay", "run").stdout
+
+
+def test_a_replay_that_ends_in_an_error_says_nothing_about_the_failure(splitbrain: Splitbrain) -> None:
+    copy_of(splitbrain, "095b729/runs/kv/*")  # without the server that its plan starts
+    replayed = splitbrain.json("replay", "run")
+    assert replayed["exit_code"] == 4
+    assert "recurred" not in replayed

@@ -40,6 +40,7 @@ from splitbrain.harness.running.planning._nemeses.unused_options import refuse_u
 from splitbrain.harness.running.planning._reading import documents
 from splitbrain.harness.running.planning._reading.documents import Document, Location
 from splitbrain.harness.running.planning._regions import regions
+from splitbrain.harness.running.planning._resolving import earlier_runs
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning._resolving.factories import first_workload, make, needed_nodes, offer_of
 from splitbrain.harness.running.planning._script import entries as script
@@ -255,7 +256,7 @@ def _regression(claim: _Claim, name: str, target: PluginSpec) -> Case:
     file = claim.document.folder / str(claim.entry.plan)
     if not file.is_file():
         raise claim.error(f"plan: there is no file {file}", "plan")
-    plan = Plan.build({"target": target}, file)
+    plan = earlier_runs.with_todays_wait(Plan.build({"target": target}, file))
     case = _case(claim, name, dict(plan) | {"nodes": needed_nodes(plan.target) or plan.nodes})
     checked = case.plan.model_copy(update={"expect": plan.expect})
     obstacle = older_regressions.obstacle(checked, plan.nodes, file)

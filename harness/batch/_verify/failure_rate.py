@@ -17,6 +17,7 @@ from splitbrain.harness.contracts._documents.failures import UNRECORDED_REVISION
 from splitbrain.harness.contracts._documents.fields import Json
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.running.planning import plan_file
+from splitbrain.harness.running.planning._resolving import earlier_runs
 from splitbrain.harness.running.planning._resolving.factories import needed_nodes
 from splitbrain.harness.running.planning.inputs import REVISION
 from splitbrain.harness.running.planning.plan import Plan
@@ -88,7 +89,8 @@ class FailureRate(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's bas
         """Returns the plan with the target of `build`, and with its number of nodes if the target sets that."""
         nodes = needed_nodes(build.target)
         fields = self.plan | build.model_dump(include=_BUILD) | ({"nodes": nodes} if nodes else {})
-        return Plan.model_validate(fields)
+        plan = Plan.model_validate(fields)
+        return plan if self.revision == REVISION else earlier_runs.with_todays_wait(plan)
 
     def variations(self, build: Plan) -> Iterator[Plan]:
         """Yields the variations that were not tried yet, with the target of `build`."""

@@ -1,6 +1,7 @@
 """What the runs of other versions of splitbrain did, as far as neither their plans nor their histories show it.
 
-This is needed only to judge and to describe such a run. Every new execution behaves in today's way.
+This is needed to judge and to describe such a run, and to read the tests that were derived from it. Every
+new execution behaves in today's way.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from splitbrain.harness.judging._impact.measuring import has_waited
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning._resolving.time_to_recover import time_to_recover_s
 from splitbrain.harness.running.planning.inputs import REVISION, Inputs
-from splitbrain.harness.running.planning.plan import load
+from splitbrain.harness.running.planning.plan import Plan, load
 from splitbrain.harness.running.run_directory import RunFolder
 
 _BEFORE_THE_FIELD = {
@@ -51,6 +52,16 @@ def _has_waited(experiment: Experiment, folder: RunFolder) -> bool:
 def lacks_fields(stated: Collection[str]) -> bool:
     """Returns whether a complete plan with these fields now runs in another way than when it was stored."""
     return not _BEFORE_THE_FIELD.keys() <= set(stated)
+
+
+def with_todays_wait(plan: Plan) -> Plan:
+    """Returns the plan of a stored test without a `patience` of 0 that nobody has chosen.
+
+    Releases 0.6.0 and 0.7.0 wrote it, together with a `served_min` of 0, into every test that they derived from an
+    older run. Today, every final read counts, so that plan would fail a correct system whose standby lags.
+    """
+    is_inherited = plan.patience == 0 and plan.served_min == 0
+    return plan.model_copy(update={"patience": None}) if is_inherited else plan
 
 
 def other_version(folder: RunFolder) -> str:
