@@ -1,4 +1,4 @@
-"""The quick tier passes for an ordinary user who cannot create namespaces, as on Ubuntu 24.04."""
+"""The tests without prerequisites pass for an ordinary user who cannot create namespaces, as on Ubuntu 24.04."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import pytest
 from nobody import as_nobody
 
 from splitbrain.harness.contracts.target import NOBODY
-from tests.tiers import needs, unavailable
+from tests.tiers import WITHOUT_PREREQUISITES, needs, unavailable
 
 SAMPLE = (
     "tests/cli/test_compose.py",
@@ -27,10 +27,10 @@ SAMPLE = (
 
 @needs("unshare", "setpriv")
 @pytest.mark.process
-def test_a_sample_of_the_quick_tier_passes_or_is_skipped() -> None:
+def test_a_sample_of_the_suite_passes_or_is_skipped() -> None:
     if os.geteuid() != 0:
         unavailable("only root can become another user")
-    tests = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", *SAMPLE]
+    tests = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", *WITHOUT_PREREQUISITES, *SAMPLE]
     with tempfile.TemporaryDirectory() as home:
         os.chown(home, NOBODY, NOBODY)
         done = as_nobody("env", f"HOME={home}", "tools/without-namespaces.sh", *tests)

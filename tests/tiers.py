@@ -27,6 +27,9 @@ CLUSTERS = ("docker", "process", "ssh")
 SYSTEM = frozenset({*CLUSTERS, "programs", "modules", "privileged", "download", "browser", "ray", "alone"})
 """The prerequisites that the system tier provides. The long tier also provides `network`."""
 
+WITHOUT_PREREQUISITES = ("--tier=all", "-m", f"not ({' or '.join(sorted(SYSTEM))} or network)")
+"""The arguments of pytest for the cases that need only the checkout, whatever they cost."""
+
 DURATIONS = pytest.StashKey[Durations]()
 
 COLLECTED = pytest.StashKey[dict[str, str]]()

@@ -12,12 +12,14 @@ from tests.cli.conftest import ROOT, TIMEOUT_S
 from tests.installation.environments import BEFORE_2024, PROJECT, Environment, wheel_in
 from tests.scenarios.project import Project
 from tests.supervised import needs_supervisor
+from tests.tiers import WITHOUT_PREREQUISITES
 
 REQUIREMENTS = [Requirement(text) for text in PROJECT["dependencies"] if "platform_machine" not in text]
 """Leaves out the limits for single processors, for which later versions have no wheels."""
 
 USES = {
     "commands": [
+        *WITHOUT_PREREQUISITES,
         "tests/cli/test_commands.py",
         "tests/cli/test_completion.py",
         "tests/cli/test_stored.py",
@@ -26,6 +28,7 @@ USES = {
         "tests/targets/test_target_file_roles.py",
     ],
     "inputs": [
+        *WITHOUT_PREREQUISITES,
         "tests/cli/test_bad_input.py",
         "tests/cli/test_gate.py",
         "tests/cli/test_progress.py",
