@@ -20,7 +20,8 @@ from tests import images
 from tests.supervised import needs_namespaces, needs_supervisor
 from tests.targets.test_own_commands import CLUSTERS, fault, plan_of, run, system
 
-SERVER = f"""{sys.executable} -S -c '
+# A node sees no virtual environment below /tmp, so the server uses the interpreter itself.
+SERVER = f"""{Path(sys.executable).resolve()} -S -c '
 import os, socket
 server = socket.create_server(("", 80))
 has_restarted = os.path.exists("started")
