@@ -2,6 +2,8 @@
 
 Markers state prerequisites, and `tests/durations` states cost. A test runs in the tier that lists it, or else in the
 fastest tier that provides its prerequisites.
+
+PYTEST_DONT_REWRITE keeps pytest from warning if a tool imports this module before it starts a session.
 """
 
 from __future__ import annotations

@@ -13,6 +13,7 @@ from tools.suite.durations import FOLDER, TIERS, Durations
 SETTINGS = """
 [pytest]
 addopts = -p tests.tiers -p xdist.plugin -p no:cacheprovider -W ignore::pytest.PytestUnknownMarkWarning
+filterwarnings = error
 """
 
 
