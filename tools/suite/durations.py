@@ -20,8 +20,8 @@ REST = "*"
 BUDGETS_S = {"quick": 320, "system": 6500, "long": 34000}
 """The limit for the sum of each tier's durations.
 
-Two cores then need four minutes for the quick tier with its collection, about 45 for the system tier, and five hours
-for the long tier.
+Two cores then need at most four minutes for the quick tier beside the Rust tests, about 40 for the system tier, and
+about four hours for the long tier.
 """
 
 QUICK_S_MAX = 0.2
