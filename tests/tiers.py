@@ -29,8 +29,11 @@ CLUSTERS = ("docker", "process", "ssh")
 SYSTEM = frozenset({*CLUSTERS, "programs", "modules", "privileged", "download", "browser", "ray", "alone"})
 """The prerequisites that the system tier provides. The long tier also provides `network`."""
 
-WITHOUT_PREREQUISITES = ("--tier=all", "-m", f"not ({' or '.join(sorted(SYSTEM))} or network)")
-"""The arguments of pytest for the cases that need only the checkout, whatever they cost."""
+SELECTIONS = {**{tier: (tier,) for tier in TIERS}, "short": ("quick", "system"), "all": TIERS}
+"""The tiers that each value of `--tier` selects."""
+
+WITHOUT_PREREQUISITES = ("--tier=short", "-m", f"not ({' or '.join(sorted(SYSTEM))})")
+"""The arguments of pytest for the quick and the system cases that need only the checkout."""
 
 DURATIONS = pytest.StashKey[Durations]()
 
@@ -81,7 +84,7 @@ def case_of(nodeid: str) -> str:
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--tier", choices=(*TIERS, "all"), default="quick", help="the tier of tests to run (quick)")
+    parser.addoption("--tier", choices=list(SELECTIONS), default="quick", help="the tier of tests to run (quick)")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -109,7 +112,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         config.stash[COLLECTED] = tiers
     selected, deselected = [], []
     for item in items:
-        if config.getoption("tier") in ("all", tiers[item.nodeid]):
+        if tiers[item.nodeid] in SELECTIONS[config.getoption("tier")]:
             selected.append(item)
         else:
             deselected.append(item)
