@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from typing import ClassVar
 
 from splitbrain.checkers._replica_reads.levels import NAME
+from splitbrain.harness.contracts._data_effects import READ, WRITE
 from splitbrain.harness.contracts.generators import Context, Generator, lift
 from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, node
 from splitbrain.harness.contracts.operation import Operation, Type
@@ -36,6 +37,7 @@ class ReplicaReads(BaseWorkload):
 
     name: ClassVar[str] = NAME
     model: ClassVar[str] = NAME
+    _effects: ClassVar = {"read": READ, "txn": WRITE}
     expectations: ClassVar[Sequence[str]] = (NAME, "replicas-agree")
     """A target's claim of availability is about its primary, so it must not extend to this workload by itself."""
 

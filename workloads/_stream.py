@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from random import Random
 from typing import Any, ClassVar
 
+from splitbrain.harness.contracts._data_effects import CONSUME, NONE, WRITE, effect_of_steps
 from splitbrain.harness.contracts.generators import Context, Generator, each_thread, on, phases
 from splitbrain.harness.contracts.generators.context import pick
 from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, node
@@ -49,6 +50,14 @@ class Stream(BaseWorkload):
 
     name: ClassVar[str] = "stream"
     model: ClassVar[str] = "stream"
+    _effects: ClassVar = {
+        "send": WRITE,
+        "txn": WRITE,
+        "poll": CONSUME,
+        "abort": NONE,
+        "resend": NONE,
+        "subscribe": NONE,
+    }
     finishes_every_client: ClassVar[bool] = True
     detects: ClassVar[Sequence[str]] = (LOST_WRITES,)
     expectations: ClassVar[Sequence[str]] = ("stream", "availability", "recovers", "replicas-agree")
@@ -74,6 +83,9 @@ class Stream(BaseWorkload):
         if f == "consume" or (f == "abort" and self.mix.get("consume") and random.getrandbits(1)):
             steps.insert(random.randint(0, len(steps)), ["poll"])  # only a poll after a send can close a cycle
         return Operation(f, None, steps)
+
+    def effect_of(self, op: Operation) -> str | None:
+        return effect_of_steps(op.value) if op.f == "consume" else super().effect_of(op)
 
     def final(self) -> Generator:
         """Returns a generator in which every worker polls the records that it has not yet received.

@@ -14,6 +14,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from random import Random
 from typing import Any, ClassVar
 
+from splitbrain.harness.contracts._data_effects import READ, WRITE
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.options import integer
 from splitbrain.workloads.base import BaseWorkload
@@ -41,6 +42,7 @@ class Bank(BaseWorkload):
 
     name: ClassVar[str] = "bank"
     model: ClassVar[str] = "bank"
+    _effects: ClassVar = {"read": READ, "transfer": WRITE}
     asks_for: ClassVar[Mapping[str, str]] = {"transfer": "transfers", "read": "audits"}
     invariants: ClassVar[Mapping[str, str]] = {"bank": "no money is made, lost or overdrawn"}
     expectations: ClassVar[Sequence[str]] = ("bank", "availability", "recovers", "replicas-agree", "converges")

@@ -23,7 +23,7 @@ class BaseWorkload:
     """A workload that runs at a steady rate and ends with every client reading every object.
 
     A subclass overrides `draw`, or `operations` if an operation depends on earlier ones. It either sets `keys` or
-    overrides `reads` to define the final reads.
+    overrides `reads` to define the final reads. It overrides `effect_of` to say what its own operations do.
 
     Args:
         rate: operations per second, over all clients; from 0.001 to 1,000,000.
@@ -33,6 +33,7 @@ class BaseWorkload:
     name: ClassVar[str]
     model: ClassVar[str]
     expectations: ClassVar[Sequence[str]]
+    _effects: ClassVar[Mapping[str, str]] = {}
     keys: int
 
     def __init__(
@@ -68,6 +69,10 @@ class BaseWorkload:
         at = random.random() * sum(self.mix.values())
         ends = zip(self.mix, accumulate(self.mix.values()), strict=True)
         return next((f for f, end in ends if at < end), list(self.mix)[-1])
+
+    def effect_of(self, op: Operation) -> str | None:
+        """Says whether an invocation is a `read`, a `write`, a `consume` or `none`. None leaves it to the name."""
+        return self._effects.get(op.f)
 
     def final(self) -> Generator:
         """Returns the generator of the final phase, in which every client executes all final reads."""

@@ -11,6 +11,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from random import Random
 from typing import ClassVar
 
+from splitbrain.harness.contracts._data_effects import READ, WRITE
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.workload import LOST_WRITES
 from splitbrain.workloads.base import BaseWorkload
@@ -27,6 +28,7 @@ class Broadcast(BaseWorkload):
 
     name: ClassVar[str] = "broadcast"
     model: ClassVar[str] = "set-full"
+    _effects: ClassVar = {"read": READ, "add": WRITE}
     detects: ClassVar[Sequence[str]] = (LOST_WRITES,)
     expectations: ClassVar[Sequence[str]] = (
         "set-full",

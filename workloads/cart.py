@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from random import Random
 from typing import ClassVar
 
+from splitbrain.harness.contracts._data_effects import READ, WRITE
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.options import integer
 from splitbrain.workloads.base import KEYS_MAX, BaseWorkload
@@ -34,6 +35,7 @@ class Cart(BaseWorkload):
 
     name: ClassVar[str] = "cart"
     model: ClassVar[str] = "cart"
+    _effects: ClassVar = {"read": READ, "add": WRITE, "remove": WRITE}
     asks_for: ClassVar[Mapping[str, str]] = {"add": "additions", "remove": "removals"}
     invariants: ClassVar[Mapping[str, str]] = {"cart": "no item is lost, doubled or brought back"}
     expectations: ClassVar[Sequence[str]] = (

@@ -11,6 +11,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from random import Random
 from typing import ClassVar
 
+from splitbrain.harness.contracts._data_effects import READ, WRITE
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.options import integer
 from splitbrain.workloads.base import KEYS_MAX, BaseWorkload
@@ -32,6 +33,7 @@ class Catalog(BaseWorkload):
     name: ClassVar[str] = "catalog"
     asks_for: ClassVar[Mapping[str, str]] = {"read": "pages", "write": "updates"}
     model: ClassVar[str] = "register"
+    _effects: ClassVar = {"read": READ, "write": WRITE}
     expectations: ClassVar[Sequence[str]] = (
         "availability",
         "staleness",

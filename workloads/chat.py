@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import ClassVar
 
+from splitbrain.harness.contracts._data_effects import READ, WRITE
 from splitbrain.workloads.feed import Feeds
 
 
@@ -25,6 +26,7 @@ class Chat(Feeds):
     name: ClassVar[str] = "chat"
     add: ClassVar[str] = "send"
     model: ClassVar[str] = "causal_order"
+    _effects: ClassVar = {"read": READ, "send": WRITE}
     asks_for: ClassVar[Mapping[str, str]] = {"send": "messages", "read": "reads"}
     invariants: ClassVar[Mapping[str, str]] = {
         "no_lost_message": "no message is lost or doubled",

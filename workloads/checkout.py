@@ -19,6 +19,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from random import Random
 from typing import Any, ClassVar
 
+from splitbrain.harness.contracts._data_effects import READ, WRITE
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.options import integer
 from splitbrain.workloads.base import KEYS_MAX, BaseWorkload
@@ -51,6 +52,7 @@ class Checkout(BaseWorkload):
 
     name: ClassVar[str] = "checkout"
     model: ClassVar[str] = "no_oversell"
+    _effects: ClassVar = {"read": READ, "order": WRITE}
     asks_for: ClassVar[Mapping[str, str]] = {"order": "orders"}
     invariants: ClassVar[Mapping[str, str]] = {
         "no_oversell": "nothing is oversold",

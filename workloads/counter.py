@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from random import Random
 from typing import ClassVar
 
+from splitbrain.harness.contracts._data_effects import READ, WRITE
 from splitbrain.harness.contracts._load.traits import LOST_UPDATES
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.options import integer
@@ -33,6 +34,7 @@ class Counter(BaseWorkload):
 
     name: ClassVar[str] = "counter"
     model: ClassVar[str] = "counter"
+    _effects: ClassVar = {"read": READ, "add": WRITE}
     detects: ClassVar[Sequence[str]] = (LOST_WRITES, LOST_UPDATES)
     expectations: ClassVar[Sequence[str]] = (
         "counter-bounds",

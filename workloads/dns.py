@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import ClassVar
 
+from splitbrain.harness.contracts._data_effects import READ, WRITE
 from splitbrain.harness.contracts.generators import Context, Generator
 from splitbrain.harness.contracts.generators.context import pick
 from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, node
@@ -33,6 +34,7 @@ class Dns(BaseWorkload):
     name: ClassVar[str] = "dns"
     asks_for: ClassVar[Mapping[str, str]] = {"read": "lookups", "write": "updates"}
     model: ClassVar[str] = "register"
+    _effects: ClassVar = {"read": READ, "write": WRITE}
     invariants: ClassVar[Mapping[str, str]] = {
         "lost_writes": "no name loses its last update",
         "monotonic-reads": "no record goes back in time",

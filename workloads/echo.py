@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from random import Random
 from typing import ClassVar
 
+from splitbrain.harness.contracts._data_effects import NONE
 from splitbrain.harness.contracts.generators import Generator, lift
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.workloads.base import BaseWorkload
@@ -19,6 +20,7 @@ class Echo(BaseWorkload):
 
     name: ClassVar[str] = "echo"
     model: ClassVar[str] = "echo"
+    _effects: ClassVar = {"echo": NONE}
     expectations: ClassVar[Sequence[str]] = ("echo", "availability", "recovers")
 
     def __init__(self, *, rate: float = 50, concurrency: int = 10) -> None:

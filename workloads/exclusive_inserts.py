@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from random import Random
 from typing import ClassVar
 
+from splitbrain.harness.contracts._data_effects import WRITE
 from splitbrain.harness.contracts.generators import Generator, lift
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.options import integer
@@ -28,6 +29,7 @@ class ExclusiveInserts(BaseWorkload):
 
     name: ClassVar[str] = "exclusive-inserts"
     model: ClassVar[str] = "adya-g2"
+    _effects: ClassVar = {"insert": WRITE}
     expectations: ClassVar[Sequence[str]] = ("adya-g2", "availability", "recovers", "replicas-agree")
 
     def __init__(self, *, rate: float = 400, rivals: int = 4, concurrency: int = 10) -> None:

@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import ClassVar
 
+from splitbrain.harness.contracts._data_effects import READ, WRITE
 from splitbrain.harness.contracts._load.traits import LOST_UPDATES
 from splitbrain.harness.contracts.generators import Context, Generator
 from splitbrain.harness.contracts.generators.context import pick
@@ -45,6 +46,7 @@ class FencedLock(BaseWorkload):
     blocking: ClassVar[Sequence[str]] = ("acquire",)
     detects: ClassVar[Sequence[str]] = (LOST_UPDATES,)
     model: ClassVar[str] = "fencing"
+    _effects: ClassVar = {"read": READ, "write": WRITE, "acquire": WRITE, "release": WRITE}
     expectations: ClassVar[Sequence[str]] = ("fencing", "availability", "recovers", "replicas-agree")
 
     def __init__(self, *, keys: int = 5, rate: float = 100, concurrency: int = 10) -> None:

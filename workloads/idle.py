@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
 
+from splitbrain.harness.contracts._data_effects import NONE
 from splitbrain.harness.contracts.generators import Generator, lift, sleep
+from splitbrain.harness.contracts.operation import Operation
 
 FOREVER_S = 1e9
 
@@ -33,6 +35,9 @@ class Idle:
 
     def final(self) -> Generator:
         return lift(None)
+
+    def effect_of(self, op: Operation) -> str | None:
+        return NONE
 
     def checker_options(self, expectation: str) -> Mapping[str, Any]:
         return {}

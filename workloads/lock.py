@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import ClassVar
 
+from splitbrain.harness.contracts._data_effects import WRITE
 from splitbrain.harness.contracts._load.traits import LOST_UPDATES
 from splitbrain.harness.contracts.generators import Context, Generator, lift
 from splitbrain.harness.contracts.generators.context import pick
@@ -42,6 +43,7 @@ class Lock(BaseWorkload):
     blocking: ClassVar[Sequence[str]] = ("acquire",)
     detects: ClassVar[Sequence[str]] = (LOST_UPDATES,)
     model: ClassVar[str] = "mutex"
+    _effects: ClassVar = {"acquire": WRITE, "release": WRITE}
     expectations: ClassVar[Sequence[str]] = ("linearizable", "availability", "recovers", "replicas-agree")
 
     def __init__(self, *, keys: int = 20, rate: float = 100, concurrency: int = 10) -> None:

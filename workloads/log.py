@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
 
+from splitbrain.harness.contracts._data_effects import CONSUME, NONE, READ, WRITE
 from splitbrain.harness.contracts.generators import Context, Generator, concat, each_thread
 from splitbrain.harness.contracts.generators.context import pick
 from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, node
@@ -43,6 +44,7 @@ class Log(BaseWorkload):
 
     name: ClassVar[str] = "log"
     model: ClassVar[str] = "log"
+    _effects: ClassVar = {"send": WRITE, "poll": CONSUME, "commit": CONSUME, "committed": READ, "assign": NONE}
     finishes_every_client: ClassVar[bool] = True
     detects: ClassVar[Sequence[str]] = (LOST_WRITES,)
     expectations: ClassVar[Sequence[str]] = ("log", "availability", "recovers", "replicas-agree")

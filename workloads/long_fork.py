@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from random import Random
 from typing import ClassVar
 
+from splitbrain.harness.contracts._data_effects import effect_of_steps
 from splitbrain.harness.contracts.generators import Generator, lift
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.options import integer
@@ -41,6 +42,9 @@ class LongFork(BaseWorkload):
             return Operation("txn", None, [["w", fresh, 1]])
         first = max(0, fresh // self.group - random.randrange(2)) * self.group
         return Operation("txn", None, [["r", key, None] for key in range(first, first + self.group)])
+
+    def effect_of(self, op: Operation) -> str | None:
+        return effect_of_steps(op.value) if op.f == "txn" else super().effect_of(op)
 
     def final(self) -> Generator:
         """Returns no final operations. A final read would see all writes, which reveals nothing about their order."""

@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import ClassVar
 
+from splitbrain.harness.contracts._data_effects import READ, WRITE
 from splitbrain.workloads.feed import Feeds
 
 
@@ -29,6 +30,7 @@ class Orders(Feeds):
     name: ClassVar[str] = "orders"
     add: ClassVar[str] = "order"
     model: ClassVar[str] = "exactly_once"
+    _effects: ClassVar = {"read": READ, "order": WRITE}
     asks_for: ClassVar[Mapping[str, str]] = {"order": "orders"}
     invariants: ClassVar[Mapping[str, str]] = {"exactly_once": "each order is counted exactly once"}
     expectations: ClassVar[Sequence[str]] = (

@@ -12,6 +12,7 @@ from dataclasses import replace
 from random import Random
 from typing import Any, ClassVar
 
+from splitbrain.harness.contracts._data_effects import CONSUME, WRITE
 from splitbrain.harness.contracts.generators import Context, Generator, each_thread
 from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, Pending, node
 from splitbrain.harness.contracts.operation import Operation, Type
@@ -39,6 +40,7 @@ class Queue(BaseWorkload):
     blocking: ClassVar[Sequence[str]] = ("dequeue",)
     accepts_stand_ins: ClassVar[bool] = True
     model: ClassVar[str] = "queue"
+    _effects: ClassVar = {"enqueue": WRITE, "dequeue": CONSUME}
     detects: ClassVar[Sequence[str]] = (LOST_WRITES,)
     expectations: ClassVar[Sequence[str]] = (
         "linearizable",

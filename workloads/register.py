@@ -16,6 +16,7 @@ from collections.abc import Mapping, Sequence
 from itertools import accumulate
 from typing import ClassVar
 
+from splitbrain.harness.contracts._data_effects import READ, WRITE
 from splitbrain.harness.contracts.client import Failed
 from splitbrain.harness.contracts.generators import Context, Generator
 from splitbrain.harness.contracts.generators.protocol import Answer, node
@@ -48,6 +49,7 @@ class Register(BaseWorkload):
 
     name: ClassVar[str] = "register"
     model: ClassVar[str] = "cas-register"
+    _effects: ClassVar = {"read": READ, "write": WRITE, "cas": WRITE}
     detects: ClassVar[Sequence[str]] = (STALE_READS,)
     expectations: ClassVar[Sequence[str]] = (
         "linearizable",

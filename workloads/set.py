@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import ClassVar
 
+from splitbrain.harness.contracts._data_effects import READ, WRITE
 from splitbrain.harness.contracts.generators import Context, Generator
 from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, node
 from splitbrain.harness.contracts.operation import Operation
@@ -33,6 +34,7 @@ class Set(BaseWorkload):
 
     name: ClassVar[str] = "set"
     model: ClassVar[str] = "set"
+    _effects: ClassVar = {"read": READ, "add": WRITE}
     detects: ClassVar[Sequence[str]] = (LOST_WRITES,)
     expectations: ClassVar[Sequence[str]] = (
         "set-full",

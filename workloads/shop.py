@@ -85,6 +85,11 @@ class Shop:
         """Returns a generator in which every worker reads every product and the orders of every item."""
         return concat(*(InFlow(flow, part.final()) for flow, part in self.parts.items()))
 
+    def effect_of(self, op: Operation) -> str | None:
+        """Returns what the operation does in its flow."""
+        part = self.parts.get(str(op.key).partition("/")[0])
+        return part.effect_of(op) if part else None
+
     def checker_options(self, expectation: str) -> Mapping[str, Any]:
         """Returns the checker options for `expectation`.
 

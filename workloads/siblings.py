@@ -15,6 +15,7 @@ from collections.abc import Mapping, Sequence
 from itertools import accumulate
 from typing import Any, ClassVar
 
+from splitbrain.harness.contracts._data_effects import READ, WRITE
 from splitbrain.harness.contracts.client import Failed
 from splitbrain.harness.contracts.generators import Context, Generator
 from splitbrain.harness.contracts.generators.protocol import Answer, node
@@ -46,6 +47,7 @@ class Siblings(BaseWorkload):
 
     name: ClassVar[str] = "siblings"
     model: ClassVar[str] = "siblings"
+    _effects: ClassVar = {"read": READ, "write": WRITE, "remove": WRITE}
     expectations: ClassVar[Sequence[str]] = (
         "siblings",
         "availability",

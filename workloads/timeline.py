@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import ClassVar
 
+from splitbrain.harness.contracts._data_effects import READ, WRITE
 from splitbrain.workloads.feed import Feeds
 
 
@@ -25,6 +26,7 @@ class Timeline(Feeds):
     name: ClassVar[str] = "timeline"
     add: ClassVar[str] = "post"
     model: ClassVar[str] = "posts_in_order"
+    _effects: ClassVar = {"read": READ, "post": WRITE}
     asks_for: ClassVar[Mapping[str, str]] = {"post": "posts", "read": "reads"}
     invariants: ClassVar[Mapping[str, str]] = {
         "no_lost_post": "no post is lost or doubled",

@@ -6,6 +6,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, ClassVar
 
+from splitbrain.harness.contracts._data_effects import effect_of_steps
 from splitbrain.harness.contracts.generators import Generator
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.options import integer
@@ -72,6 +73,9 @@ class Transactions(BaseWorkload, ABC):
         If `writes_per_key` is set, there are about as many keys as transactions, so the clients share the reads.
         """
         return super().final() if self.writes_per_key is None else Late(lambda: SharedReads(tuple(self.reads())))
+
+    def effect_of(self, op: Operation) -> str | None:
+        return effect_of_steps(op.value) if op.f == "txn" else super().effect_of(op)
 
     def reads(self) -> Iterable[Operation]:
         """Returns read-only transactions that together cover every key.

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import ClassVar
 
+from splitbrain.harness.contracts._data_effects import WRITE
 from splitbrain.harness.contracts.generators import Generator, lift, repeat
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.workloads.base import BaseWorkload
@@ -19,6 +20,7 @@ class UniqueIds(BaseWorkload):
 
     name: ClassVar[str] = "unique-ids"
     model: ClassVar[str] = "unique-ids"
+    _effects: ClassVar = {"generate": WRITE}
     expectations: ClassVar[Sequence[str]] = ("unique-ids", "availability", "recovers", "replicas-agree")
 
     def __init__(self, *, rate: float = 200, concurrency: int = 10) -> None:

@@ -17,6 +17,7 @@ from collections.abc import Sequence
 from random import Random
 from typing import ClassVar, NamedTuple
 
+from splitbrain.harness.contracts._data_effects import CONSUME, NONE, WRITE
 from splitbrain.harness.contracts.generators import (
     Context,
     Generator,
@@ -54,6 +55,7 @@ class Watch(BaseWorkload):
 
     name: ClassVar[str] = "watch"
     model: ClassVar[str] = "watches"
+    _effects: ClassVar = {"write": WRITE, "poll": CONSUME, "watch": NONE}
     finishes_every_client: ClassVar[bool] = True
     expectations: ClassVar[Sequence[str]] = ("watches", "availability", "recovers", "replicas-agree")
 

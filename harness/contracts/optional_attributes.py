@@ -15,6 +15,7 @@ from splitbrain.harness.contracts._plugin_view import PluginView
 if TYPE_CHECKING:
     from pathlib import Path
 
+    from splitbrain.harness.contracts.operation import Operation
     from splitbrain.harness.contracts.target import Bug, Membership, OperatorCommand, Trial
 
 _EMPTY: Mapping[str, Any] = MappingProxyType({})
@@ -94,6 +95,10 @@ class OfWorkload(PluginView):
 
     mix: Mapping[str, float] | None = None
     """The value of the option `mix`, the share of each kind of operation. Campaigns vary it."""
+
+    effect_of: Callable[[Operation], str | None] | None = None
+    """A method that says what an invocation does to the data: `read`, `write`, `consume` or `none`. Without the method,
+    or if it returns None, only the usual names of operations are understood."""
 
     keys_to_write: int = 0
     """The number of keys that need a successful write. The plan's `extend` prolongs the load until they have one."""

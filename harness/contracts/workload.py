@@ -24,6 +24,9 @@ class Workload(Protocol):
 
     The registered object is called with `concurrency` and the options of the plan's `workload` entry. Every workload
     accepts `rate`, in operations per second over all workers. Unknown or malformed options raise `UsageError`.
+
+    The optional method `effect_of(op)` says whether an invocation is a `read`, a `write`, a `consume` or `none` of
+    them. Outages, acknowledged writes and the waits for a failover depend on it.
     """
 
     name: ClassVar[str]

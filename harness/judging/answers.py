@@ -9,16 +9,17 @@ from __future__ import annotations
 import json
 from array import array
 from bisect import bisect_left
-from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field
+from functools import cache
 from itertools import compress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from weakref import WeakKeyDictionary
 
+from splitbrain.harness.contracts._data_effects import DataEffect
+from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Type
-
-if TYPE_CHECKING:
-    from splitbrain.harness.contracts.history import History
+from splitbrain.harness.judging._recorded_effects import recorded_effects
 
 OPEN = -1
 """The completion time stored for an operation that never completed."""
@@ -48,6 +49,12 @@ class Answers:
     nodes: list[str]
     fs: list[str]
     keys: list[str]
+    _effects: Callable[[], list[DataEffect]] = field(default=list, repr=False, compare=False)
+
+    @property
+    def effect(self) -> list[DataEffect]:
+        """What each operation does to the data. It is computed on demand, because transactions must be parsed."""
+        return self._effects()
 
     def __len__(self) -> int:
         return len(self.index)
@@ -82,6 +89,7 @@ class Answers:
             self.nodes,
             self.fs,
             self.keys,
+            cache(lambda: list(compress(self.effect, mine))),
         )
 
     def between(self, start_ns: int, end_ns: int | None) -> range:
@@ -109,8 +117,10 @@ def _answers(history: History) -> Answers:
     node, nodes = _compact(history, "node", rows)
     f, fs = _compact(history, "f", rows)
     key, keys = _compact(history, "key", rows)
+    events = array("q", map(history.column("index").__getitem__, rows))
+    core = history.core  # a reference to the history itself would keep it in `_known` for ever
     return Answers(
-        array("q", map(history.column("index").__getitem__, rows)),
+        events,
         array("q", map(times.__getitem__, rows)),
         array("q", (OPEN if row < 0 else times[row] for row in completions)),
         outcome,
@@ -121,6 +131,7 @@ def _answers(history: History) -> Answers:
         nodes,
         fs,
         keys,
+        cache(lambda: list(recorded_effects(History(core), events, [fs[code] for code in f]))),
     )
 
 

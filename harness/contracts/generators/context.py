@@ -13,8 +13,9 @@ from __future__ import annotations
 
 import random as _random
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
+from splitbrain.harness.contracts._data_effects import EffectOf, effect_by_name
 from splitbrain.harness.contracts._load.arrivals import STAND_INS
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.operation import Operation, Type
@@ -32,13 +33,14 @@ class Crew:
 
     `concurrency` is the number of client threads. `processes[thread]` is the current process of each thread.
     `shared` is the mask of the threads on which another process has an operation in flight: a stand-in, or the blocked
-    client whose place a stand-in has taken.
+    client whose place a stand-in has taken. `effect_of` says what a client's invocation does to the data.
     """
 
     concurrency: int
     nemeses: tuple[str, ...]
     processes: tuple[int, ...]
     shared: int = 0
+    effect_of: EffectOf = field(default=effect_by_name, repr=False, compare=False)
 
     @classmethod
     def of(cls, concurrency: int, nemeses: Iterable[str] = (), processes: Sequence[int] | None = None) -> Crew:

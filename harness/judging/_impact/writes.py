@@ -6,17 +6,13 @@ from __future__ import annotations
 from bisect import bisect_left
 from typing import TYPE_CHECKING, NamedTuple
 
-from splitbrain.harness.contracts.observations import COMMAND
+from splitbrain.harness.contracts._data_effects import UNKNOWN, WRITE, usual_effect
 from splitbrain.harness.contracts.operation import Type
-from splitbrain.harness.judging._pass_rule.attempts import TXN
+from splitbrain.harness.judging._pass_rule.attempts import WRITING_TXN
 from splitbrain.harness.judging.answers import OPEN, client_answers
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
-
-_READS = ("read", "r", "list", "watch", "echo", COMMAND)
-_OF_CONSUMERS = ("dequeue", "drain", "poll", "assign", "subscribe", "crash", "commit", "committed")
-_STORING_NOTHING = frozenset((*_READS, *_OF_CONSUMERS, "abort", "resend"))
 
 
 class Write(NamedTuple):
@@ -31,7 +27,7 @@ class Write(NamedTuple):
 
 
 def is_storing(f: str) -> bool:
-    return f not in _STORING_NOTHING
+    return usual_effect(f) is WRITE or f == WRITING_TXN
 
 
 def writes_of(history: History) -> list[Write]:
@@ -40,21 +36,27 @@ def writes_of(history: History) -> list[Write]:
     A write that was refused with the current value, such as a compare-and-set, was served as a read, and is left out.
     """
     answers, indices = client_answers(history), history.column("index")
-    storing = {code for code, f in enumerate(answers.fs) if is_storing(f)}
+    has_steps: dict[int, bool] = {}  # it saves parsing the values of the other kinds of write
     writes = []
     for place, f in enumerate(answers.f):
         is_acknowledged = answers.outcome[place] == Type.OK
-        if f not in storing or (answers.served[place] and not is_acknowledged):
+        if answers.effect[place] is not WRITE or (answers.served[place] and not is_acknowledged):
             continue
         event, completed_ns = answers.index[place], answers.completed_ns[place]
         row = bisect_left(indices, event)
-        if steps := _writing_steps(history[row].value) if answers.fs[f] == TXN else 1:
-            ended_ns = None if completed_ns == OPEN else completed_ns
-            writes.append(Write(row, event, answers.invoked_ns[place], ended_ns, is_acknowledged, steps))
+        steps = _writing_steps(history[row].value) if has_steps.get(f, True) else 0
+        has_steps.setdefault(f, steps > 0)
+        ended_ns = None if completed_ns == OPEN else completed_ns
+        writes.append(Write(row, event, answers.invoked_ns[place], ended_ns, is_acknowledged, steps or 1))
     return writes
 
 
-def _writing_steps(transaction: object) -> int:
-    if not isinstance(transaction, list | tuple):
-        return 1
-    return sum(is_storing(str(step[0])) for step in transaction if isinstance(step, list | tuple) and step)
+def _writing_steps(value: object) -> int:
+    """Counts the steps `[name, key, value]` of an invocation that write. One of an unusual name must carry a value."""
+    count = 0
+    for step in value if isinstance(value, list) else ():
+        match step:
+            case [str(name), _, argument]:
+                effect = usual_effect(name)
+                count += effect is WRITE or (effect is UNKNOWN and argument is not None)
+    return count

@@ -11,11 +11,12 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import takewhile
 from typing import TYPE_CHECKING, NamedTuple
 
+from splitbrain.harness.contracts._data_effects import READ, UNKNOWN, WRITE
 from splitbrain.harness.contracts.faults import FaultSpan, Status
-from splitbrain.harness.contracts.observations import COMMAND, PROBE, command_requests, markers
+from splitbrain.harness.contracts.observations import PROBE, command_requests, markers
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging._pass_rule import attempts, outcomes
-from splitbrain.harness.judging._pass_rule.attempts import PATIENCE_NS, READS, Attempt, Reply, function_of
+from splitbrain.harness.judging._pass_rule.attempts import PATIENCE_NS, Attempt, Reply, function_of
 from splitbrain.harness.judging._pass_rule.rule import TRIED
 from splitbrain.harness.judging.answers import client_answers
 
@@ -66,7 +67,7 @@ def unserved_reads(history: History, marks: Mapping[str, Operation]) -> int:
     answers = client_answers(history)
     rows = answers.between(0, marks["settle"].time if "settle" in marks else None)
     failures = 0
-    for row in (row for row in rows if answers.fs[answers.f[row]] == "read"):
+    for row in (row for row in rows if answers.effect[row] is READ):
         if answers.served[row]:
             return 0
         failures += 1
@@ -74,15 +75,22 @@ def unserved_reads(history: History, marks: Mapping[str, Operation]) -> int:
 
 
 def uncommitted_updates(history: History) -> int:
-    """Returns the number of updates if none ended `ok`, or else 0. Reads of an empty store prove nothing."""
+    """Returns the number of updates if none ended `ok`, or else 0. Reads of an empty store prove nothing.
+
+    An operation of unknown effect may be a read, so its success speaks only for the operations of the same name.
+    """
     answers = client_answers(history)
-    failures = 0
-    for row in (row for row, f in enumerate(answers.f) if answers.fs[f] not in ("read", COMMAND)):
-        if any(attempt.kind not in READS for attempt in attempts.of_rows(history, [row])):
-            if answers.outcome[row] == Type.OK:
-                return 0
-            failures += 1
-    return failures
+    failed, succeeded = [], set()
+    for row, effect in enumerate(answers.effect):
+        if effect is not WRITE and effect is not UNKNOWN:
+            continue
+        if answers.outcome[row] != Type.OK:
+            failed.append(row)
+        elif effect is WRITE:
+            return 0
+        else:
+            succeeded.add(answers.f[row])
+    return sum(1 for _ in attempts.of_rows(history, (row for row in failed if answers.f[row] not in succeeded)))
 
 
 def _of_operations(history: History, first_fault_ns: int, end_ns: int) -> Iterator[_Tail]:

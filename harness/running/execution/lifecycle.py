@@ -18,6 +18,7 @@ from splitbrain.harness._core import Recorder
 from splitbrain.harness.contracts import payloads
 from splitbrain.harness.contracts._abilities.changes import Pacer, Signal, changes_of
 from splitbrain.harness.contracts._abilities.clocks import ImitatedClocks
+from splitbrain.harness.contracts._data_effects import effects_of
 from splitbrain.harness.contracts.cluster import Cluster, SupervisedCluster
 from splitbrain.harness.contracts.errors import HarnessError, HealError, NodeError, RecordingError
 from splitbrain.harness.contracts.generators import Generator, any, concat, phases
@@ -28,6 +29,7 @@ from splitbrain.harness.contracts.quotas import EnforcesQuotas
 from splitbrain.harness.contracts.target import Replicated, WritesLogs
 from splitbrain.harness.running.execution import interventions
 from splitbrain.harness.running.execution._clients import distant_clients, sent_statements
+from splitbrain.harness.running.execution._clients.effect_markers import MarkingEffects
 from splitbrain.harness.running.execution._clients.large_values import PayloadClient
 from splitbrain.harness.running.execution._faults.active_faults import InForce
 from splitbrain.harness.running.execution._faults.after_load import AfterLoad, IfConnected
@@ -202,9 +204,11 @@ class _Lifecycle:
                 spawn(interventions.branch(self.experiment, self.cluster, now))
             question = interventions.question_in(self.folder)
             asking = spawn(interventions.ask(question, self.cluster, self.folder, now)) if question else None
+            recorder = RedactingRecorder(self.recorder, hidden) if hidden.masks else self.recorder
+            effect_of = effects_of(self.experiment.workload)
             await interpret(
                 any(self._schedule(injectors, load), watchdog.operations()),
-                recorder=RedactingRecorder(self.recorder, hidden) if hidden.masks else self.recorder,
+                recorder=MarkingEffects(recorder, journal, effect_of),
                 nodes=self.experiment.system.serving,
                 concurrency=plan.concurrency,
                 clients=client,
@@ -216,6 +220,7 @@ class _Lifecycle:
                 latest_ns=self._latest_ns if plan.arrivals == "fixed" else None,
                 findings=changes.findings if changes else None,
                 stand_ins=load.stand_ins,
+                effect_of=effect_of,
             )
             if asking:
                 await asking

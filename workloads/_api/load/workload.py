@@ -7,7 +7,7 @@ from dataclasses import asdict
 from itertools import cycle
 from typing import Any, ClassVar
 
-from splitbrain.checkers._api.operations import DESCRIPTION, READ
+from splitbrain.checkers._api.operations import CREATE, DELETE, DESCRIPTION, LIST, READ, UPDATE
 from splitbrain.harness.contracts._load.learning import LEARN
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.generators import Generator, lift
@@ -47,6 +47,7 @@ class Api(BaseWorkload):
 
     name: ClassVar[str] = "api"
     model: ClassVar[str] = "api"
+    _effects: ClassVar = {READ: "read", LIST: "read", CREATE: "write", UPDATE: "write", DELETE: "write", LEARN: "none"}
     expectations: ClassVar[Sequence[str]] = ("api", "availability", "recovers")
     _load_class = ApiLoad
 

@@ -22,5 +22,8 @@ class Increments:
     def final(self) -> Generator:
         return generators.each_thread(Operation("next"))
 
+    def effect_of(self, op: Operation) -> str:
+        return "write"  # each request advances the counter
+
     def checker_options(self, expectation: str) -> Mapping[str, Any]:
         return {}

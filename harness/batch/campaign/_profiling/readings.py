@@ -13,6 +13,7 @@ from splitbrain.harness.batch.campaign._costs import counting
 from splitbrain.harness.batch.campaign._profiling.profile import Profile, RoleDependency
 from splitbrain.harness.batch.campaign._profiling.services import services_of
 from splitbrain.harness.clusters.sim.cluster import SimCluster
+from splitbrain.harness.contracts._data_effects import WRITE
 from splitbrain.harness.contracts._documents import reading
 from splitbrain.harness.contracts._documents.simulation import LinkDocument, MeasuringReport
 from splitbrain.harness.contracts._draws.parameters import PRIMARIES
@@ -210,8 +211,8 @@ def _durations_of_clients(
 
 def _first_write_ns(answers: Answers, since_ns: int) -> int | None:
     """Returns the earliest completion of a successful write that began at `since_ns` or later."""
-    writes = (row for row in answers.between(since_ns, None) if answers.fs[answers.f[row]] != "read")
-    return min((answers.completed_ns[row] for row in writes if answers.served[row]), default=None)
+    writes = (row for row in answers.between(since_ns, None) if answers.effect[row] is WRITE)
+    return min((answers.completed_ns[row] for row in writes if answers.outcome[row] == Type.OK), default=None)
 
 
 def _failover(readings: Sequence[Readings]) -> dict[str, object]:

@@ -17,6 +17,7 @@ from collections.abc import Callable
 from functools import partial
 
 from splitbrain.harness.contracts._abilities.simulated_disks import AIMED_FAULTS
+from splitbrain.harness.contracts._data_effects import WRITE
 from splitbrain.harness.contracts.faults.description import Effect, description_of
 from splitbrain.harness.contracts.generators.context import Context
 from splitbrain.harness.contracts.generators.protocol import Answer, Generator, Pending, node
@@ -24,7 +25,7 @@ from splitbrain.harness.contracts.nemesis import Nemesis
 from splitbrain.harness.contracts.operation import Operation, Type
 
 SERVED = 3
-"""The number of operations that must succeed before the system counts as recovered.
+"""The number of writes that must succeed before the system counts as recovered.
 
 Reads do not count, because replicas may serve them while nothing can be written.
 """
@@ -89,7 +90,7 @@ class _Awaiting(Generator):
 
     The schedule does not start its next timer until it receives `completion`.
     The wait ends at `deadline`, or after `needed` more successes. Only the processes in `asking` count, because they
-    invoked their operations after the wait began.
+    invoked their writes after the wait began.
     """
 
     paced: _Paced
@@ -104,9 +105,11 @@ class _Awaiting(Generator):
         return self.paced.after(ctx, self.completion).op(ctx)
 
     def update(self, ctx: Context, event: Operation) -> Generator:
-        if event.process is None or event.process < 0 or event.f == "read":
+        if event.process is None or event.process < 0:
             return self
         if event.type is Type.INVOKE:
+            if ctx.crew.effect_of(event) is not WRITE:
+                return self
             return _Awaiting(self.paced, self.completion, self.deadline, self.asking | {event.process}, self.needed)
         needed = self.needed - (event.type is Type.OK and event.process in self.asking)
         return _Awaiting(self.paced, self.completion, self.deadline, self.asking - {event.process}, needed)

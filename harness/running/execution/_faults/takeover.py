@@ -10,6 +10,7 @@ import asyncio
 from collections.abc import Collection, Sequence
 from typing import Any
 
+from splitbrain.harness.contracts._data_effects import WRITE, EffectOf, effects_of
 from splitbrain.harness.contracts._draws.parameters import FOLLOWERS, PRIMARIES
 from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.contracts.cluster import Cluster
@@ -37,12 +38,15 @@ _OPERATOR_S = 1.0
 
 
 class Writes:
-    """What the clients' writes show of each node. `accepting` holds the nodes whose latest write was served.
+    """What the clients' writes show of each node. `accepting` holds the nodes that acknowledged their latest write.
 
-    `served` holds the nodes that have served a write since `restart`, and `resumed` those that had failed before.
+    `served` holds the nodes that have acknowledged a write since `restart`, and `resumed` those that had failed before.
+    A write that is refused with the current value shows neither, because a standby can answer it from its copy.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, effect_of: EffectOf) -> None:
+        self._effect_of = effect_of
+        self._writing: set[int | None] = set()
         self.accepting: dict[str, bool] = {}
         self.served: set[str] = set()
         self.resumed: set[str] = set()
@@ -52,12 +56,19 @@ class Writes:
         self.served, self.resumed, self._recent = set(), set(), set()
 
     def follow(self, event: Operation) -> None:
-        if event.node is None or event.f == "read" or (event.process or 0) < 0:
+        if event.node is None or (event.process or 0) < 0:
             return
         if event.type is Type.INVOKE:
-            self._recent.add(event.process)
+            if self._effect_of(event) is WRITE:
+                self._writing.add(event.process)
+                self._recent.add(event.process)
             return
-        is_served = event.type is Type.OK or refused(event.error)
+        if event.process not in self._writing:
+            return
+        self._writing.remove(event.process)
+        is_served = event.type is Type.OK
+        if not is_served and refused(event.error):
+            return
         if is_served and event.process in self._recent:
             self.served.add(event.node)
             if self.accepting.get(event.node) is False:
@@ -89,7 +100,7 @@ class Takeovers:
         self._scheduled_left = plan.await_failovers if experiment.load.has_clients else 0
         self._spacing_ns = round(plan.time * 1e9 / (plan.await_failovers + 1))
         self._next_wait_ns = journal.now() + self._spacing_ns
-        self.writes = Writes()
+        self.writes = Writes(effects_of(experiment.workload))
 
     @property
     def is_waiting(self) -> bool:

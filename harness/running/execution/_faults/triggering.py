@@ -12,6 +12,7 @@ from typing import Any, cast
 
 from splitbrain.harness.contracts._abilities.changes import IDLE_NS
 from splitbrain.harness.contracts._abilities.simulated_disks import AIMED_FAULTS
+from splitbrain.harness.contracts._data_effects import WRITE, effects_of
 from splitbrain.harness.contracts._draws.points import TRIGGER, Trigger, TriggerHit, Triggers, triggers_of
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.faults import family_of
@@ -27,7 +28,7 @@ from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning._script.entries import number_of
 
 _PATIENCE_S = 5.0
-"""The least wait for service, which a load without updates never shows. It doubles whenever it is in vain."""
+"""The least wait for service, which a load without writes never shows. It doubles whenever it is in vain."""
 
 _REST_SHARE = 0.5
 """The time for which a system serves undisturbed, as a share of the time that it took to recover."""
@@ -35,7 +36,7 @@ _REST_SHARE = 0.5
 
 @dataclass(slots=True)
 class _Recovery:
-    """A wait for `needed` successful updates, and the rest after it. `asking` invoked theirs after the heal."""
+    """A wait for `needed` successful writes, and the rest after it. `asking` invoked theirs after the heal."""
 
     began_ns: int
     deadline_ns: int
@@ -57,6 +58,7 @@ class TriggerInjector(HitInjector):
         self._sweep_lasts_s = 0.0
         self._recovery: _Recovery | None = None
         self._vain_waits = 0
+        self._effect_of = effects_of(experiment.workload)
 
     @property
     def _simulator(self) -> Triggers:
@@ -83,12 +85,13 @@ class TriggerInjector(HitInjector):
 
     def observe(self, event: Operation) -> None:
         recovery = self._recovery
-        if recovery is None or not recovery.needed or event.process is None or event.process < 0 or event.f == "read":
+        if recovery is None or not recovery.needed or event.process is None or event.process < 0:
             return
-        if event.type is Type.INVOKE:
+        if event.type is Type.INVOKE and self._effect_of(event) is WRITE:
             recovery.asking.add(event.process)
-        elif event.type is Type.OK and event.process in recovery.asking:
-            recovery.needed -= 1
+        elif event.process in recovery.asking:
+            recovery.asking.remove(event.process)
+            recovery.needed -= event.type is Type.OK
         if not recovery.needed:
             now_ns = self._simulator.time_ns()
             recovery.deadline_ns = now_ns + round(_REST_SHARE * (now_ns - recovery.began_ns))

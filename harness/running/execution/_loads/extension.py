@@ -11,6 +11,7 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from itertools import compress
 
+from splitbrain.harness.contracts._data_effects import WRITE
 from splitbrain.harness.contracts.generators import time_limit
 from splitbrain.harness.contracts.generators.context import Context
 from splitbrain.harness.contracts.generators.protocol import Answer, Generator, Pending, node
@@ -30,8 +31,8 @@ def has_coverage(history: History, families: Collection[str], keys: int = 0, pla
     Writes must also have succeeded on at least `keys` different keys.
     """
     answers = client_answers(history)
-    served = compress(zip(answers.key, answers.f, strict=True), answers.served)
-    written = {key for key, f in served if answers.fs[f] != "read"}
+    served = compress(zip(answers.key, answers.effect, strict=True), answers.served)
+    written = {key for key, effect in served if effect is WRITE}
     return len(written) >= keys and not measuring.of_load(history, answers, families, planned or Planned()).missing()
 
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from splitbrain.harness.contracts._data_effects import READ
 from splitbrain.harness.contracts.generators.context import Context
 from splitbrain.harness.contracts.generators.protocol import Answer, Generator, node
 from splitbrain.harness.contracts.operation import Operation, Type
@@ -39,7 +40,7 @@ class _Rereading(Generator):
         written, unread = self.written, self.unread
         if event.f in self.heals and event.type is Type.INVOKE:
             unread = written
-        elif event.f != "read":
+        elif _mask(event) and ctx.crew.effect_of(event) is not READ:
             written |= _mask(event)
         elif event.type is Type.OK:
             unread &= ~_mask(event)

@@ -12,6 +12,7 @@ from contextlib import suppress
 from typing import Any
 
 from splitbrain.harness.contracts._copies import Copies, HasCopies, OnAnotherShard
+from splitbrain.harness.contracts._data_effects import READ, effect_by_name
 from splitbrain.harness.contracts.client import Client
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.faults import phases
@@ -113,8 +114,8 @@ def reads_of(history: History) -> Iterator[tuple[str, Operation]]:
             yield f"key {op.key}", Operation("read", int(op.key) if str(op.key).isdecimal() else op.key)
         elif op.f == "send":
             yield from ((f"key {key}", Operation("read", key)) for _, key, _ in op.value)
-        elif op.f == "read" and isinstance(op.value, Sequence):  # it lists its keys, as a read of accounts does
-            yield from ((f"key {key}", Operation("read", None, [key])) for key in op.value)
+        elif effect_by_name(op) is READ and isinstance(op.value, Sequence):  # it lists its keys, as those of accounts
+            yield from ((f"key {key}", Operation(op.f, None, [key])) for key in op.value)
 
 
 def _with_payloads(make: Callable[[], Client], server: str) -> Callable[[], Client]:

@@ -20,6 +20,7 @@ from typing import Any
 
 from splitbrain.harness._core import Recorder
 from splitbrain.harness.contracts import generators
+from splitbrain.harness.contracts._data_effects import READ
 from splitbrain.harness.contracts.faults import Effect, Status, load_end_ns, phases, spans
 from splitbrain.harness.contracts.generators import Context, Generator, nemesis, sleep, time_limit
 from splitbrain.harness.contracts.generators.protocol import Liftable
@@ -307,7 +308,8 @@ def _unlucky(history: History) -> list[str]:
     """
     answers = client_answers(history)
     tested = coverage(answers, (), ())
-    has_updates = any(f != "read" and f not in tested.vain for f in answers.fs)
+    updates = {answers.fs[f] for f, effect in zip(answers.f, answers.effect, strict=True) if effect is not READ}
+    has_updates = not updates.issubset(tested.vain)
     return [f for f in tested.vain if has_updates and tested.may_be_bad_luck(f)]
 
 

@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 
+from splitbrain.harness.contracts._data_effects import READ
 from splitbrain.harness.contracts.faults import phases
 from splitbrain.harness.contracts.generators import Generator, clients
 from splitbrain.harness.contracts.history import History
@@ -43,8 +44,11 @@ class UnreadNodes:
             return False
         history = History(self._journal.recorder.history())
         answers = client_answers(history)
-        functions = {answers.fs[answers.f[row]] for row in answers.between(phases(history)["final"].time, None)}
-        return functions == {TXN} or (functions == {"read"} and "converges" in self._experiment.workload.expectations)
+        rows = answers.between(phases(history)["final"].time, None)
+        if {answers.effect[row] for row in rows} != {READ}:
+            return False
+        are_transactions = all(answers.fs[answers.f[row]] == TXN for row in rows)
+        return are_transactions or "converges" in self._experiment.workload.expectations
 
     async def read(self) -> None:
         """Reads the nodes until they agree with the others, or until the system has had its time to recover."""

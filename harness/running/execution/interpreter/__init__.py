@@ -29,9 +29,11 @@ addresses or set order. On a deterministic event loop, a run is therefore determ
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from random import Random
 
 from splitbrain.harness.contracts._abilities.changes import Signal
+from splitbrain.harness.contracts._data_effects import EffectOf, effect_by_name
 from splitbrain.harness.contracts.client import Client, SyncClient
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.generators import Liftable, lift
@@ -66,6 +68,7 @@ async def interpret(
     latest_ns: Callable[[], int] | None = None,
     findings: Signal | None = None,
     stand_ins: StandIns | None = None,
+    effect_of: EffectOf = effect_by_name,
 ) -> Tally:
     """Executes `generator` until it is exhausted and every operation is complete.
 
@@ -85,6 +88,7 @@ async def interpret(
       recorded at that time even if it starts late, but never before the latest event.
     - `findings`: a signal at which a waiting generator is polled again.
     - `stand_ins`: receives the clients' events. The generator may give operations to the processes that it offers.
+    - `effect_of`: tells the generator what a client's invocation does to the data.
 
     Raises `HarnessError` if a client returns an invalid completion, the generator violates its protocol, or the history
     cannot be written (`RecordingError`). On every exit, including cancellation, clients are closed and open operations
@@ -96,7 +100,7 @@ async def interpret(
     tally = tally if tally is not None else Tally()
     scheduler = Scheduler(
         lift(generator),
-        crew=Crew.of(concurrency, performers, processes),
+        crew=replace(Crew.of(concurrency, performers, processes), effect_of=effect_of),
         journal=recorder,
         nodes=nodes,
         clients=clients,
