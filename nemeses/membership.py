@@ -49,8 +49,8 @@ class Members(Targeted):
 
     Args:
         targets: the candidates for removal: `one`, `minority`, `minority_third`, `majority`,
-            `all`, `primaries`, `followers`, a list of node names, or a list of several of these, from which each fault
-            picks one.
+            `all`, `primaries`, `one_primary`, `followers`, a list of node names, or a list of several of these, from
+            which each fault picks one.
         patience: time to wait for an unconfirmed change, and to keep retrying a rejoin, such as `20s`; from 0.1 s to
             100 s.
     """

@@ -54,7 +54,7 @@ class Partition:
             `one_way`, `primaries` and `random`, or maps such as `{n1: [n2, n3]}` from a node to the nodes whose
             messages it drops. The default is all except `random`, unless `targets` is given.
         targets: nodes to isolate from all others: `one`, `minority`, `minority_third`, `majority`, `all` (each node
-            separately), `primaries`, `followers`, a list of node names, or a list of several of these.
+            separately), `primaries`, `one_primary`, `followers`, a list of node names, or a list of several of these.
         manner: `drop` to lose packets silently, as when a cable is pulled, `reject` to respond with a reset, as a
             firewall does, or a list of both.
         when: `scheduled`; `election` to wait for the next leader election, for at most two intervals; `command` to

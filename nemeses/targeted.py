@@ -19,7 +19,8 @@ class Targeted:
     Args:
         interval: mean duration of a fault, and of the pause before the next one, such as `10s`.
         targets: the nodes that a fault affects: `one`, `minority`, `minority_third`, `majority`, `all`, `primaries`,
-            `followers`, a list of node names, or a list of several of these, from which each fault picks one.
+            `one_primary`, `followers`, a list of node names, or a list of several of these, from which each fault picks
+            one.
     """
 
     family: ClassVar[str]

@@ -2,9 +2,10 @@
 
 A fault's random parameters, called its draw, hold a node specification and a seed, such as
 `{"targets": "minority", "seed": 7}`. The nodes are selected when the fault is injected. The seed alone selects the
-nodes, so replaying a draw on the same cluster affects the same nodes. Only `primaries` and `followers` depend on the
-current leaders, which are added to the draw at injection. There may be no leader, as during an election or in a
-leaderless store. One random node is then treated as the leader, because a fault that affects no node tests nothing.
+nodes, so replaying a draw on the same cluster affects the same nodes. Only `primaries`, `one_primary` and `followers`
+depend on the current leaders, which are added to the draw at injection. There may be no leader, as during an election
+or in a leaderless store. One random node is then treated as the leader, because a fault that affects no node tests
+nothing.
 """
 
 from __future__ import annotations
@@ -14,6 +15,8 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from splitbrain.harness.contracts._draws.parameters import LED as LED
+from splitbrain.harness.contracts._draws.parameters import ONE_PRIMARY
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.nemesis import ROLES, TooFewNodes
 from splitbrain.harness.running.execution._faults.schedule import OPERATED
@@ -26,14 +29,13 @@ _SIZES: Mapping[str, Callable[[int], int]] = {
     "all": lambda count: count,
 }
 
-LED = ("primaries", "followers")
-
 SPECS = (*_SIZES, *LED)
 """The names of node groups, such as `minority`, that the option `targets` accepts.
 
 `minority` is the largest minority, and `minority_third` is the largest group that is smaller than a third of the
 cluster. Both contain at least one node. `majority` is the smallest majority. `primaries` selects the current leaders,
-or one node if there is no leader. `followers` selects all other nodes, if there are any.
+or one node if there is no leader. `one_primary` selects one of them. `followers` selects all other nodes, if there are
+any.
 """
 
 SEED_BITS = 32
@@ -72,7 +74,7 @@ class Victims:
     @property
     def is_one_node(self) -> bool:
         """Whether every fault affects a single node, whatever the cluster is."""
-        return all(spec == "one" if isinstance(spec, str) else len(spec) == 1 for spec in self.specs)
+        return all(spec in ("one", ONE_PRIMARY) if isinstance(spec, str) else len(spec) == 1 for spec in self.specs)
 
     def draw(self, random: _random.Random) -> dict[str, Any]:
         """Returns random fault parameters: `targets`, such as `minority`, and the `seed` that selects the nodes."""
@@ -104,7 +106,7 @@ def resolve(draw: Mapping[str, Any], nodes: Sequence[str]) -> list[str]:
     if spec in LED:
         led = draw.get("primaries") or resolve({**draw, "targets": "one"}, nodes)
         others = [node for node in nodes if node not in led]
-        picked = led if spec == "primaries" or not others else others
+        picked = others if spec == "followers" and others else led[:1] if spec == ONE_PRIMARY else led
     elif spec == OPERATED:
         operated = [node for node in draw.get(OPERATED, ()) if node in nodes]
         picked = operated or resolve({**draw, "targets": "one"}, nodes)

@@ -8,9 +8,10 @@ import pytest
 
 @pytest.fixture(scope="session")
 def _store_folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Holds a copy of the store, because a run hashes the whole package of its target, which must not be `tests`."""
+    """Holds a copy of each store, because a run hashes the whole package of its target, which must not be `tests`."""
     folder = tmp_path_factory.mktemp("store")
-    shutil.copy(Path(__file__).with_name("standby_store.py"), folder)
+    for store in ("standby_store.py", "shard_store.py"):
+        shutil.copy(Path(__file__).with_name(store), folder)
     return folder
 
 

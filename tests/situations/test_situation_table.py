@@ -113,7 +113,10 @@ def test_a_loss_is_a_measurement_unless_a_claim_forbids_it(capsys: pytest.Captur
     ],
 )
 def test_the_row_of_a_run(faults: list[tuple[str, dict]], situation: str) -> None:
-    assert situation_of(["kill"], [{"family": family, "draw": draw} for family, draw in faults]) == situation
+    assert (
+        situation_of(["kill"], [{"family": family, "draw": draw, "resolved": {}} for family, draw in faults])
+        == situation
+    )
 
 
 def test_the_record_keeps_the_figures_and_ignores_damaged_ones() -> None:

@@ -15,7 +15,7 @@ from enum import StrEnum
 from itertools import islice
 
 from splitbrain.harness.batch._comparing.regions import ASKED_MIN, Requests, is_write
-from splitbrain.harness.contracts._draws.parameters import PRIMARIES
+from splitbrain.harness.contracts._draws.parameters import ONE_PRIMARY, PRIMARIES
 from splitbrain.harness.contracts.faults import Effect, FaultSpan, Status, load_end_ns, spans
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.observations import markers
@@ -129,7 +129,7 @@ def _was_held(fault: FaultSpan, history: History) -> bool:
     """One of several primaries, as in a sharded store, does not speak for the others."""
     first_report = next(iter(markers(history, PRIMARY)), None)
     has_one_primary = first_report is not None and len(first_report.value.get("primaries", ())) == 1
-    is_aimed = PRIMARIES in fault.draw.values()
+    is_aimed = PRIMARIES in fault.draw.values() or ONE_PRIMARY in fault.draw.values()
     return has_one_primary and is_aimed and any(wait.fault == fault.id for wait in waits(history))
 
 

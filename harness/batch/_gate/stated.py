@@ -9,7 +9,7 @@ from typing import Any
 
 from splitbrain.harness.batch._gate.claims_file import Case
 from splitbrain.harness.batch.campaign._search.plans import ROOM
-from splitbrain.harness.contracts._draws.parameters import COMMAND, ELECTION, FOLLOWERS, PRIMARIES
+from splitbrain.harness.contracts._draws.parameters import COMMAND, ELECTION, LED
 from splitbrain.harness.contracts._draws.points import TRIGGER
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.units import duration_s
@@ -159,12 +159,12 @@ def _allows_trigger(stated: Mapping[str, Any]) -> bool:
     """Returns whether a fault's options leave its moment open. A node that a trigger holds cannot name the leader."""
     targets = stated.get("targets")
     groups = targets if isinstance(targets, list) else [targets]
-    return stated.keys().isdisjoint(("aim", *_TIMING)) and PRIMARIES not in groups and FOLLOWERS not in groups
+    return stated.keys().isdisjoint(("aim", *_TIMING)) and not any(group in LED for group in groups)
 
 
 def _with_sole_aim(options: Mapping[str, Any]) -> dict[str, Any]:
     """Turns `[primaries]` into `primaries`. In a search's plan, only that form needs a known leader for a pass."""
-    sole = [name for name in ("targets", "grudges") if options.get(name) in ([PRIMARIES], [FOLLOWERS])]
+    sole = [name for name in ("targets", "grudges") if options.get(name) in ([group] for group in LED)]
     return {**options, **{name: options[name][0] for name in sole}}
 
 

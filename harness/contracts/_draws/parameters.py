@@ -23,6 +23,12 @@ FOLLOWERS = "followers"
 The injector asks the target for the names of the primaries, and stores the names in the parameters.
 """
 
+ONE_PRIMARY = "one_primary"
+"""A value of `targets` that selects one of several primaries, such as those of shards (see `one_primary`)."""
+
+LED = (PRIMARIES, ONE_PRIMARY, FOLLOWERS)
+"""The values whose nodes depend on the current primaries."""
+
 ELECTION = "election"
 """The value of a fault's parameter `when` that delays the fault until a new leader is elected."""
 
@@ -56,6 +62,11 @@ OPENING_DRAWS = 64
 
 Even if the family has a dozen kinds of fault, each kind is almost certain to be a candidate.
 """
+
+
+def is_led(draw: Mapping[str, Any]) -> bool:
+    """Returns whether the nodes of a fault depend on the current primaries."""
+    return any(value in LED for value in draw.values())
 
 
 def opening(nemesis: Nemesis, random: _random.Random) -> Mapping[str, Any]:

@@ -16,7 +16,7 @@ from splitbrain.harness.clusters.sim.cluster import SimCluster
 from splitbrain.harness.contracts._data_effects import WRITE
 from splitbrain.harness.contracts._documents import reading
 from splitbrain.harness.contracts._documents.simulation import LinkDocument, MeasuringReport
-from splitbrain.harness.contracts._draws.parameters import PRIMARIES
+from splitbrain.harness.contracts._draws.parameters import is_led
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.dependencies import Dependency, DisruptsDependencies
 from splitbrain.harness.contracts.faults import Effect, FaultSpan, family_of, phases, spans
@@ -204,7 +204,7 @@ def _durations_of_clients(
         latencies_ns = sorted(answers.completed_ns[row] - answers.invoked_ns[row] for row in served)
         return {"latency_s": [latencies_ns[len(latencies_ns) * 95 // 100]]} if latencies_ns else {}
     # The other nodes serve while a leader restarts, so the next write says nothing about that restart.
-    restarts = (crash for crash in crashes if crash.draw.get("targets") != PRIMARIES)
+    restarts = (crash for crash in crashes if not is_led(crash.draw))
     writes_ns = ((crash.end_ns, _first_write_ns(answers, crash.end_ns)) for crash in restarts)
     return {"restart_s": [written_ns - since_ns for since_ns, written_ns in writes_ns if written_ns is not None]}
 

@@ -8,6 +8,7 @@ from splitbrain.harness.batch.campaign._schedules.subject import USUAL_NODES, gr
 from splitbrain.harness.batch.campaign._search.failover_waits import HELD_S, warm_up_s
 from splitbrain.harness.batch.campaign._search.schedule import Conditions, Episode, Load, ScriptedSchedule
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
+from splitbrain.harness.contracts._draws.parameters import ONE_PRIMARY
 from splitbrain.harness.contracts.workload import LOST_WRITES
 
 _FAMILIES = ("partition", "kill", "pause")
@@ -17,7 +18,7 @@ _RATE = 20
 
 
 def failover_probes(space: SearchSpace, profile: Profile) -> list[ScriptedSchedule]:
-    """Returns alternative scripts, the best first. Each takes the primary away until another node has taken over."""
+    """Returns alternative scripts, the best first. Each takes one primary away until another node has taken over."""
     system = space.system_with(USUAL_NODES)
     groups = groups_of(space, profile)
     serving = [group for group in groups if not set(system.select(group)).isdisjoint(system.serving)]
@@ -25,7 +26,7 @@ def failover_probes(space: SearchSpace, profile: Profile) -> list[ScriptedSchedu
     return [
         ScriptedSchedule(
             "probe",
-            [Episode(within(roles, family, targets="primaries"), warm_up_s(space), HELD_S, until_failover=True)],
+            [Episode(within(roles, family, targets=ONE_PRIMARY), warm_up_s(space), HELD_S, until_failover=True)],
             about=family,
             load=Load(rates=(_RATE,), crowds=0, is_impatient=True, symptom=LOST_WRITES, reveals=0),
             conditions=Conditions(nodes=(USUAL_NODES,), variants=0, is_harsh=True),

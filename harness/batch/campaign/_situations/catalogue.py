@@ -7,9 +7,9 @@ from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 
 from splitbrain.harness.batch.campaign._search.failover_waits import HELD_S
-from splitbrain.harness.contracts._documents.fields import JsonObject
+from splitbrain.harness.contracts._documents.fields import Json, JsonObject
 from splitbrain.harness.contracts._documents.run import FaultDocument
-from splitbrain.harness.contracts._draws.parameters import PRIMARIES
+from splitbrain.harness.contracts._draws.parameters import ONE_PRIMARY, PRIMARIES
 
 _DOWN_S = 3.0
 """The downtime of any other crash. It is part of the outage, and the shortest with which a run follows the primary."""
@@ -18,8 +18,22 @@ _LASTS_S = 5.0
 """The duration of any other fault. It outlasts a request's timeout."""
 
 
-def _at_the_primary(fault: FaultDocument) -> bool:
-    return PRIMARIES in (fault["draw"].get("targets"), fault["draw"].get("grudge"))
+def _at_one_primary(fault: FaultDocument) -> bool:
+    return _aim(fault) in (ONE_PRIMARY, PRIMARIES) and not _at_several_primaries(fault)
+
+
+def _at_several_primaries(fault: FaultDocument) -> bool:
+    """Such a fault has other effects: the primaries of all shards stay connected, or take the quorum with them."""
+    if _aim(fault) != PRIMARIES:
+        return False
+    drops, nodes = fault["resolved"].get("drops"), fault["resolved"].get("nodes")
+    if isinstance(drops, dict):  # a node that is cut off alone is the only sender that the others drop
+        return all(isinstance(senders, list) and len(senders) > 1 for senders in drops.values())
+    return isinstance(nodes, list) and len(nodes) > 1
+
+
+def _aim(fault: FaultDocument) -> Json:
+    return fault["draw"].get("targets") or fault["draw"].get("grudge")
 
 
 def _at_all_nodes(fault: FaultDocument) -> bool:
@@ -45,18 +59,21 @@ class Situation:
     forms: Sequence[JsonObject] = ({},)
     lasts_s: float = _LASTS_S
     awaits_failover: bool = False
-    includes: Callable[[FaultDocument], bool] = lambda _: True
+    includes: Callable[[FaultDocument], bool] = lambda fault: not _at_several_primaries(fault)
 
 
 def _of_the_primary(name: str, label: str, family: str) -> Situation:
-    forms = [{"targets": PRIMARIES}]
-    return Situation(name, label, family, forms, HELD_S, awaits_failover=True, includes=_at_the_primary)
+    forms = [{"targets": ONE_PRIMARY}]
+    return Situation(name, label, family, forms, HELD_S, awaits_failover=True, includes=_at_one_primary)
 
 
 NO_FAULT = Situation("no-fault", "no fault")
 PRIMARY_KILLED = _of_the_primary("primary-killed", "primary killed", "kill")
 PRIMARY_PAUSED = _of_the_primary("primary-paused", "primary paused", "pause")
 PRIMARY_CUT_OFF = _of_the_primary("primary-cut-off", "primary cut off", "partition")
+FAILOVERS = (PRIMARY_KILLED, PRIMARY_PAUSED, PRIMARY_CUT_OFF)
+"""The situations whose rows state the cost of a failover."""
+
 ALL_KILLED = Situation("all-killed", "all nodes killed", "kill", [{"targets": "all"}], _DOWN_S, includes=_at_all_nodes)
 
 # A node that keeps its power would repair the others. The files of the first start are synced, because many systems
@@ -74,7 +91,7 @@ WRONG_CLOCKS = Situation(
     "clock",
     [
         {"targets": targets, "kinds": ["bump"], "offset": "60s", "direction": direction}
-        for targets in (PRIMARIES, "one")
+        for targets in (ONE_PRIMARY, "one")
         for direction in ("forward", "backward")
     ],
 )
@@ -82,7 +99,7 @@ FAILING_DISK = Situation(
     "failing-disk",
     "a failing disk",
     "disk",
-    [{"targets": PRIMARIES, "kinds": [kind]} for kind in ("error", "full", "read-only", "hang")],
+    [{"targets": ONE_PRIMARY, "kinds": [kind]} for kind in ("error", "full", "read-only", "hang")],
     HELD_S,
     awaits_failover=True,
 )
@@ -90,7 +107,7 @@ DAMAGED_FILES = Situation(
     "damaged-files",
     "damaged files",
     "corruption",
-    [{"targets": targets, "kinds": [kind]} for targets in (PRIMARIES, "one") for kind in ("flip", "truncate")],
+    [{"targets": targets, "kinds": [kind]} for targets in (ONE_PRIMARY, "one") for kind in ("flip", "truncate")],
     _DOWN_S,
 )
 OTHER = Situation("other", "other faults")

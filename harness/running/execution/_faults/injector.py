@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from typing import Any
 
+from splitbrain.harness.contracts._draws.parameters import ONE_PRIMARY, PRIMARIES
 from splitbrain.harness.contracts.cluster import PACKETS, Cluster
 from splitbrain.harness.contracts.errors import HarnessError
 from splitbrain.harness.contracts.faults import Evidence, Fault, Status
@@ -27,7 +28,9 @@ from splitbrain.harness.contracts.renamed import renamed_arguments, renamed_attr
 from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.running.execution._faults.active_faults import InForce
 from splitbrain.harness.running.execution._faults.interrupting import board_of
+from splitbrain.harness.running.execution._faults.one_primary import Acknowledgements
 from splitbrain.harness.running.execution._faults.timing import Scene, timing_of
+from splitbrain.harness.running.planning._nemeses.aiming import Aimed
 
 _NETWORK = frozenset({"partition", "reject", *PACKETS})
 
@@ -97,6 +100,7 @@ class FaultInjector:
         self._scene = Scene(leaders, nemesis.interval_s, recovery_s, lambda: board_of(cluster))
         self._account = in_force
         self._faults: dict[str, Fault] = {}
+        self.acknowledgements = Acknowledgements()
         self.last_number = 0
         """The highest number of a fault that was started."""
         self.is_healing = False
@@ -156,6 +160,8 @@ class FaultInjector:
     async def _start(self, value: Mapping[str, Any]) -> dict[str, Any]:
         draw, since = dict(value["draw"]), self._account.changes
         aim = await timing_of(draw.get("when")).wait(self._scene, draw)
+        if draw.get("targets") == ONE_PRIMARY:
+            draw[PRIMARIES] = [await self._one_primary(draw)]
         if isinstance(self.nemesis, ChoosesLate):
             draw |= await self.nemesis.choose(self._cluster, draw)
         fault = Fault(value["fault"], self.nemesis.family, draw)
@@ -167,6 +173,12 @@ class FaultInjector:
         injection = await self.nemesis.inject(self._cluster, fault)
         described = {"description": injection.description.to_json()} if injection.description else {}
         return {**described, "resolved": {**injection.resolved, **aim}, "nodes": _plain(injection.nodes)}
+
+    async def _one_primary(self, draw: Mapping[str, Any]) -> str:
+        """Any node stands in if no primary is known."""
+        exposed = self.nemesis.nodes if isinstance(self.nemesis, Aimed) else self._cluster.nodes
+        primaries = [name for name in exposed if name in draw[PRIMARIES]]
+        return await self.acknowledgements.victim(primaries or exposed, draw.get("seed", 0))
 
     async def _stop(self, id: str) -> dict[str, Any]:
         fault = self._faults.get(id)

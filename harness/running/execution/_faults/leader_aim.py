@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
-from splitbrain.harness.contracts._draws.parameters import FOLLOWERS, PRIMARIES
+from splitbrain.harness.contracts._draws.parameters import LED, is_led
 from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.judging._pass_rule.planned import INFERRED, LEADER, RANDOM, UNKNOWN
 from splitbrain.harness.running.execution._faults.injector import FaultInjector
@@ -30,16 +30,17 @@ def asks_for_leader(family: str, plan: Plan) -> bool:
     """Returns whether the plan's author, and not a search or a recording, aims a fault of a family by the leader."""
     if plan.extend or len(plan.node_names) == 1:
         return _needs_leader(family, plan)
+    return any(group in LED for group in groups_of(family, plan, with_recorded=False))
+
+
+def groups_of(family: str, plan: Plan, *, with_recorded: bool = True) -> list[Any]:
+    """Returns the choices of nodes, such as `minority`, that a plan gives the faults of a family."""
     listed = [nemesis.options for nemesis in plan.nemeses if nemesis.name == family]
     turns = [turn for options in listed for turn in options.get(TURNS) or ()]
-    scripted = [entry.options for entry in plan.script if entry.family == family and entry.draw is None]
+    entries = [entry for entry in plan.script if entry.family == family]
+    scripted = [entry.options for entry in entries if with_recorded or entry.draw is None]
     aims = [options.get(name) for options in (*listed, *turns, *scripted) for name in ("targets", "grudges")]
-    return any(map(_depends_on_leader, aims))
-
-
-def _depends_on_leader(aim: Any) -> bool:
-    choices = aim if isinstance(aim, list | tuple) else [aim]
-    return PRIMARIES in choices or FOLLOWERS in choices
+    return [group for aim in aims for group in (aim if isinstance(aim, list | tuple) else [aim])]
 
 
 def _needs_leader(family: str, plan: Plan) -> bool:
@@ -47,9 +48,9 @@ def _needs_leader(family: str, plan: Plan) -> bool:
 
     A search, whose plans have `extend`, draws random lists of choices also for systems that have no leader.
     """
-    aims: list[Any] = [PRIMARIES, FOLLOWERS]
+    aims: list[Any] = list(LED)
     if not plan.extend:
-        aims += [[PRIMARIES], [FOLLOWERS]]
+        aims += [[group] for group in LED]
     options = next((nemesis.options for nemesis in plan.nemeses if nemesis.name == family), {})
     return len(plan.node_names) > 1 and (options.get("targets") in aims or options.get("grudges") in aims)
 
@@ -89,8 +90,8 @@ class LeaderInjector(FaultInjector):
 
     async def perform(self, op: Operation) -> dict[str, Any]:
         done = await super().perform(op)
-        drawn = op.value.get("draw", {}).values()  # a script or a turn may have replaced the nemesis's targets
-        if self._known.doubt and (PRIMARIES in drawn or FOLLOWERS in drawn) and done.get("resolved"):
+        drawn = op.value.get("draw", {})  # a script or a turn may have replaced the nemesis's targets
+        if self._known.doubt and is_led(drawn) and done.get("resolved"):
             is_random = self._known.doubt == UNKNOWN and self._accepts_any_node
             done["resolved"][LEADER] = RANDOM if is_random else self._known.doubt
         return done

@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Sequence
 
 from splitbrain.harness.contracts._abilities.probes import probing
-from splitbrain.harness.contracts._draws.parameters import FOLLOWERS, PRIMARIES
+from splitbrain.harness.contracts._draws.parameters import is_led
 from splitbrain.harness.contracts.cluster import Cluster, SupervisedCluster
 from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.judging._impact.failovers import PRIMARY
@@ -136,5 +136,4 @@ def _first_fault_asks(experiment: Experiment) -> bool:
     """Returns whether the plan has one nemesis, whose first fault is aimed by the leader."""
     if len(experiment.nemeses) != 1 or experiment.plan.faults:
         return False
-    drawn = draw_of(experiment.nemeses[0], experiment.streams, 1).values()
-    return PRIMARIES in drawn or FOLLOWERS in drawn
+    return is_led(draw_of(experiment.nemeses[0], experiment.streams, 1))

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from random import Random
 from typing import Any
 
+from splitbrain.harness.contracts._draws.parameters import is_led
 from splitbrain.harness.contracts.generators.protocol import Generator
 from splitbrain.harness.contracts.nemesis import Nemesis
 from splitbrain.harness.contracts.randomness import Streams
@@ -22,7 +23,6 @@ from splitbrain.harness.running.execution._faults.schedule import (
     COMMAND,
     ELECTION,
     FAILOVER,
-    FOLLOWERS,
     HANDOVER,
     IN_ORDER,
     OPERATED,
@@ -60,7 +60,7 @@ class Scene:
 
         If there is no leader, the nodes that a script recorded as the leaders remain.
         """
-        if PRIMARIES in draw.values() or FOLLOWERS in draw.values():
+        if is_led(draw):
             leaders = [node for node in await self.leaders() if node not in excluded]
             draw[PRIMARIES] = leaders or draw.get(PRIMARIES, [])
             self.deposed = draw[PRIMARIES] or self.deposed

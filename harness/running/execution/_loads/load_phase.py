@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from splitbrain.harness.contracts._draws.parameters import ONE_PRIMARY
 from splitbrain.harness.contracts._load.demand import Demand
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.generators import Generator, any, clients, concat, phases, time_limit
@@ -14,7 +15,13 @@ from splitbrain.harness.running.execution._clients.stand_ins import StandIns
 from splitbrain.harness.running.execution._faults.active_faults import InForce
 from splitbrain.harness.running.execution._faults.first_starts import FirstStartInjector, SetUp, can_hit_first_start
 from splitbrain.harness.running.execution._faults.injector import FaultInjector, healing
-from splitbrain.harness.running.execution._faults.leader_aim import KnownLeaders, LeaderInjector, asks_for_leader
+from splitbrain.harness.running.execution._faults.leader_aim import (
+    KnownLeaders,
+    LeaderInjector,
+    asks_for_leader,
+    groups_of,
+)
+from splitbrain.harness.running.execution._faults.one_primary import Acknowledging
 from splitbrain.harness.running.execution._faults.pacing import paced
 from splitbrain.harness.running.execution._faults.primaries import PrimaryWatch
 from splitbrain.harness.running.execution._faults.schedule import schedule, when_of
@@ -81,6 +88,9 @@ def load_of(
     faults = [_faults(experiment, injector) for injector in injectors]
     workload = workload or experiment.workload.generator()
     requests = _requests(experiment, injectors, workload, stand_ins, demand or Demand())
+    listening = [injector for injector in injectors if ONE_PRIMARY in groups_of(injector.nemesis.family, plan)]
+    if listening and experiment.load.has_clients:
+        requests = Acknowledging(tuple(injector.acknowledgements for injector in listening), requests)
     keys = OfWorkload(experiment.workload).keys_to_write
 
     def is_covered() -> bool:

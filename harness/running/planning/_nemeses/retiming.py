@@ -19,7 +19,7 @@ from splitbrain.harness.contracts import options
 from splitbrain.harness.contracts._abilities.simulated_disks import AIMED_FAULTS
 from splitbrain.harness.contracts._draws import points
 from splitbrain.harness.contracts._draws.outcomes import FAILED_CALL, OF_POWER_LOSS, POWER_LOSS, survivors
-from splitbrain.harness.contracts._draws.parameters import COMMAND, ELECTION, FOLLOWERS, PRIMARIES
+from splitbrain.harness.contracts._draws.parameters import COMMAND, ELECTION, LED
 from splitbrain.harness.contracts._draws.points import ANY, OF_A_HIT, TRIGGER, Trigger, TriggerHit, triggers_of
 from splitbrain.harness.contracts._draws.requests import SUMMARY, Repetition
 from splitbrain.harness.contracts._draws.unused_options import KnowsUnusedOptions, Source
@@ -236,7 +236,7 @@ class _Triggered(_Retimed):
         if given.get(TURNS) is not None:
             raise self._error("it cannot be combined with `turns`: give each entry of a script its own options")
         for selector in _SELECTORS:
-            if any(group in (PRIMARIES, FOLLOWERS) for group in _as_list(given.get(selector))):
+            if any(group in LED for group in _as_list(given.get(selector))):
                 raise self._error(f"`{selector}` cannot depend on the leader, because a held node does not name it")
 
     def _check_outcome(self) -> None:

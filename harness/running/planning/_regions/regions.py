@@ -34,7 +34,7 @@ ROUND_TRIP_S_MAX = 10.0
 _NAME = re.compile(r"[^\W\d_][\w.-]{0,62}")
 _NUMBERED_NODE = re.compile(r"n[0-9]{1,3}")
 
-GROUPS = ("one", "minority", "minority_third", "majority", "all", "primaries", "followers")
+GROUPS = ("one", "minority", "minority_third", "majority", "all", "primaries", "one_primary", "followers")
 """The groups of nodes that the option `targets` of a nemesis accepts."""
 
 

@@ -10,7 +10,7 @@ from typing import Any
 
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts._draws.clients import clients_of
-from splitbrain.harness.contracts._draws.parameters import FOLLOWERS, OPERATED, PRIMARIES
+from splitbrain.harness.contracts._draws.parameters import FOLLOWERS, LED, OPERATED, PRIMARIES
 from splitbrain.harness.contracts.faults.description import installed_description
 from splitbrain.harness.contracts.nemesis import ROLES
 from splitbrain.harness.contracts.option_signatures import options_of
@@ -102,10 +102,10 @@ def _targets(group: Any, hit: list[str], system: System) -> dict[str, Any]:
     """
     roles = list(dict.fromkeys(system.node(node).role for node in hit))
     others = [node for role in roles for node in system.roles.get(role, ()) if node not in hit]
-    if group not in (PRIMARIES, FOLLOWERS) or not others:
+    if group not in LED or not others:
         return {"targets": hit}
     within = {ROLES: roles} if len(system.roles) > 1 else {}
-    return {"targets": group, PRIMARIES: hit if group == PRIMARIES else others} | within
+    return {"targets": group, PRIMARIES: others if group == FOLLOWERS else hit} | within
 
 
 def _partition(
