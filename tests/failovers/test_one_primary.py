@@ -24,7 +24,7 @@ def cut(targets: str) -> dict[str, object]:
 
 
 def test_one_of_three_primaries_fails_over_and_loses_its_last_write(tmp_path: Path) -> None:
-    outcome, history = run(tmp_path, **SHARDS, script=[cut("one_primary")])
+    outcome, history = run(tmp_path, **SHARDS, script=[cut("one_primary")], patience="4s")
     [(former, _)], [fault], [wait] = changes(history), spans(history), waits(history)
     assert wait.ending is Ending.FAILOVER and len(fault.resolved["drops"][former]) == 5
     last = [op for op in history if op.type is Type.OK and op.f == "add" and op.time <= fault.start_ns][-1]

@@ -53,7 +53,7 @@ class Succession:
             is_stale = node in self._replaced and not (node in released and silent)
             if node in self.primaries or is_stale:
                 continue
-            former = (silent or self.primaries)[0]
+            former = max(silent or self.primaries, key=self._isolation)
             self.primaries[self.primaries.index(former)] = node
             self._replaced.pop(node, None)
             self._replaced[former] = self._in_force.affecting(former)
@@ -62,6 +62,10 @@ class Succession:
             if claimants and node not in claimants:
                 del self._replaced[node]
         return takeovers
+
+    def _isolation(self, node: str) -> int:
+        """Counts the nodes that cannot reach a node. Of several primaries, the most isolated one was replaced."""
+        return sum(self._in_force.is_cut(other, node) for other in self._in_force.nodes)
 
 
 class PrimaryWatch:
