@@ -290,7 +290,8 @@ def _attempts(history: History, answers: Answers, healed_ns: int) -> Iterator[_A
         is_silent, after_s = is_silence(done.type, done.error), (invoked_ns - healed_ns) / 1e9
         is_served, took_s = bool(answers.served[at]), (done.time - invoked_ns) / 1e9
         if not (is_silent and done.type is Type.INFO and done.time - invoked_ns < PATIENCE_NS):
-            yield _Attempt(after_s, done.index, str(done.node), done.f, is_served, is_silent, done.error, None, took_s)
+            client = answers.nodes[answers.node[at]] if answers.node[at] >= 0 else str(None)
+            yield _Attempt(after_s, done.index, client, done.f, is_served, is_silent, done.error, None, took_s)
     for op in markers(history, PROBE):
         f, error, after_s = str(op.value.get("f")), op.value.get("error"), (op.value.get("at_ns", 0) - healed_ns) / 1e9
         is_silent = is_silence(Type.INFO if op.value.get("type") == Type.INFO.label else Type.FAIL, error)

@@ -41,8 +41,12 @@ class Recorder:
     ) -> int:
         """Records an invocation and returns its index. The caller must keep at most one open per process."""
 
-    def complete(self, invocation: int, time: int, type: int, value: Any = None, error: Any = None, /) -> int:
-        """Records a completion (1 ok, 2 fail, 3 info) with the process, f, key and node of its invocation.
+    def complete(
+        self, invocation: int, time: int, type: int, value: Any = None, error: Any = None, server: str | None = None, /
+    ) -> int:
+        """Records a completion (1 ok, 2 fail, 3 info) with the process, f and key of its invocation.
+
+        Its node is the `server` that got the request, or else the node of the invocation.
 
         Raises ValueError if `invocation` is not the index of an open invocation.
         """

@@ -19,7 +19,10 @@ UNACKNOWLEDGED = "unacknowledged"
 
 
 class OfClient(PluginView):
-    """The optional attributes of an asynchronous client."""
+    """The optional attributes of a client."""
+
+    server: str | None = None
+    """The node to which the client has sent its latest operation. By default, that is the client's own node."""
 
     timeout_details: Mapping[str, Any] = MappingProxyType({})
-    """Further fields for the error of the current operation, if it times out now."""
+    """Further fields for the error of the current operation, if it times out now. Only for asynchronous clients."""

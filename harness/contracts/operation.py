@@ -54,7 +54,8 @@ class Operation(NamedTuple):
 
     `time` is in nanoseconds since the run began, or -1 if not yet known. In the simulator, the time is virtual.
     `process` is None until the harness assigns the operation to a process. `index` is the event's position in the
-    history, or -1 if the event has not been recorded.
+    history, or -1 if the event has not been recorded. `node` is the node of the client. In a completion that a history
+    holds, it is the server that got the request.
     """
 
     f: str

@@ -7,6 +7,7 @@ from typing import Any, NamedTuple, Protocol
 
 from splitbrain.checkers._replica_reads.levels import NAME, Level, weaker
 from splitbrain.checkers._replica_reads.operations import PRIMARY, REPLICA
+from splitbrain.harness.contracts._replies import OfClient
 from splitbrain.harness.contracts._wire_protocol import Servers
 from splitbrain.harness.contracts.client import Client
 from splitbrain.harness.contracts.operation import Operation
@@ -59,15 +60,22 @@ class ReplicaReadsClient:
         self._readers: dict[str, Reader] = {}
         self._connection: object = None
         self._connected_ns = 0
+        self._read_from: str | None = None
+
+    @property
+    def server(self) -> str | None:
+        return self._read_from or OfClient(self._writer).server
 
     async def open(self) -> None:
         """Connects to nothing yet, because a replica serves reads even while there is no primary."""
 
     async def invoke(self, op: Operation) -> Operation:
         if op.f != "read":
+            self._read_from = None
             return await self._writer.invoke(op)
         turn = (op.process or 0) // self._node_count
         server, address = self._choices[turn % len(self._choices)]
+        self._read_from, _ = address
         if server not in self._readers:
             self._readers[server] = self._make_reader(*address)
         seen = await self._readers[server].read(op.value["keys"])

@@ -19,7 +19,7 @@ from splitbrain.harness.contracts.target import Bug, CommandService, Membership,
 from splitbrain.targets._protocols.copies import on_each
 from splitbrain.targets._protocols.sql.clients import CLIENTS, client_class
 from splitbrain.targets._protocols.sql.dialect import Dialect
-from splitbrain.targets._protocols.sql.session import Session
+from splitbrain.targets._protocols.sql.session import Routed, Session
 from splitbrain.targets._protocols.sql.statements import SqlClient
 from splitbrain.targets._protocols.sql.tables import Tables
 from splitbrain.targets.operator_commands import operator_command
@@ -129,7 +129,7 @@ class Database:
 
         `node` is the client's assigned node. This implementation ignores `node` and connects to the first node.
         """
-        return await self.session(cluster, cluster.nodes[0])
+        return await Routed.to(partial(self.session, cluster), cluster.nodes[0])
 
     async def ready(self, cluster: Cluster) -> None:
         await until_ready(self.name, partial(self._create_tables, cluster))

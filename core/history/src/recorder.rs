@@ -147,12 +147,15 @@ impl Recorder {
         Ok(row)
     }
 
-    /// Records a completion, copying the process, `f`, key and node from its invocation.
+    /// Records a completion, copying the process, `f` and key from its invocation.
+    ///
+    /// Its node is the `server` that got the request, or else the node of the invocation.
     pub fn complete<E: From<RecordError>>(
         &mut self,
         invocation: u64,
         time: i64,
         kind: Kind,
+        server: Option<&str>,
         value: impl FnOnce(&mut Vec<u8>) -> Result<bool, E>,
         error: impl FnOnce(&mut Vec<u8>) -> Result<bool, E>,
     ) -> Result<usize, E> {
@@ -168,9 +171,13 @@ impl Recorder {
         self.texts(row, value, error)?;
         let columns = &mut self.columns;
         let process = columns.process[invoked];
-        let texts = (columns.f.repeat(invoked))
-            .and_then(|()| columns.key.repeat(invoked))
-            .and_then(|()| columns.node.repeat(invoked));
+        let texts = (columns.f.repeat(invoked)).and_then(|()| columns.key.repeat(invoked)).and_then(|()| {
+            if server.is_some() {
+                columns.node.push(server)
+            } else {
+                columns.node.repeat(invoked)
+            }
+        });
         self.finish_row(row, texts, time, process, kind, invoked as u32)?;
         Ok(row)
     }

@@ -16,7 +16,7 @@ fn invoke(recorder: &mut Recorder, process: i64) -> u64 {
 }
 
 fn complete(recorder: &mut Recorder, invocation: u64) -> Result<usize, RecordError> {
-    recorder.complete::<RecordError>(invocation, 1, Kind::Ok, NOTHING, NOTHING)
+    recorder.complete::<RecordError>(invocation, 1, Kind::Ok, None, NOTHING, NOTHING)
 }
 
 #[test]
@@ -56,7 +56,7 @@ fn completions_must_complete_something() {
 fn a_refused_value_leaves_nothing_behind() {
     let mut recorder = Recorder::new(None).unwrap();
     let invocation = invoke(&mut recorder, 0);
-    let refused = recorder.complete::<RecordError>(invocation, 1, Kind::Ok, NOTHING, |out| {
+    let refused = recorder.complete::<RecordError>(invocation, 1, Kind::Ok, None, NOTHING, |out| {
         out.extend_from_slice(b"[1,");
         Err(RecordError::Closed)
     });

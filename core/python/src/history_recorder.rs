@@ -120,7 +120,8 @@ impl Recorder {
         self.append(py, time, process, kind(r#type)?, f, key, value, node, error)
     }
 
-    #[pyo3(signature = (invocation, time, r#type, value=None, error=None, /))]
+    #[pyo3(signature = (invocation, time, r#type, value=None, error=None, server=None, /))]
+    #[allow(clippy::too_many_arguments)] // the columns of an event
     fn complete(
         &self,
         py: Python<'_>,
@@ -129,13 +130,14 @@ impl Recorder {
         r#type: u8,
         value: Option<&Bound<'_, PyAny>>,
         error: Option<&Bound<'_, PyAny>>,
+        server: Option<&str>,
     ) -> PyResult<usize> {
         let kind = kind(r#type)?;
         if kind == Kind::Invoke {
             return Err(PyValueError::new_err("invalid completion type invoke; expected ok, fail or info"));
         }
         let mut state = self.lock(py);
-        let row = state.recorder.complete::<Refused>(invocation, time, kind, json(value), json(error))?;
+        let row = state.recorder.complete::<Refused>(invocation, time, kind, server, json(value), json(error))?;
         Recorder::recorded(py, &mut state, row)
     }
 

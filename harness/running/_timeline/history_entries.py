@@ -101,7 +101,8 @@ def _operation(history: History, op: Operation) -> Entry:
         if op.f == observations.COMMAND and isinstance(answer, Mapping) and "status" in answer:
             answer = f"exit status {answer['status']} {as_printed(str(answer.get('text', '')))}".rstrip()
         reply = "" if answer is None or answer == op.value else _plain(answer)
-        outcome = f"{_OUTCOMES[end.type]} after {duration(end.time - op.time)}"
+        server = "" if end.node == op.node else f" on {end.node}"
+        outcome = f"{_OUTCOMES[end.type]}{server} after {duration(end.time - op.time)}"
     return Entry(op.time, entries.OPERATION, op.node or "", f"process {op.process}", text, "", reply, outcome, is_error)
 
 

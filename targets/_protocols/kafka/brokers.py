@@ -20,6 +20,7 @@ ASK_S_MAX = 1.0
 async def connected(servers: Access, node: str, port: int | None = None) -> Broker:
     """Opens a connection to a node's broker, and logs in. Raises `NotSent`."""
     broker = await Broker.connected(servers.dialer(node, port))
+    broker.node = node
     if login := servers.security.login:
         try:
             await log_in(broker, login)

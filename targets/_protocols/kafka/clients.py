@@ -24,6 +24,7 @@ class LogClient:
     """
 
     def __init__(self, leader: Callable[[], Awaitable[Broker]], acks: int) -> None:
+        self.server: str | None = None
         self._connect = leader
         self._acks = acks
         self._leader: Broker | None = None
@@ -37,12 +38,12 @@ class LogClient:
         function = self.does.get(op.f)
         if function is None:
             raise Failed({"type": "unknown", "text": f"this client does not support the operation {op.f!r}"})
-        harmless = True
+        harmless, self.server = True, None
         try:
             if self._leader is None or self._leader.ended:
                 await self.close()
                 self._leader = await self._connect()
-            harmless = op.f != "send"
+            harmless, self.server = op.f != "send", self._leader.node
             return op.ok(await function(self, self._leader, op))
         except Unanswered as problem:
             await self.close()

@@ -49,6 +49,8 @@ class Metadata(NamedTuple):
 class Broker(Wire):
     """A connection to one broker. Every request may raise `Unanswered`."""
 
+    node: str | None = None
+
     async def create(self, replicas: int, settings: Mapping[str, str], partitions: int = 1) -> None:
         configs = b"".join(string(name) + string(value) for name, value in settings.items())
         body = _TOPIC + struct.pack(">ihii", partitions, replicas, 0, len(settings)) + configs

@@ -82,6 +82,7 @@ class MongoClient:
 
     def __init__(self, cluster: Servers | Cluster, node: str, concerns: Concerns) -> None:
         self.concerns = concerns
+        self.server: str | None = None
         self._servers = access_to(cluster)
         self._own = (node, self._servers.port_of(node))
         self._lines: dict[Address, Connection] = {}
@@ -97,6 +98,7 @@ class MongoClient:
         function = self.does.get(op.f)
         if function is None:
             raise Failed({"type": "unknown", "text": f"this client does not support the operation {op.f!r}"})
+        self.server = None
         if not (self.concerns.nearest and op.f == "read"):
             try:
                 async with asyncio.timeout(FOLLOW_S_MAX):
@@ -146,6 +148,7 @@ class MongoClient:
     async def call(self, command: Mapping[str, Any], database: str = DATABASE) -> dict[str, Any]:
         """Sends a command to the primary and returns the reply. Raises `Unanswered`."""
         assert self._primary is not None, "followed"
+        self.server, _ = self._primary
         return await self._line(self._primary).call(command, database)
 
     async def _follow(self) -> None:

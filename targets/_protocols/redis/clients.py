@@ -63,6 +63,7 @@ class RedisClient:
     does: ClassVar[dict[str, Callable[[Any, Operation], Awaitable[Any]]]]
 
     def __init__(self, route: Route, dialect: Dialect) -> None:
+        self.server: str | None = None
         self._route = route
         self._dialect = dialect
         self._channel: Channel | None = None
@@ -111,12 +112,14 @@ class RedisClient:
         return self._dialect.name(self.kind, op.key)
 
     async def _connect(self, op: Operation) -> None:
+        self.server = None
         try:
             async with asyncio.timeout(FOLLOW_S_MAX):
                 self._channel = await self._route.channel(self._name(op))
         except (Unanswered, TimeoutError) as problem:  # no write has been sent yet
             text = str(problem) or f"no primary was found within {FOLLOW_S_MAX:g} s"
             raise Failed({"type": "not-sent", "text": text}) from problem
+        self.server = self._route.server
 
     def _failure(self, problem: Unanswered, *, harmless: bool) -> Failed | Indeterminate:
         if self._route.is_direct:

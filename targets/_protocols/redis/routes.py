@@ -26,7 +26,7 @@ _SENTINELS_S_MAX = 1.0
 _CHAIN_MAX = 4
 """The most servers on the way to a primary: a sentinel or a replica, replicas of replicas, and the primary itself."""
 
-Address = TypeVar("Address")
+Address = TypeVar("Address", Endpoint, str)
 Answer = TypeVar("Answer")
 
 
@@ -46,6 +46,11 @@ class Route(Protocol):
         """Whether the replies are known to come from a server. A proxy may send an error after a command has run."""
         ...
 
+    @property
+    def server(self) -> str | None:
+        """The node of the latest channel, if the route has chosen it."""
+        ...
+
     async def channel(self, key: str | None) -> Channel:
         """Returns a connection to the server for a key, or to any server. Raises `Unanswered`."""
         ...
@@ -59,6 +64,8 @@ class Route(Protocol):
 
 class Fixed:
     """The route to one server or proxy, whatever its role."""
+
+    server = None
 
     def __init__(self, connect: Callable[[], Awaitable[Line]], *, is_direct: bool = False) -> None:
         self.is_direct = is_direct
@@ -102,6 +109,10 @@ class Following(Generic[Address]):
         self._line: Line | None = None
         self._primary: Address | None = None
         self._found_at = 0.0
+
+    @property
+    def server(self) -> str | None:
+        return self._primary.node if isinstance(self._primary, Endpoint) else self._primary
 
     async def channel(self, key: str | None) -> Line:
         now = asyncio.get_running_loop().time()

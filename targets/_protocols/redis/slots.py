@@ -77,6 +77,10 @@ class BySlot:
         self._moved: dict[int, Endpoint] = {}
         self._asked: Endpoint | None = None
 
+    @property
+    def server(self) -> str:
+        return self._used.node
+
     async def channel(self, key: str | None) -> Channel:
         slot = 0 if key is None else slot_of(key)
         asked = self._asked if slot == self._slot else None

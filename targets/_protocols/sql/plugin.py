@@ -31,7 +31,7 @@ from splitbrain.targets._protocols.sql.replicas import Replicas
 from splitbrain.targets._protocols.sql.routing import ASK_S_MAX, SLOW_ASK_S_MAX, Writers
 from splitbrain.targets._protocols.sql.row_locks import RowLocks
 from splitbrain.targets._protocols.sql.schema import Schema, tables_of
-from splitbrain.targets._protocols.sql.session import Dial, Session
+from splitbrain.targets._protocols.sql.session import Dial, Routed, Session
 from splitbrain.targets._protocols.sql.settings import Settings, Statements
 from splitbrain.targets._protocols.sql.statements import SqlClient
 from splitbrain.targets._protocols.sql.styles import Styles
@@ -274,7 +274,7 @@ class SqlProtocol:
             return partial(self._writers(servers).session, (node, *servers.nodes), (ASK_S_MAX, SLOW_ASK_S_MAX))
         if routing.to == "writers" and node not in (writers := self._fixed_writers(servers)):
             node = writers[servers.nodes.index(node) % len(writers)]
-        return partial(self._access(servers).connect, node)
+        return partial(Routed.to, self._access(servers).connect, node)
 
     async def _has_formed(self, servers: Servers) -> bool:
         """Whether no more nodes accept writes than during the probe."""

@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass
 
 from splitbrain.targets._protocols.sql.dialect import WriterTest
-from splitbrain.targets._protocols.sql.session import Session
+from splitbrain.targets._protocols.sql.session import Routed, Session
 from splitbrain.targets.request_errors import NotSent, Unanswered
 
 ASK_S_MAX = 1.0
@@ -31,7 +31,7 @@ class Writers:
         for limit_s in limits_s:
             for node in nodes:
                 if session := await self._if_writer(node, limit_s):
-                    return session
+                    return Routed(session, node)
         raise NotSent("no node is the primary")
 
     async def among(self, nodes: Sequence[str], limit_s: float = ASK_S_MAX) -> list[str]:

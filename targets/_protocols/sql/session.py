@@ -66,6 +66,28 @@ class Session(Protocol):
         """Closes the connection without waiting. The database rolls back any open transaction."""
 
 
+@dataclass(frozen=True, slots=True)
+class Routed:
+    """A session on a `node` that a route has chosen for a client."""
+
+    session: Session
+    node: str
+
+    @classmethod
+    async def to(cls, connect: Callable[[str], Awaitable[Session]], node: str) -> Routed:
+        return cls(await connect(node), node)
+
+    @property
+    def ended(self) -> bool:
+        return self.session.ended
+
+    async def run(self, statement: str) -> Answer:
+        return await self.session.run(statement)
+
+    def close(self) -> None:
+        self.session.close()
+
+
 def integer(text: str | None) -> int:
     """Parses a field as an integer. Raises `WrongAnswer`."""
     return stored_integer(text)

@@ -17,7 +17,7 @@ from splitbrain.harness.contracts.operation import Operation
 from splitbrain.targets import request_errors
 from splitbrain.targets._protocols.sql.dialect import Autocommit, Dialect, Transactions
 from splitbrain.targets._protocols.sql.row_locks import Footprint
-from splitbrain.targets._protocols.sql.session import Answer, Session, SqlError
+from splitbrain.targets._protocols.sql.session import Answer, Routed, Session, SqlError
 from splitbrain.targets._protocols.sql.styles import PLAIN, Style, Styles
 from splitbrain.targets._protocols.sql.tables import Tables
 from splitbrain.targets.request_errors import Malformed, NotSent, Refusal, Unanswered
@@ -47,6 +47,7 @@ class TransactingClient:
         styles: Styles | None = None,
     ) -> None:
         self.tables = tables
+        self.server: str | None = None
         self._connect = connect
         self._dialect = dialect
         self._level = level
@@ -65,7 +66,7 @@ class TransactingClient:
     async def invoke(self, op: Operation) -> Operation:
         if op.f not in self.does:
             raise Failed({"type": "unknown", "text": f"this client does not support the operation {op.f!r}"})
-        self._footprint, self._sent = Footprint(op), []
+        self._footprint, self._sent, self.server = Footprint(op), [], None
         if self._styles:
             self._style = self._styles.draw(is_one_step=self.is_one_step(op), writes=not only_reads(op))
             self._styles.variation.sent[op.index] = self._sent
@@ -194,6 +195,7 @@ class TransactingClient:
                 session.close()
                 raise
             self._session = session
+        self.server = self._session.node if isinstance(self._session, Routed) else None
         return self._session
 
     async def _begin(self) -> Session:

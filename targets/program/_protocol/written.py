@@ -12,6 +12,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from splitbrain.harness.contracts import payloads
+from splitbrain.harness.contracts._replies import OfClient
 from splitbrain.harness.contracts.client import Client, Failed, SyncClient, WrongAnswer
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.running.execution.interpreter.workers import asynchronous
@@ -49,6 +50,10 @@ class WatchfulClient:
     def __init__(self, client: Client | SyncClient, node: str, written: Written) -> None:
         self._client = asynchronous(client, name=f"client of {node}", loop=asyncio.get_running_loop())
         self._written = written
+
+    @property
+    def server(self) -> str | None:
+        return OfClient(self._client).server
 
     async def open(self) -> None:
         await self._client.open()

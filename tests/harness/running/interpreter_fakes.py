@@ -33,8 +33,8 @@ class Notebook:
         self._open.add(index)
         return index
 
-    def complete(self, invocation: int, time: int, type: int, value: Any, error: Any) -> int:
-        index = self.recorder.complete(invocation, time, type, value, error)
+    def complete(self, invocation: int, time: int, type: int, value: Any, error: Any, *server: str) -> int:
+        index = self.recorder.complete(invocation, time, type, value, error, *server)
         assert index == len(self.events)
         self._open.remove(invocation)
         begun = self.events[invocation]

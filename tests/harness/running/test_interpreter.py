@@ -31,6 +31,7 @@ from splitbrain.harness.contracts.generators import (
     stagger,
     until_ok,
 )
+from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Operation, Type
 
 READ = Operation("read", key="x", value=5)
@@ -97,6 +98,18 @@ def test_workers_are_bound_to_nodes_in_turn() -> None:
         "open n2",
         "open n3",
     ]
+
+
+@pytest.mark.parametrize("error", [None, Failed("no"), Indeterminate("perhaps")])
+def test_a_completion_names_the_server_that_the_client_chose(error: Exception | None) -> None:
+    async def invoke(client: Fake, op: Operation) -> Operation:
+        client.server = "n3"
+        if error:
+            raise error
+        return op.ok()
+
+    stage = play([READ], invoke, nodes=["n1", "n2", "n3"], concurrency=1)
+    assert [event.node for event in History(stage.notebook.recorder.history())] == ["n1", "n3"]
 
 
 def test_ok_carries_the_clients_value_and_keeps_the_client() -> None:

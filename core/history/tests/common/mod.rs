@@ -143,7 +143,9 @@ pub fn sample() -> History {
     for (place, &invocation) in open.iter().enumerate().filter(|(place, _)| place % 4 < 3) {
         let kind = [Kind::Ok, Kind::Fail, Kind::Info][place % 3];
         let error = texts[(place + 2) % texts.len()];
-        recorder.complete::<RecordError>(invocation, tick(), kind, texts[(place + 1) % texts.len()], error).unwrap();
+        recorder
+            .complete::<RecordError>(invocation, tick(), kind, None, texts[(place + 1) % texts.len()], error)
+            .unwrap();
     }
     recorder.close().unwrap();
     recorder.take_history().unwrap()

@@ -22,6 +22,10 @@ class PayloadClient:
         self._client = asynchronous(client, name=f"client of {node}", loop=asyncio.get_running_loop())
 
     @property
+    def server(self) -> str | None:
+        return OfClient(self._client).server
+
+    @property
     def timeout_details(self) -> Mapping[str, Any]:
         return OfClient(self._client).timeout_details
 

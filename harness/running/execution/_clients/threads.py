@@ -13,6 +13,7 @@ from collections.abc import Callable
 from queue import SimpleQueue
 from typing import Any
 
+from splitbrain.harness.contracts._replies import OfClient
 from splitbrain.harness.contracts.client import SyncClient
 from splitbrain.harness.contracts.operation import Operation
 
@@ -32,6 +33,10 @@ class ThreadedClient:
         self._jobs: SimpleQueue[_Job | None] = SimpleQueue()
         self._loop = asyncio.get_running_loop()
         self._thread = threading.Thread(target=self._work, name=name, daemon=True)
+
+    @property
+    def server(self) -> str | None:
+        return OfClient(self._client).server
 
     async def open(self) -> None:
         """Starts the thread and opens the client. If this call is cancelled, the client is closed again."""

@@ -44,8 +44,13 @@ class OperationRecorder(Protocol):
         """
         ...
 
-    def complete(self, invocation: int, time: int, type: int, value: Any, error: Any, /) -> int:
-        """Records a completion and returns its index. Raises the same errors as `invoke`."""
+    def complete(
+        self, invocation: int, time: int, type: int, value: Any, error: Any, server: str | None = None, /
+    ) -> int:
+        """Records a completion and returns its index. Raises the same errors as `invoke`.
+
+        `server` is passed only if the client has named one.
+        """
         ...
 
 
@@ -282,22 +287,26 @@ class Scheduler:
 
     # Worker callbacks
 
-    def complete(self, worker: Worker, op: Operation, type: Type, value: Any, error: Any) -> None:
+    def complete(
+        self, worker: Worker, op: Operation, type: Type, value: Any, error: Any, server: str | None = None
+    ) -> None:
         """Records the completion of an operation.
 
-        Recording is immediate, so the timestamp is the time of the response.
+        Recording is immediate, so the timestamp is the time of the response. Only the history names the `server`: a
+        generator chooses among the clients, so its event keeps the node of the client.
         """
         time = self._now()
+        named = () if server is None else (server,)
         worker.deadlines.stop(worker)
         try:
             try:
-                index = self._journal.complete(op.index, time, type, value, error)
+                index = self._journal.complete(op.index, time, type, value, error, *named)
             except ValueError as problem:
                 # The target returned a number or a nesting depth that JSON cannot represent, which is not a defect
                 # of the client. The response cannot be checked, so the operation is indeterminate.
                 self.surprised(f"recording a response to {worker.name}", problem)
                 type, value, error = _INFO, op.value, {"type": "unrecordable", "text": str(problem)}
-                index = self._journal.complete(op.index, time, type, value, error)
+                index = self._journal.complete(op.index, time, type, value, error, *named)
         except (TypeError, ValueError, OverflowError) as problem:
             what = f"{worker.name} completed {op} with {value!r} and error {error!r}"
             self.fail(HarnessError(f"{what}, which cannot be recorded: {problem}"))
@@ -353,7 +362,7 @@ class Scheduler:
         workers = self._stand_in_workers if op.process in self._busy_stand_ins else self._workers
         workers[worker.thread] = worker.successor()
         self._retire(worker)
-        self.complete(worker, op, type, op.value, error)
+        self.complete(worker, op, type, op.value, error, worker.server)
 
     def _retire(self, worker: Worker) -> None:
         worker.retire()
@@ -363,7 +372,7 @@ class Scheduler:
         """Stops all workers and clients within a time limit, and completes open operations as `info`."""
         for worker in (*self._workers, *self._stand_in_workers.values()):
             if worker.op is not None:
-                self.complete(worker, worker.op, _INFO, worker.op.value, {"type": "cancelled"})
+                self.complete(worker, worker.op, _INFO, worker.op.value, {"type": "cancelled"}, worker.server)
             self._retire(worker)
         for deadlines in self._deadlines:
             deadlines.close()

@@ -41,8 +41,10 @@ class Desk(Protocol):
     loop: asyncio.AbstractEventLoop
     leftovers: Leftovers
 
-    def complete(self, worker: Worker, op: Operation, type: Type, value: Any, error: Any) -> None:
-        """Records the completion of a worker's operation."""
+    def complete(
+        self, worker: Worker, op: Operation, type: Type, value: Any, error: Any, server: str | None = None
+    ) -> None:
+        """Records the completion of a worker's operation, which it has sent to `server` or else to its own node."""
         ...
 
     def surprised(self, what: str, error: BaseException) -> None:
@@ -89,6 +91,11 @@ class Worker:
     def successor(self) -> Worker:
         raise NotImplementedError
 
+    @property
+    def server(self) -> str | None:
+        """The node to which the worker's client says that it has sent the latest operation."""
+        return None
+
     def timed_out(self, after_ms: float) -> tuple[Type, Any]:
         """Returns the completion type and the error for an operation that timed out."""
         return _INFO, {"type": "timeout", "after_ms": after_ms}
@@ -133,6 +140,10 @@ class ClientWorker(Worker):
         assert self.node is not None, "a client is bound to a node"
         return ClientWorker(self._desk, self.thread, self.node, self.deadlines, self._make)
 
+    @property
+    def server(self) -> str | None:
+        return getattr(self._client, "server", None)  # `OfClient` would cost as much as the rest of a completion
+
     def timed_out(self, after_ms: float) -> tuple[Type, Any]:
         if self._client is None:  # still opening: nothing was sent
             return _FAIL, {"type": "no-client", "class": "TimeoutError", "message": f"not open after {after_ms} ms"}
@@ -164,10 +175,11 @@ class ClientWorker(Worker):
             _, _, value, _, type, _, _, error, _ = answer
         if self.retired:
             return
+        server = self.server
         if type is _INFO:  # an indeterminate operation ends the process and its client
             self._leave()
         self.op = None
-        self._desk.complete(self, op, type, value, error)
+        self._desk.complete(self, op, type, value, error, server)
 
     async def _open(self, op: Operation) -> Client | None:
         """Opens a client for `op`. If the client cannot be opened, completes `op` as `fail` and returns None."""

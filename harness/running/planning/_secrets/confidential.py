@@ -198,10 +198,12 @@ class RedactingRecorder:
             self._of_harness.add(index)
         return index
 
-    def complete(self, invocation: int, time: int, type: int, value: Any, error: Any, /) -> int:
+    def complete(
+        self, invocation: int, time: int, type: int, value: Any, error: Any, server: str | None = None, /
+    ) -> int:
         encode = self._masks.encode_record if invocation in self._of_harness else self._masks.encode
         error = self._masks.encode_record(error, "error")
-        index: int = self._recorder.complete(invocation, time, type, encode(value), error)
+        index: int = self._recorder.complete(invocation, time, type, encode(value), error, server)
         return index
 
 

@@ -75,6 +75,11 @@ class StreamClient:
         self._may_take_effect = False
         """Whether the current operation has come to the request that makes its records visible."""
 
+    @property
+    def server(self) -> str | None:
+        """The broker of the operation's last request, which for a transaction is its coordinator."""
+        return self._routes.server
+
     async def open(self) -> None:
         """Does nothing, because operations connect on demand."""
 

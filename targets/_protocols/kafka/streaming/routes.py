@@ -47,6 +47,8 @@ class Routes:
     """The connections of one task, which asks `node` for the way. Every method may raise `Unanswered`."""
 
     def __init__(self, servers: Access, node: str, directory: Directory) -> None:
+        self.server: str | None = None
+        """The node of the latest connection that a method has returned."""
         self._servers = servers
         self._home = node, servers.port_of(node)
         self._directory = directory
@@ -105,6 +107,7 @@ class Routes:
             self._connections.pop(address).close()
         if address not in self._connections:
             self._connections[address] = await Connection.opened(self._servers, *address)
+        self.server, _ = address
         return self._connections[address]
 
 
