@@ -71,6 +71,8 @@ When each target has its own row, the page omits metrics whose column heading is
 """
 
 _FIELDS = {
+    "majority": "sides",
+    "minority": "sides",
     "faults": "latency_ms",
     "failovers": "failovers",
     "outage": "outage_s",
@@ -78,9 +80,10 @@ _FIELDS = {
     "stale": "stale_reads",
     "converged": "convergence_s",
     "lost": "lost_writes",
+    "agreed": "converged",
     "recovery": "recovery_s",
 }
-"""The field of the results under whose conditions each of the `QUESTIONS` was measured, unless it names them."""
+"""The field of the results under whose conditions each of the `QUESTIONS` was measured."""
 
 _SHELL = Shell(styles=(*STYLES, "compare.css"))
 _UNSAFE = re.compile(r"[^A-Za-z0-9._-]+")

@@ -1,14 +1,16 @@
 # mypy: disallow-any-explicit
-"""All runs of one target: the body of evidence, and the rule for which of them speak for each kind of figure."""
+"""All runs of one target: the body of evidence, and the rule for which of them speak for each kind of figure.
+
+A label rests on all runs, but a figure on one experiment: the plan with all its seeds, or a single extra run.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Literal
 
 from splitbrain.harness.batch._comparing import availability
-from splitbrain.harness.batch._comparing.figure import at
+from splitbrain.harness.batch._comparing.figure import Certainty, Figure, number_at
 from splitbrain.harness.batch._comparing.wording import under
 from splitbrain.harness.contracts._documents.comparison import RunFigures
 
@@ -45,33 +47,47 @@ class AllRuns:
     def of_other_workloads(self) -> list[RunFigures]:
         return [run for run in self.recorded if run["workload"] != self.planned[0]["workload"]]
 
+    def selected(self, *, is_partitioned: bool) -> AllRuns:
+        planned = [run for run in self.planned if run["is_partitioned"] == is_partitioned]
+        return AllRuns(planned, ExtraRuns([run for run in self.extra.runs if run["is_partitioned"] == is_partitioned]))
+
     @property
     def for_availability(self) -> list[RunFigures]:
-        """The first experiment in which a side was not served, or else all that had partitions.
+        """The first experiment in which a side was not served, or else the first in which both were."""
+        cuts = [[run] for run in self.of_own_workload if run.get("cuts_each_node")]
 
-        Pooling such an experiment with kinder ones could hide its result. Quick faults are too short to count.
-        """
-        cuts = [run for run in self.of_own_workload if is_extra(run) and not is_quick(run)]
-        for runs in (self.of_plan, *([run] for run in cuts)):
-            if availability.judged(availability.total([run["sides"] for run in runs]), {}).is_refuted:
-                return runs
-        return [run for run in (*self.of_plan, *cuts) if run["is_partitioned"]] or self.of_plan
+        def weight(runs: Sequence[RunFigures]) -> tuple[bool, ...]:
+            finding = availability.judged(availability.total([run["sides"] for run in runs]), {})
+            return finding.is_refuted, finding.holds, any(run["is_partitioned"] for run in runs)
 
-    @property
-    def for_stale_share(self) -> list[RunFigures]:
-        """The plan's runs, because a share describes one load, unless only other runs had stale reads."""
-        stale = [run for run in self.recorded if at(run, "stale_reads", "stale")]
-        return stale if stale and all(map(is_extra, stale)) else self.of_plan
-
-    @property
-    def for_failovers(self) -> list[RunFigures]:
-        """All but the runs of quick faults, in which one failover interrupts another."""
-        return [run for run in self.recorded if not is_quick(run)]
+        return max([self.of_plan, *cuts], key=weight)
 
     @property
     def for_recovery(self) -> list[RunFigures]:
-        """The plan's runs and any outage. The low rates of other runs would measure the time to the next request."""
-        return [run for run in self.recorded if not is_extra(run) or run["outage"]]
+        """The plan's runs, unless an extra run had an outage. Its low rate would otherwise distort the time."""
+        return self._showing(lambda run: bool(run["outage"])) or self.of_plan
+
+    @property
+    def for_agreement(self) -> list[RunFigures]:
+        diverging = self._showing(lambda run: run["converged"] is False)
+        return diverging or self._showing(lambda run: bool(run["converged"])) or self.of_plan
+
+    @property
+    def for_own_counts(self) -> list[RunFigures]:
+        return self._showing(lambda run: sum(filter(None, run["figures"].values()))) or self.of_plan
+
+    def for_damage(self, *path: str) -> list[RunFigures]:
+        """Returns the experiment that showed a kind of damage, or else one that could have, but did not."""
+        showing = self._showing(lambda run: number_at(run, *path) or 0)
+        exact = self._showing(lambda run: not is_quick(run) and Figure.of(run, *path).certainty is Certainty.MEASURED)
+        return showing or exact or self.of_plan
+
+    def _showing(self, amount: Callable[[RunFigures], float]) -> list[RunFigures]:
+        """Returns the plan's runs if one of them shows something, or else the extra run that shows the most, if any."""
+        if any(map(amount, self.of_plan)):
+            return self.of_plan
+        showing = list(filter(amount, self.recorded))
+        return [max(showing, key=amount)] if showing else []
 
 
 def is_extra(run: RunFigures) -> bool:
@@ -83,21 +99,10 @@ def is_quick(run: RunFigures) -> bool:
     return is_extra(run) and not run["cuts_each_node"]
 
 
-def measuring(runs: Sequence[RunFigures], *path: str) -> list[RunFigures]:
-    """Leaves out the runs of workloads that cannot measure a figure, if another workload can."""
-    able = {run["workload"] for run in runs if at(run, *path) is not None}
-    return [run for run in runs if run["workload"] in able or not able]
-
-
-def for_worst_case(runs: Sequence[RunFigures], field: Literal["convergence_s", "staleness_ms"]) -> list[RunFigures]:
-    """Also leaves out quick runs that saw nothing worse. The next fault cuts their times short."""
-    able = measuring(runs, field)
-    worst = max((run[field] or 0 for run in able if not is_quick(run)), default=0)
-    return [run for run in able if not is_quick(run) or (run[field] or 0) > worst] or able
-
-
 def conditions(runs: Sequence[RunFigures]) -> str:
-    """Says under which faults the runs were made, as in `under kill faults and partitions`."""
+    """Names the runs of one experiment: an extra run by its workload and faults, and the plan's by their faults."""
+    if is_extra(runs[0]):
+        return f"in an extra run of {runs[0]['workload']}, {runs[0]['experiment']}"
     faults = {family for run in runs for family in run["faults"]}
     parts = [under(faults)] if faults else []
     calm = [run for run in runs if not run["faults"]]

@@ -227,6 +227,5 @@ def _models(run: RunFigures) -> dict[str, VerdictName]:
 
 def _placed(run: RunFigures, fact: str) -> str:
     """Says where a fact was seen, unless that was under the plan's own partitions."""
-    if is_extra(run):
-        return f"{fact}, in an extra run of {run['workload']}"
-    return fact if run["is_partitioned"] or run["models"] is None else f"{fact}, {conditions([run])}"
+    is_usual = not is_extra(run) and (run["is_partitioned"] or run["models"] is None)
+    return fact if is_usual else f"{fact}, {conditions([run])}"

@@ -34,17 +34,21 @@ def fields(measure: Measure, history: History, impact: Impact, *, is_outage: boo
     if is_outage:
         figures = {name: figure.at_least(_OUTAGE) for name, figure in figures.items()}
         counts = {words: figure.at_least(_OUTAGE) for words, figure in counts.items()}
-    return as_fields(figures | _of_failovers(impact), counts)
+    return as_fields(figures | _of_impact(impact), counts)
 
 
-def _of_failovers(impact: Impact) -> dict[str, Figure]:
+def _of_impact(impact: Impact) -> dict[str, Figure]:
     outage = Figure(impact.outage_s, "no write was requested" if impact.outage_s is None else "")
     if impact.is_outage_open:
         outage = outage.at_least("the outage lasted until the end of the load")
     if not impact.is_outage_exact:
         outage = outage.at_least("a write that seemed to end it may have been lost")
     unknown = "the target does not report its primary" if impact.failovers is None else ""
-    return {"failovers": Figure(impact.failovers, unknown), "outage_s": outage}
+    return {
+        "failovers": Figure(impact.failovers, unknown),
+        "outage_s": outage,
+        "acknowledged_writes": Figure(impact.acknowledged_writes),
+    }
 
 
 def _recovery(finished: Figure, measure: Measure, history: History, *, is_outage: bool) -> Figure:

@@ -15,6 +15,8 @@ from splitbrain.harness.batch._comparing.rules import STRICT_MODELS, name_of
 from splitbrain.harness.batch._comparing.wording import SINGLE_SERVER, listed, under
 from splitbrain.harness.batch._comparing.wording import digits as digits
 from splitbrain.harness.batch._comparing.wording import duration as duration
+from splitbrain.harness.batch._comparing.wording import loss_denominator as loss_denominator
+from splitbrain.harness.batch._comparing.wording import losses as losses
 from splitbrain.harness.contracts._documents.comparison import ExtraRun, Harm, Served, Share, TargetFigures, Targets
 from splitbrain.harness.contracts.verdict import Verdict
 
@@ -36,7 +38,8 @@ _FIELD_WORDS = {
     "convergence_s": "time to converge",
     "staleness_ms": "stalest read",
     "stale_reads": "stale reads",
-    "lost_writes": "lost writes",
+    **dict.fromkeys(("lost_writes", "acknowledged_writes"), "lost writes"),
+    "converged": "agreement of the replicas",
     "strongest_model": "strongest model",
     "refusals": "refused requests",
     "served": "served requests",
@@ -95,10 +98,32 @@ def conditions(figures: TargetFigures, field: str) -> str:
     return figures.get("conditions", {}).get(field, "")
 
 
+def is_from_extra_run(figures: TargetFigures, field: str) -> bool:
+    return field in figures.get("extra_run_of", ())
+
+
 def common_conditions(targets: Iterable[TargetFigures], field: str) -> str:
-    """Returns the conditions under which a field was measured for most of the targets."""
-    known = [conditions(figures, field) for figures in targets if conditions(figures, field)]
+    """Returns the conditions under which a field was measured for most of the targets. The plan's win a tie."""
+    plans_first = sorted(targets, key=lambda figures: is_from_extra_run(figures, field))
+    known = [conditions(figures, field) for figures in plans_first if conditions(figures, field)]
     return max(known, key=known.count, default="")
+
+
+class Footnotes:
+    """Numbers the extra runs from which the cells of a table come, because their names are too long for a cell."""
+
+    def __init__(self) -> None:
+        self._numbers: dict[str, int] = {}
+
+    def marked(self, text: str, figures: TargetFigures, field: str) -> str:
+        """Returns a cell, with a reference to the extra run if its figure comes from one."""
+        if not is_from_extra_run(figures, field):
+            return text
+        name = _extra_name(figures["extra_runs"][figures["extra_run_of"][field]])
+        return beside(text, f"extra run {self._numbers.setdefault(name, len(self._numbers) + 1)}")
+
+    def lines(self) -> list[str]:
+        return [f"Extra run {number}: {name}." for name, number in self._numbers.items()]
 
 
 def other_conditions(figures: TargetFigures, field: str, common: str) -> str:
@@ -180,15 +205,20 @@ def extra_runs(targets: Targets) -> list[list[str]]:
     rows = [
         [
             label,
-            f"{run['workload']}, {run['experiment']}",
+            _extra_name(run),
             _extra_result(run),
-            Figure.of(run, "lost_writes").text(),
+            time(run, "outage_s"),
+            losses(run),
             time(run, "staleness_ms", "never stale"),
         ]
         for label, figures in targets.items()
         for run in figures.get("extra_runs", ())
     ]
-    return [["target", "extra run", "result", "writes lost", "stalest read"], *rows] if rows else []
+    return [["target", "extra run", "result", "outage", "writes lost", "stalest read"], *rows] if rows else []
+
+
+def _extra_name(run: ExtraRun) -> str:
+    return f"{run['workload']}, {run['experiment']}"
 
 
 def _extra_result(run: ExtraRun) -> str:
@@ -227,7 +257,7 @@ def reasons(
 def per_run(figures: TargetFigures, *path: str) -> str:
     """Formats the spread of a count, which is a total of all runs."""
     extremes = extremes_at(figures, *path)
-    if len(figures.get("seeds", ())) < 2 or not extremes or not max(extremes):
+    if len(figures.get("seeds", ())) < 2 or is_from_extra_run(figures, path[0]) or not extremes or not max(extremes):
         return ""
     return f"{spread(figures, path, '{:,}'.format) or format(max(extremes), ',')} a run"
 
@@ -302,7 +332,7 @@ def _conditions_notes(targets: Targets) -> Iterator[str]:
     if len({how for _, _, how in groups}) == 1:
         yield f"Unless its name says otherwise, every figure was measured in runs {groups[0][2]}."
     else:
-        yield from (f"measured in runs {how}: {names} of {labels}." for names, labels, how in groups)
+        yield from (f"measured {how}: {names} of {labels}." for names, labels, how in groups)
 
 
 def budget_note(targets: Targets) -> str:

@@ -181,6 +181,7 @@ def columns(outcome: Outcome) -> RunFigures:
         "convergence_s": None,
         "staleness_ms": None,
         "lost_writes": None,
+        "acknowledged_writes": None,
         "refusals": {},
         "figures": {},
         "summary": "",

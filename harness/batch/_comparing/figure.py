@@ -87,6 +87,7 @@ def as_harm(measures: Mapping[str, Figure], counts: Mapping[str, Figure]) -> Har
     return {
         "staleness_ms": measures["staleness_ms"].value,
         "lost_writes": measures["lost_writes"].value,
+        "acknowledged_writes": measures["acknowledged_writes"].value,
         "figures": {words: figure.value for words, figure in counts.items()},
         "unmeasured": reasons(Certainty.NOT_MEASURED),
         "lower_bounds": reasons(Certainty.LOWER_BOUND),

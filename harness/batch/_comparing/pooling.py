@@ -2,7 +2,7 @@
 """Computes each figure of a target once, from the runs that `all_runs` selects. Every output reads it from here.
 
 Counts are added, shares are those of all requests together, worst cases stay worst cases, and a latency percentile is
-the median of the runs' percentiles. `conditions` names the faults of the runs behind each field. `spread` has the same
+the median of the runs' percentiles. `conditions` names the experiment behind each field. `spread` has the same
 structure as the figures, and holds the `min` and `max` of the single runs in place of each number.
 """
 
@@ -13,14 +13,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TypeVar, cast
 
 from splitbrain.harness.batch._comparing import availability, tradeoff
-from splitbrain.harness.batch._comparing.all_runs import (
-    AllRuns,
-    ExtraRuns,
-    conditions,
-    for_worst_case,
-    is_extra,
-    measuring,
-)
+from splitbrain.harness.batch._comparing.all_runs import AllRuns, ExtraRuns, conditions, is_extra
 from splitbrain.harness.batch._comparing.assessment import Assessment
 from splitbrain.harness.batch._comparing.comparison import as_target, why_no_model
 from splitbrain.harness.batch._comparing.figure import Figure, as_fields, as_harm
@@ -62,6 +55,7 @@ NUMERIC = (
     "staleness_ms",
     "stale_reads",
     "lost_writes",
+    "acknowledged_writes",
     "refusals",
     "figures",
     "served",
@@ -86,6 +80,7 @@ def pooled(label: str, planned: Sequence[RunFigures], extra: ExtraRuns | None = 
         "runs": [cast("SeedFigures", _selected(run, _OF_EACH_RUN)) for run in planned],
         "spread": dict.fromkeys(NUMERIC),
         "conditions": {},
+        "extra_run_of": {},
         "damage": [],
     }
     if runs.of_plan:
@@ -94,7 +89,10 @@ def pooled(label: str, planned: Sequence[RunFigures], extra: ExtraRuns | None = 
         figures |= _model(Assessment(figures, runs), runs.recorded)
         figures["unmeasured"] |= _unmeasured(sources, figures)
         figures["spread"] = {field: _spread([_figure(run, field) for run in sources[field]]) for field in NUMERIC}
-        figures["conditions"] = {field: conditions(sources[field]) for field in NUMERIC}
+        figures["conditions"] = {field: conditions(source) for field, source in sources.items()}
+        figures["extra_run_of"] = {
+            field: runs.extra.runs.index(source[0]) for field, source in sources.items() if is_extra(source[0])
+        }
         figures["damage"] = _damage(runs)
         figures["isolation"] = _isolation(runs.recorded)
         figures["summary"] = tradeoff.sentence(label, figures)
@@ -126,6 +124,7 @@ _OF_EXTRA_RUNS = (
     "failovers",
     "outage_s",
     "lost_writes",
+    "acknowledged_writes",
     "staleness_ms",
     "figures",
     "sides",
@@ -134,27 +133,33 @@ _OF_EXTRA_RUNS = (
 
 
 Sources = Mapping[str, Sequence[RunFigures]]
-"""The runs from which each field is computed."""
+"""The runs from which each field is computed. They belong to one experiment."""
+
+_TOTALS = ("failovers", "lost_writes", "acknowledged_writes")
 
 
 def _sources(runs: AllRuns) -> Sources:
     return {
-        **dict.fromkeys(("latency_ms", "latency_ms_by_f", "served", "regions"), runs.of_plan),
+        **dict.fromkeys(("latency_ms", "latency_ms_by_f", "served", "regions", "failovers", "outage_s"), runs.of_plan),
         **dict.fromkeys(("availability", "asked", "availability_by_f", "sides", "refusals"), runs.for_availability),
-        **dict.fromkeys(("failovers", "outage_s"), runs.for_failovers),
+        **_sources_of_damage(runs),
+        "stale_reads": runs.for_damage("stale_reads", "stale"),
         "recovery_s": runs.for_recovery,
-        "convergence_s": for_worst_case(runs.recorded, "convergence_s"),
-        "stale_reads": runs.for_stale_share,
-        **_sources_of_damage(runs.recorded),
+        "converged": (for_agreement := runs.for_agreement),
+        "convergence_s": for_agreement if _have_diverged(for_agreement) else runs.for_damage("convergence_s"),
     }
 
 
-def _sources_of_damage(runs: Sequence[RunFigures]) -> Sources:
+def _sources_of_damage(runs: AllRuns) -> Sources:
     return {
-        "lost_writes": measuring(runs, "lost_writes"),
-        "staleness_ms": for_worst_case(runs, "staleness_ms"),
-        "figures": [run for run in runs if run["figures"]] or runs,
+        **dict.fromkeys(("lost_writes", "acknowledged_writes"), runs.for_damage("lost_writes")),
+        "staleness_ms": runs.for_damage("staleness_ms"),
+        "figures": runs.for_own_counts,
     }
+
+
+def _have_diverged(runs: Sequence[RunFigures]) -> bool:
+    return any(run["converged"] is False for run in runs)
 
 
 def _isolation(runs: Sequence[RunFigures]) -> IsolationReading | None:
@@ -164,12 +169,14 @@ def _isolation(runs: Sequence[RunFigures]) -> IsolationReading | None:
 
 
 def _damage(runs: AllRuns) -> list[Damage]:
-    """Divides the damage between the runs with partitions and the others, so that neither is blamed for the other."""
+    """Returns the damage of each experiment. Runs without partitions neither hide that of the others nor share it."""
     parts: list[Damage] = []
     for is_partitioned in (True, False):
-        if alike := [run for run in runs.recorded if run["is_partitioned"] == is_partitioned]:
-            harm = as_harm(*_totals_and_maxima(_sources_of_damage(alike)))
-            parts.append({"conditions": conditions(alike), "is_partitioned": is_partitioned, **harm})
+        sources = _sources_of_damage(runs.selected(is_partitioned=is_partitioned))
+        experiments = {conditions(source): source for source in sources.values() if source}
+        for name, experiment in sorted(experiments.items(), key=lambda named: is_extra(named[1][0])):
+            own = {field: source if source == experiment else [] for field, source in sources.items()}
+            parts.append({"conditions": name, "is_partitioned": is_partitioned, **as_harm(*_totals_and_maxima(own))})
     return parts
 
 
@@ -177,14 +184,15 @@ def _totals_and_maxima(sources: Sources) -> tuple[dict[str, Figure], dict[str, F
     """Returns the standard measures, and the workload's own counts."""
 
     def of(combine: Callable[[list[float]], float], field: str, *path: str) -> Figure:
-        return Figure.pooled([Figure.of(run, field, *path) for run in sources[field]], combine)
+        of_runs = [Figure.of(run, field, *path) for run in sources[field]]
+        return Figure.pooled(of_runs, combine) if of_runs else Figure(None, "it was taken from another experiment")
 
-    named = [name for name in ("failovers", "outage_s", *MEASURES) if name in sources]
-    measures = {name: of(sum if name in ("failovers", "lost_writes") else max, name) for name in named}
+    named = [name for name in (*_TOTALS, "outage_s", *MEASURES) if name in sources]
+    measures = {name: of(sum if name in _TOTALS else max, name) for name in named}
     counted = dict.fromkeys(words for run in sources["figures"] for words in run["figures"])
     counts = {words: of(sum, "figures", words) for words in counted}
     if not measures["lost_writes"].value and (losses := [words for words in counts if is_loss(words, counts[words])]):
-        measures["lost_writes"] = Figure(1, f"the workload counts only {losses[0]}")
+        measures["lost_writes"] = Figure(None, f"the workload counts only {losses[0]}")
     return measures, counts
 
 

@@ -14,8 +14,8 @@ from splitbrain.harness.batch._comparing.finding import Finding, Status
 from splitbrain.harness.batch._comparing.regions import is_write
 from splitbrain.harness.batch._comparing.rules import APPLICATION, name_of
 from splitbrain.harness.batch._comparing.visibility import NEVER_VISIBLE
-from splitbrain.harness.batch._comparing.wording import damage_found, is_staleness, listed
-from splitbrain.harness.contracts._documents.comparison import Harm, TargetFigures, Targets
+from splitbrain.harness.batch._comparing.wording import damage_by_experiment, is_staleness, listed
+from splitbrain.harness.contracts._documents.comparison import TargetFigures, Targets
 from splitbrain.harness.contracts.verdict import Verdict
 
 _BRIEF_DAMAGES = 3
@@ -77,7 +77,8 @@ def _consistency(column: TargetFigures, consistent: Finding) -> str:
 
 def price(label: str, column: TargetFigures) -> str:
     sentences = [f"{label} {behaviour(column)}."]
-    sentences += [f"{' '.join(['The damage', *how.split()])}: {listed(harm, 'and')}." for how, harm in _damage(column)]
+    for how, harm in damage_by_experiment(column):
+        sentences.append(f"{' '.join(['The damage', *how.split()])}: {listed(harm, 'and')}.")
     violation = column["violation"]
     if violation and violation.get("is_extra") and not Finding.of(column["consistent"]).is_refuted:
         sentences.append(f"An extra run found an anomaly that the invariant allows: {violation['type']}.")
@@ -94,7 +95,8 @@ def brief_price(label: str, column: TargetFigures) -> str:
         return f"{label} {behaviour(column)}."
     consistent, available = Finding.of(column["consistent"]), Finding.of(column["available"])
     costs = _unserved(column) if available.is_refuted else []
-    for how, harm in _damage(column):
+    damage = list(damage_by_experiment(column))
+    for how, harm in damage:
         worst = list(filterfalse(is_staleness, harm)) or harm  # the delay says more than the number of stale reads
         costs.append(f"{listed(worst[:_BRIEF_DAMAGES], 'and')} {how}")
     if column["converged"] is False:
@@ -102,24 +104,12 @@ def brief_price(label: str, column: TargetFigures) -> str:
     if cells.has_only_other_faults(column) or column.get("is_single_server"):
         if not (consistent.is_refuted and costs):
             costs.append(f"it {_under_other_faults(column)}")
-    elif consistent.status is Status.UNTESTED or (consistent.is_refuted and not any(_damage(column))):
+    elif consistent.status is Status.UNTESTED or (consistent.is_refuted and not damage):
         costs.append(f"it {_consistency(column, consistent)}")
     elif available.status is Status.UNTESTED:
         costs.append(f"its availability was not tested ({available.why})")
     sentences = [f"{label}: {'; '.join(costs) or 'no cost was seen'}.", cells.unserved_when_calm(label, column)]
     return " ".join(filter(None, sentences))
-
-
-def _damage(column: TargetFigures) -> Iterator[tuple[str, list[str]]]:
-    """Yields the conditions and the damage of each group of runs. Earlier releases kept extra runs apart."""
-    parts: list[tuple[str, Harm]]
-    if "damage" in column:
-        parts = [(part["conditions"], part) for part in column["damage"]]
-    else:
-        parts = [("", column), *((f"in an extra run of {run['workload']}", run) for run in column["extra_runs"])]
-    for how, part in parts:
-        if harm := damage_found(part):
-            yield how, harm
 
 
 def _unserved(column: TargetFigures) -> list[str]:

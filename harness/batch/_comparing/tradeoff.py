@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from splitbrain.harness.batch._comparing.figure import Figure
-from splitbrain.harness.batch._comparing.wording import damage_found, listed
+from splitbrain.harness.batch._comparing.wording import damage_by_experiment, listed
 from splitbrain.harness.contracts._documents.comparison import RefusalCounts, TargetFigures
 from splitbrain.harness.contracts._load.arrivals import SPARE_PROCESS
 from splitbrain.harness.contracts.faults import load_end_ns
@@ -60,16 +60,14 @@ def sentence(target: str, column: TargetFigures) -> str:
     The worst damage is listed first. The summary is empty if there were no refusals and no damage.
     """
     refused = [f"{turned_away(counts)} {noun}" for noun, counts in column["refusals"].items()]
-    harm = damage_found(column)
-    spared = [words for words in column["figures"] if Figure.of(column, "figures", words) == Figure(0)]
-    damage = [listed(harm, "and")] if harm else []
-    damage += [listed([f"no {words}" for words in spared], "and")] if spared else []
+    conditions = column.get("conditions", {})
+    spared = [f"no {words}" for words in column["figures"] if Figure.of(column, "figures", words) == Figure(0)]
+    parts = [*damage_by_experiment(column), *([(conditions.get("figures", ""), spared)] if spared else [])]
+    damage = "; ".join(f"{listed(harm, 'and')} {how}".rstrip() for how, harm in parts)
     if not refused:
-        return f"{target}: {'; '.join(damage)}" if damage else ""
-    refusals_in, damage_in = (column.get("conditions", {}).get(field) for field in ("refusals", "figures"))
-    service = " ".join(filter(None, [f"{target} refused or left unanswered {listed(refused, 'and')}", refusals_in]))
-    scope = f". In all runs, {damage_in}" if column.get("extra_runs") else ""
-    return f"{service}{scope}: {'; '.join(damage)}" if damage else service
+        return f"{target}: {damage}" if damage else ""
+    service = f"{target} refused or left unanswered {listed(refused, 'and')} {conditions.get('refusals', '')}".rstrip()
+    return f"{service}: {damage}" if damage else service
 
 
 def turned_away(counts: RefusalCounts) -> str:

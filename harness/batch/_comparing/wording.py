@@ -4,10 +4,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Set
+from collections.abc import Iterator, Set
 
 from splitbrain.harness.batch._comparing.figure import Certainty, Figure
-from splitbrain.harness.contracts._documents.comparison import Harm
+from splitbrain.harness.contracts._documents.comparison import Harm, TargetFigures
 
 SINGLE_SERVER = "it is a single server"
 """The reason why nothing that concerns partitions was tested."""
@@ -15,18 +15,44 @@ SINGLE_SERVER = "it is a single server"
 _FIRST_PLURAL = re.compile(r"(?<=[a-z])s\b")
 
 
+def damage_by_experiment(column: TargetFigures) -> Iterator[tuple[str, list[str]]]:
+    """Yields the conditions and the damage of each experiment. Single runs and early releases have no `damage`."""
+    parts: list[tuple[str, Harm]]
+    if "damage" in column:
+        parts = [(part["conditions"], part) for part in column["damage"]]
+    else:
+        extra_runs = column.get("extra_runs", ())
+        parts = [("", column), *((f"in an extra run of {run['workload']}", run) for run in extra_runs)]
+    for how, part in parts:
+        if harm := damage_found(part):
+            yield how, harm
+
+
 def damage_found(column: Harm) -> list[str]:
     """Lists the damage that was found, the worst first. Losses that the workload names are not counted twice."""
     counts = {words: Figure.of(column, "figures", words) for words in sorted(column["figures"], key=is_staleness)}
-    lost = Figure.of(column, "lost_writes")
-    if (lost.value or 0) > sum(figure.value or 0 for words, figure in counts.items() if is_loss(words, figure)):
-        counts = {"acknowledged writes lost": lost, **counts}
     harm = [counted(words, figure) for words, figure in counts.items() if figure.value]
+    named_losses = sum(figure.value or 0 for words, figure in counts.items() if is_loss(words, figure))
+    if (column.get("lost_writes") or 0) > named_losses:
+        harm.insert(0, f"{losses(column)} acknowledged writes lost")
     late_ms = Figure.of(column, "staleness_ms")
     if late_ms.value:
         extent = "up to" if late_ms.certainty is Certainty.MEASURED else "at least"
         harm.append(f"reads {extent} {duration(late_ms.value / 1000)} late")
     return harm
+
+
+def losses(column: Harm) -> str:
+    """Formats the lost writes, as in `12 of 340`. The results of earlier releases lack the second number."""
+    lost = Figure.of(column, "lost_writes")
+    return f"{lost.text()} {among}" if (among := loss_denominator(column)) else lost.text()
+
+
+def loss_denominator(column: Harm) -> str:
+    lost, acknowledged = Figure.of(column, "lost_writes"), column.get("acknowledged_writes")
+    if lost.value is None or acknowledged is None:
+        return ""
+    return f"{'among' if lost.why and not lost.value else 'of'} {acknowledged:,}"
 
 
 def is_loss(words: str, count: Figure) -> bool:

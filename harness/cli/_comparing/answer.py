@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
 from itertools import filterfalse
+from textwrap import wrap
 
 from splitbrain.harness.batch._comparing import availability, cells, prices, tipping
 from splitbrain.harness.batch._comparing.figure import Figure
@@ -19,34 +20,46 @@ from splitbrain.harness.contracts._documents.comparison import Advice, Served, S
 _COUNTS_MAX, _REGIONS_MAX = 3, 3
 """The most rows for a workload's own counts, and for the latencies of regions, that still fit on the screen."""
 
+_HEADING_COLUMNS = 33
+"""The width of the longest name of a row. A longer heading would push the table off the screen."""
+
 _CALM = "without faults"
 
 
 @dataclass(frozen=True, slots=True)
 class _Row:
-    """`field` is the key of the row's conditions. `head` is its short name, if a table of many targets shows it."""
+    """`field` is the key of the row's conditions. `head` is its short name, if a table of many targets shows it.
+
+    `gist` is the part of a cell in which the targets must differ for the row to be shown, if that is not all of it.
+    """
 
     words: str
     field: str
     cell: Callable[[TargetFigures], str]
     head: str = ""
+    gist: Callable[[TargetFigures], str] | None = None
 
     def conditions(self, targets: Targets) -> str:
         return _CALM if self.field == _CALM else cells.common_conditions(targets.values(), self.field)
 
-    def texts(self, targets: Targets) -> list[str]:
-        """Returns the cells. One that was measured under other conditions than the row names them."""
+    def texts(self, targets: Targets, footnotes: cells.Footnotes) -> list[str]:
+        """Returns the cells. One names its source, if that differs from the conditions of the row."""
         common = self.conditions(targets)
-        return [
-            self.cell(column)
-            if self.cell(column) == cells.NOT_MEASURED
-            else cells.beside(self.cell(column), cells.other_conditions(column, self.field, common))
-            for column in targets.values()
-        ]
+
+        def text(column: TargetFigures) -> str:
+            cell, other = self.cell(column), cells.other_conditions(column, self.field, common)
+            if cell == cells.NOT_MEASURED:
+                return cell
+            if cells.is_from_extra_run(column, self.field) and other:
+                return footnotes.marked(cell, column, self.field)
+            return cells.beside(cell, other)
+
+        return list(map(text, targets.values()))
 
 
-def across(targets: Targets) -> list[list[str]]:
+def across(targets: Targets, footnotes: cells.Footnotes | None = None) -> list[list[str]]:
     """Returns the headings and the rows of the table with a column for each target, grouped by conditions."""
+    footnotes = footnotes or cells.Footnotes()
     table = [["", *targets]]
     if not cells.are_single_servers(targets.values()):
         table.append(["choice under partition", *(column["stance"] for column in targets.values())])
@@ -58,8 +71,8 @@ def across(targets: Targets) -> list[list[str]]:
     # Each further workload adds its own advice, which leaves no room on the screen for the outage.
     shown = [row for row in _separating(targets) if len(workloads) == 1 or row.field != "outage_s"]
     for conditions, rows in _by_conditions(shown, targets).items():
-        table.append([f"{conditions}:", *("" for _ in targets)])
-        table += [[f"  {row.words}", *row.texts(targets)] for row in rows]
+        table += [[line, *("" for _ in targets)] for line in wrap(f"{conditions}:", _HEADING_COLUMNS)]
+        table += [[f"  {row.words}", *row.texts(targets, footnotes)] for row in rows]
     return table
 
 
@@ -72,10 +85,11 @@ def down(targets: Targets) -> tuple[list[list[str]], str]:
     else:
         columns.append(["choice", *(column["stance"] for column in targets.values())])
     columns += isolation_rows(targets)[1:]
-    columns += [[row.head, *row.texts(targets)] for row in rows]
+    footnotes = cells.Footnotes()
+    columns += [[row.head, *row.texts(targets, footnotes)] for row in rows]
     groups = _by_conditions(rows, targets).items()
-    legend = " ".join(f"{how.capitalize()}: {'; '.join(row.words for row in alike)}." for how, alike in groups)
-    return [list(row) for row in zip(*columns, strict=True)], legend
+    legend = [f"{how.capitalize()}: {'; '.join(row.words for row in alike)}." for how, alike in groups]
+    return [list(row) for row in zip(*columns, strict=True)], " ".join([*legend, *footnotes.lines()])
 
 
 def costs(choices: Sequence[Advice], targets: Targets) -> Iterator[list[str]]:
@@ -98,7 +112,7 @@ def _separating(targets: Targets) -> list[_Row]:
     """Returns the rows in which the targets differ. Of a single target, it returns all that were measured."""
 
     def separates(row: _Row) -> bool:
-        texts = set(row.texts(targets))
+        texts = set(map(row.gist or row.cell, targets.values()))
         return len(texts) > 1 or (len(targets) == 1 and texts != {cells.NOT_MEASURED})
 
     return list(filter(separates, _rows(list(targets.values()))))
@@ -110,13 +124,11 @@ def _rows(columns: Sequence[TargetFigures]) -> Iterator[_Row]:
     if all(column.get("failovers") is not None for column in columns):
         yield _Row("failovers", "failovers", lambda column: Figure.of(column, "failovers").text())
     yield _Row("longest outage of writes", "outage_s", partial(cells.time, field="outage_s"), "outage")
-    yield _Row(
-        "acknowledged writes lost", "lost_writes", lambda column: Figure.of(column, "lost_writes").text(), "writes lost"
-    )
+    yield _Row("acknowledged writes lost", "lost_writes", cells.losses, "writes lost", gist=_lost)
     yield _Row(
         "stalest read", "staleness_ms", partial(cells.time, field="staleness_ms", nothing="never stale"), "stalest read"
     )
-    yield _Row("replicas agreed again", "lost_writes", cells.agreement)
+    yield _Row("replicas agreed again", "converged", cells.agreement)
     counted = dict.fromkeys(words for column in columns for words, count in column["figures"].items() if count)
     for words in list(filterfalse(is_staleness, counted))[:_COUNTS_MAX]:
         yield _Row(words, "figures", partial(_count, words=words))
@@ -138,6 +150,10 @@ def _served(column: TargetFigures, side: str) -> str:
 
 def _share(counts: Share | Served | None) -> str:
     return cells.percent(counts["share"]) if counts and counts["share"] is not None else cells.NOT_MEASURED
+
+
+def _lost(column: TargetFigures) -> str:
+    return Figure.of(column, "lost_writes").text()
 
 
 def _count(column: TargetFigures, words: str) -> str:

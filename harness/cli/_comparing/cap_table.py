@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
@@ -32,7 +32,7 @@ class Question:
 
     `words` is the long label, `head` is the short label, and `answer` formats a cell. With one row per target, the
     output is split into a "consistency" table and an "availability" table. `part` names the table that shows this
-    metric, or is None if neither does.
+    metric, or is None if neither does. `field` is the field of the results that it shows.
     """
 
     words: str
@@ -40,12 +40,17 @@ class Question:
     part: str | None
     answer: Callable[[Column], str]
     needs_partitions: bool = False
+    field: str = ""
 
 
 PARTS = ("consistency", "availability")
 
 _STALE_READS = Question(
-    "reads that were stale", "stale reads", "consistency", lambda column: cells.share(column, "stale_reads", "share")
+    "reads that were stale",
+    "stale reads",
+    "consistency",
+    lambda column: cells.share(column, "stale_reads", "share"),
+    field="stale_reads",
 )
 
 _FINDINGS = (
@@ -58,16 +63,22 @@ _FINDINGS = (
 _OF_FAILOVERS = (
     Question("failovers", "failovers", "availability", lambda column: cells.count(column, "failovers")),
     Question("longest outage of writes", "outage", "availability", lambda column: _duration(column, "outage_s")),
-    Question("replicas agreed again", "replicas agreed", "consistency", cells.agreement),
+    Question("replicas agreed again", "replicas agreed", "consistency", cells.agreement, field="converged"),
 )
 
 QUESTIONS = (
     Question("strongest model not refuted", "strongest model", "consistency", lambda column: _model(column)),
     Question("violation found", "violation", None, lambda column: _violation(column)),
-    Question("stalest read", "stalest read", "consistency", lambda column: _stalest(column)),
-    Question("time to converge after healing", "time to converge", "consistency", lambda column: _converged(column)),
+    Question("stalest read", "stalest read", "consistency", lambda column: _stalest(column), field="staleness_ms"),
     Question(
-        "acknowledged writes lost", "writes lost", "consistency", lambda column: cells.count(column, "lost_writes")
+        "time to converge after healing",
+        "time to converge",
+        "consistency",
+        lambda column: _converged(column),
+        field="convergence_s",
+    ),
+    Question(
+        "acknowledged writes lost", "writes lost", "consistency", lambda column: _lost(column), field="lost_writes"
     ),
     _STALE_READS,
     Question(
@@ -76,6 +87,7 @@ QUESTIONS = (
         "availability",
         lambda column: cells.side(column, "majority"),
         needs_partitions=True,
+        field="sides",
     ),
     Question(
         "answered on the minority side",
@@ -83,6 +95,7 @@ QUESTIONS = (
         "availability",
         lambda column: cells.side(column, "minority"),
         needs_partitions=True,
+        field="sides",
     ),
     Question(
         "latency in ms without faults, p50 / p99",
@@ -96,20 +109,24 @@ QUESTIONS = (
         "availability",
         lambda column: _latency(column, "faults"),
     ),
-    Question("longest recovery after healing", "time to recover", "availability", lambda column: _recovery(column)),
+    Question(
+        "longest recovery after healing",
+        "time to recover",
+        "availability",
+        lambda column: _recovery(column),
+        field="recovery_s",
+    ),
 )
 
 
-def across(columns: Mapping[str, Column]) -> list[list[str]]:
+def across(columns: Mapping[str, Column], footnotes: cells.Footnotes | None = None) -> list[list[str]]:
     """Returns the rows of a table with one column per target. Each row starts with the metric's label."""
-    rows = [[one.words, *map(one.answer, columns.values())] for one in _questions(columns)]
-    rows += [
-        [f"{noun} refused or left unanswered", *(_turned_away(column, noun) for column in columns.values())]
-        for noun in _named(columns, "refusals")
-    ]
-    rows += [
-        [words, *(cells.count(column, "figures", words) for column in columns.values())]
-        for words in _named(columns, "figures")
+    marked = (footnotes or cells.Footnotes()).marked
+    questions = [*_questions(columns), *map(_of_refusals, _named(columns, "refusals"))]
+    questions += map(_of_own_count, _named(columns, "figures"))
+    rows = [
+        [question.words, *(marked(question.answer(column), column, question.field) for column in columns.values())]
+        for question in questions
     ]
     return [*rows, *isolation_rows(columns), ["its own claims", *map(_claims, columns.values())]]
 
@@ -124,28 +141,37 @@ def unmeasured(columns: Mapping[str, Column]) -> list[tuple[str, str, str]]:
 
 def heads(columns: Mapping[str, Column], *parts: str) -> list[str]:
     """Returns the column headings for the table that has one row per target."""
-    metrics = [one.head for one in _questions(columns) if one.part in parts]
-    refusals = [f"{noun} not served" for noun in _of_all(columns, "refusals", "availability" in parts)]
-    return ["target", *metrics, *refusals, *_of_all(columns, "figures", "consistency" in parts), "its own claims"]
+    return ["target", *(question.head for question in _of_parts(columns, parts)), "its own claims"]
 
 
-def down(columns: Mapping[str, Column], *parts: str) -> list[list[str]]:
+def down(columns: Mapping[str, Column], *parts: str, footnotes: cells.Footnotes | None = None) -> list[list[str]]:
     """Returns one table row per target.
 
     `parts` selects the groups of metrics to include: "consistency", "availability" or both.
     """
-    refusals = _of_all(columns, "refusals", "availability" in parts)
-    figures = _of_all(columns, "figures", "consistency" in parts)
+    marked, questions = (footnotes or cells.Footnotes()).marked, _of_parts(columns, parts)
     return [
-        [
-            target,
-            *(one.answer(column) for one in _questions(columns) if one.part in parts),
-            *(_turned_away(column, noun) for noun in refusals),
-            *(cells.count(column, "figures", words) for words in figures),
-            _claims(column),
-        ]
+        [target, *(marked(question.answer(column), column, question.field) for question in questions), _claims(column)]
         for target, column in columns.items()
     ]
+
+
+def _of_parts(columns: Mapping[str, Column], parts: Collection[str]) -> list[Question]:
+    """Leaves out the counters if the targets ran different workloads, because most cells would have no value."""
+    questions = _questions(columns)
+    if len({column["workload"] for column in columns.values()}) == 1:
+        questions += map(_of_refusals, _named(columns, "refusals"))
+        questions += map(_of_own_count, _named(columns, "figures"))
+    return [question for question in questions if question.part in parts]
+
+
+def _of_refusals(noun: str) -> Question:
+    words, head = f"{noun} refused or left unanswered", f"{noun} not served"
+    return Question(words, head, "availability", lambda column: _turned_away(column, noun), field="refusals")
+
+
+def _of_own_count(words: str) -> Question:
+    return Question(words, words, "consistency", lambda column: cells.count(column, "figures", words), field="figures")
 
 
 def _questions(columns: Mapping[str, Column]) -> list[Question]:
@@ -185,21 +211,12 @@ def _named(columns: Mapping[str, Column], field: _Counters) -> list[str]:
     return list(dict.fromkeys(name for column in columns.values() for name in column[field]))
 
 
-def _of_all(columns: Mapping[str, Column], field: _Counters, wanted: bool) -> list[str]:
-    """Returns the names of the counters to show as table columns, from the group `field`.
-
-    The list is empty if `wanted` is false. It is also empty if the targets ran different workloads, because most cells
-    would then have no value.
-    """
-    one_workload = len({column["workload"] for column in columns.values()}) == 1
-    return _named(columns, field) if wanted and one_workload else []
-
-
 def markdown(columns: Mapping[str, Column], caption: str) -> str:
     """Returns a Markdown table with one row per target, followed by the other tables, the advice and the notes."""
-    tables = [[heads(columns, *PARTS), *down(columns, *PARTS)], _by_region(columns)]
-    tables += [tipping.table(columns), cells.extra_runs(columns)]
-    blocks = [caption, *map(_markdown_table, filter(None, tables))]
+    footnotes = cells.Footnotes()
+    main = _markdown_table([heads(columns, *PARTS), *down(columns, *PARTS, footnotes=footnotes)])
+    others = filter(None, [_by_region(columns), tipping.table(columns), cells.extra_runs(columns)])
+    blocks = [caption, main, _markdown_list(footnotes.lines()), *map(_markdown_table, others)]
     for choice in advise(columns):
         blocks += [f"**{_cell(choice['need'])}:** {_cell(choice['answer'])}", _markdown_list(choice["costs"])]
     if notes := _markdown_list(cells.notes(columns)):
@@ -261,6 +278,10 @@ def _violation(column: Column) -> str:
 def _none(column: Column) -> str:
     """Distinguishes a search that found nothing from a target whose runs recorded nothing."""
     return cells.NOT_MEASURED if column.get("models", {}) is None else "none"
+
+
+def _lost(column: Column) -> str:
+    return cells.beside(cells.losses(column), cells.per_run(column, "lost_writes"))
 
 
 def _stalest(column: Column) -> str:

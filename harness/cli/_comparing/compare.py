@@ -229,7 +229,9 @@ def _show(measured: Targets, caption: str, page: Path | None, *, verbose: bool) 
 
 
 def _show_answer(out: Console, measured: Targets) -> None:
-    table, legend = answer.across(measured), ""
+    footnotes = cells.Footnotes()
+    table = answer.across(measured, footnotes)
+    legend = " ".join(footnotes.lines())
     width = sum(max(map(len, column)) + 2 for column in zip(*table, strict=True)) - 2
     if len(measured) > cap_table.TARGETS_ACROSS_MAX or (len(measured) > 2 and width > out.width):
         table, legend = answer.down(measured)
@@ -250,14 +252,20 @@ def _show_answer(out: Console, measured: Targets) -> None:
 
 
 def _show_everything(out: Console, measured: Targets) -> None:
+    footnotes = cells.Footnotes()
     if _fit_across(measured, out.width):
-        tables = [[["", *measured], *cap_table.across(measured)]]
+        tables = [[["", *measured], *cap_table.across(measured, footnotes)]]
     else:  # two tables, since one is wider than most terminals
-        tables = [[cap_table.heads(measured, part), *cap_table.down(measured, part)] for part in cap_table.PARTS]
+        tables = [
+            [cap_table.heads(measured, part), *cap_table.down(measured, part, footnotes=footnotes)]
+            for part in cap_table.PARTS
+        ]
     tables += [cap_table._by_region(measured), tipping.table(measured), cells.extra_runs(measured)]
     for table in filter(None, tables):
         _print_table(out, table)
         out.print()
+    for line in footnotes.lines():
+        out.print(show.plain(line), style="dim")
     for target, column in measured.items():
         if column["summary"]:
             out.print(show.plain(column["summary"]))

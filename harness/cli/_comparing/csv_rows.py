@@ -51,22 +51,27 @@ def _rows(figures: TargetFigures) -> Iterator[tuple[Json, ...]]:
     for number, run in enumerate(figures["extra_runs"]):
         for name in ("workload", "experiment", "violation.type", "gap", "outage", "problem"):
             yield "", f"extra_runs.{number}.{name}", cells.at(run, *name.split("."))
-        yield _figure("", f"extra_runs.{number}.lost_writes", Figure.of(run, "lost_writes"))
+        for name in ("outage_s", "lost_writes", "acknowledged_writes"):
+            yield _figure("", f"extra_runs.{number}.{name}", Figure.of(run, name))
     for field, conditions in figures.get("conditions", {}).items():
         yield "", f"conditions.{field}", conditions
     for name, value in figures.get(tipping.FIELD, {}).items():
         yield "", f"{tipping.FIELD}.{name}", value
     for field in NUMERIC:
+        source = f"measured {cells.conditions(figures, field)}" if cells.is_from_extra_run(figures, field) else ""
         for path in _paths(figures.get(field), (field,)):
             region, steps = (path[1], path[2:]) if field == "regions" else ("", path)
             if steps == ("nodes",):
                 yield region, "nodes", " ".join(figures["regions"][region]["nodes"]), None, None, Certainty.MEASURED
             else:
-                yield _figure(region, ".".join(steps), Figure.of(figures, *path), extremes_at(figures, *path))
+                yield _figure(region, ".".join(steps), Figure.of(figures, *path), extremes_at(figures, *path), source)
 
 
-def _figure(region: str, name: str, figure: Figure, extremes: tuple[float, float] | None = None) -> tuple[Json, ...]:
-    return region, name, figure.value, *(extremes or (None, None)), figure.certainty, figure.why
+def _figure(
+    region: str, name: str, figure: Figure, extremes: tuple[float, float] | None = None, source: str = ""
+) -> tuple[Json, ...]:
+    reason = "; ".join(filter(None, [source, figure.why]))
+    return region, name, figure.value, *(extremes or (None, None)), figure.certainty, reason
 
 
 def _finding(name: str, value: str | None, finding: Finding) -> tuple[Json, ...]:

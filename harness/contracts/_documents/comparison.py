@@ -100,6 +100,8 @@ class Harm(TypedDict, total=False):
     """The age of the stalest read."""
     lost_writes: float | None
     """The number of acknowledged writes that were lost."""
+    acknowledged_writes: float | None
+    """The number of writes that were acknowledged in the same runs."""
     figures: dict[str, float | None]
     """The workload's own counts, such as "units oversold"."""
     unmeasured: dict[str, str]
@@ -109,7 +111,7 @@ class Harm(TypedDict, total=False):
 
 
 class Damage(Harm):
-    """The damage in the runs with partitions, or in the others."""
+    """The damage in an extra run, in the plan's runs with partitions, or in its other runs."""
 
     conditions: str
     is_partitioned: bool
@@ -230,7 +232,10 @@ class HighestLoads(TypedDict):
 
 
 class TargetFigures(RunFigures, total=False):
-    """The figures of all runs of a target. Counts are totals, times are worst cases, and latencies are medians."""
+    """The label of a target, and its figures. Each figure comes from the plan's runs, or from one extra run.
+
+    Counts are totals of the plan's runs, times are worst cases, and latencies are medians.
+    """
 
     stance: Literal["CP", "AP", "neither", "outage", "not tested"]
     """The target's choice under partition."""
@@ -249,7 +254,9 @@ class TargetFigures(RunFigures, total=False):
     spread: JsonObject
     """The same structure as the figures, with the `min` and `max` of the runs in place of each number."""
     conditions: dict[str, str]
-    """The faults of the runs behind each field."""
+    """The source of each field: the faults of the plan's runs, or the workload and the faults of an extra run."""
+    extra_run_of: dict[str, int]
+    """The index in `extra_runs` for each field that does not come from the plan's runs."""
     damage: list[Damage]
     overload: HighestLoads
     """In requests a second. Present if the target has a capacity."""

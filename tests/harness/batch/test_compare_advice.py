@@ -15,7 +15,7 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch._comparing import extra_runs, plans
+from splitbrain.harness.batch._comparing import cells, extra_runs, plans
 from splitbrain.harness.batch._comparing.advice import advise
 from splitbrain.harness.batch._comparing.all_runs import ExtraRuns
 from splitbrain.harness.batch._comparing.comparison import columns, judged_on_something
@@ -95,18 +95,48 @@ def test_a_loss_in_an_extra_run_changes_the_label_and_the_damage_but_no_latency(
     of_sets["models"] = {"eventual": "pass"}
     before, after = pooled("a", [run]), pooled("a", [run], ExtraRuns([of_sets | EXTRA]))
     assert (before["stance"], after["stance"]) == ("CP", "neither")
-    assert dict(cap_table.across({"a": after}))["acknowledged writes lost"] == "at least 27"
+    assert dict(cap_table.across({"a": after}))["acknowledged writes lost"] == "27 of 40 (extra run 1)"
     assert after["latency_ms_by_f"] == before["latency_ms_by_f"]
     statuses = [after["model_results"][model]["status"] for model in ("causal", "strong eventual", "eventual")]
     assert statuses == ["untested", "refuted", "tested"]
-    assert "The damage under partitions: at least 27 acknowledged writes lost." in advise({"a": after})[-1]["costs"][0]
+    [price] = advise({"a": after})[-1]["costs"]
+    assert "The damage in an extra run of set, cuts: 27 of 40 acknowledged writes lost." in price
+
+
+def test_every_output_names_the_extra_run_from_which_a_figure_comes(tmp_path: Path) -> None:
+    run = measured(partitions())
+    extra = run | EXTRA | {"workload": "set", "lost_writes": 27, "outage_s": 99, "lower_bounds": {}}
+    targets = {"a": pooled("a", [run, run | {"seed": 2}], ExtraRuns([extra])), "b": pooled("b", [run])}
+    source = "in an extra run of set, cuts"
+
+    figures = targets["a"]
+    assert (figures["lost_writes"], figures["acknowledged_writes"], figures["outage_s"]) == (27, 40, run["outage_s"])
+    assert figures["conditions"]["lost_writes"] == source
+    assert figures["extra_run_of"] == {"lost_writes": 0, "acknowledged_writes": 0}
+    assert figures["summary"] == f"a: 27 of 40 acknowledged writes lost {source}"
+
+    footnotes = cells.Footnotes()
+    assert ["  acknowledged writes lost", "27 of 40 (extra run 1)", "none seen among 40"] in answer.across(
+        targets, footnotes
+    )
+    assert footnotes.lines() == ["Extra run 1: set, cuts."]
+    alone = [row[0] for row in answer.across({"a": figures})]
+    assert alone[alone.index("  acknowledged writes lost") - 1] == f"{source}:"
+    assert answer.down(targets)[1].endswith("Extra run 1: set, cuts.")
+
+    markdown = cap_table.markdown(targets, "caption")
+    assert "| 27 of 40 (extra run 1) |" in markdown and "- Extra run 1: set, cuts." in markdown
+    rows = list(csv.reader(io.StringIO(csv_rows.text(targets))))
+    assert ["a", "", "lost_writes", "27", "27", "27", "measured", f"measured {source}"] in rows
+    page = parse(comparison([ComparisonRow.of(label, column, tmp_path) for label, column in targets.items()]))
+    assert f"27 of 40 {source}" in map(words, page.one("table", class_="matrix").all("td"))
 
 
 def test_the_results_of_the_previous_release_keep_the_losses_of_their_extra_runs() -> None:
     run = measured(partitions())
     extra = run | EXTRA | {"workload": "set", "lost_writes": 27, "lower_bounds": {}}
     stored = pooled("a", [run], ExtraRuns([extra])) | {"lost_writes": 0}
-    del stored["damage"], stored["conditions"]
+    del stored["damage"], stored["conditions"], stored["extra_runs"][0]["acknowledged_writes"]
     assert "The damage in an extra run of set: 27 acknowledged writes lost." in advise({"a": stored})[-1]["costs"][0]
 
 
@@ -525,7 +555,7 @@ def test_no_two_statements_contradict_each_other(comparisons: list[Any], tmp_pat
         terminal = {row[0].strip(): row[1:] for row in answer.across(targets)}
         for place, (label, (planned, extra)) in enumerate(contenders.items()):
             runs = [*planned, *extra.runs]
-            cell = {head: words(cells[place]) for head, cells in table.items()}
+            cell = {head: words(row[place]) for head, row in table.items()}
 
             def cell_of(beginning: str, cell: dict[str, str] = cell) -> str:
                 [text] = [text for head, text in cell.items() if head.startswith(beginning)]
@@ -539,10 +569,15 @@ def test_no_two_statements_contradict_each_other(comparisons: list[Any], tmp_pat
             assert price.startswith(headline)
             assert terminal["choice under partition"][place].startswith(stance)
 
-            lost = sum(run["lost_writes"] for run in runs)
-            assert number(cell_of("Acknowledged writes lost")) == lost
+            lost_in_plan = sum(run["lost_writes"] for run in planned)
+            lost = lost_in_plan or max(run["lost_writes"] for run in runs)
+            assert number(cell_of("Acknowledged writes lost").partition(" of ")[0].partition(" among ")[0]) == lost
+            if lost:
+                source = cell_of("Acknowledged writes lost") + next(head for head in cell if "writes lost" in head)
+                assert lost_in_plan or "in an extra run of" in source
             for text in (price, brief) if stance != "outage" and "stored nothing" not in brief else (price,):
-                assert sum(map(number, re.findall(r"[\d,]+ acknowledged writes lost", text))) == lost
+                quoted = list(map(number, re.findall(r"[\d,]+ of [\d,]+ acknowledged writes lost", text)))
+                assert lost in (sum(quoted), *quoted)
                 assert ("late" in text) != cell_of("Stalest read").startswith("never stale")
             if lost:
                 assert "held" not in cell_of("Consistency") and stance != "CP"
@@ -558,8 +593,10 @@ def test_no_two_statements_contradict_each_other(comparisons: list[Any], tmp_pat
             if "while cut off, it served only read" in price:
                 assert "write 0 %" in cell_of("Answered on the minority")
 
-            about_partitions = re.findall(r"The damage under partitions: (.*?)\.(?: |$)", price)
-            about_partitions += re.findall(r"[:;] ([^;]*) under partitions", brief)
+            about_partitions = re.findall(
+                r"The damage (?:under partitions|in an extra run [^:]*): (.*?)\.(?: |$)", price
+            )
+            about_partitions += re.findall(r"[:;] ([^;]*) (?:under partitions|in an extra run)", brief)
             for text in about_partitions:
                 assert number(text) % 1000 in (0, 1) and " ms late" not in text, "it quotes a run without a partition"
             seen.update(calm=any(run["lost_writes"] == CALM_DAMAGE for run in runs) and bool(about_partitions))
@@ -582,7 +619,7 @@ def test_a_store_that_loses_writes_is_charted_at_a_model_that_it_kept(tmp_path: 
     found = pooled("a", [measured(partitions())], ExtraRuns([of_sets | EXTRA]))
     assert (found["strongest_model"], found["undecided"]) == (
         "eventual",
-        "acknowledged writes were lost, in an extra run of set",
+        "acknowledged writes were lost, in an extra run of set, cuts",
     )
     assert (
         "sequential"
