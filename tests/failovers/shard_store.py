@@ -67,5 +67,5 @@ class Shard(Node):
 
 
 def shards(*, busy: int = 3) -> Toy:
-    claim = Claim.of("stays-up", "no-crash", workload="set", nemeses=("partition",))
+    claim = Claim.of("stays-up", "no-crash", workload="set", nemeses=("partition", "pause"))
     return Toy("shards", NodeService(f"{__name__}:Shard", options={"busy": busy}, packages=()), (claim,), ("set",))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shutil
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -15,7 +16,8 @@ from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.nemesis import FaultImpact
 from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.judging._impact.failovers import Ending, failovers, waits
+from splitbrain.harness.judging._impact.failovers import Ending, Wait, failovers, waits
+from splitbrain.harness.judging._pass_rule import failover_waits
 from splitbrain.harness.judging.answers import client_answers
 from splitbrain.harness.running._launch.run import Outcome, execute
 from splitbrain.harness.running.execution._faults.active_faults import InForce
@@ -67,9 +69,42 @@ def test_each_kind_of_fault_is_held_until_the_election_ends(tmp_path: Path, fami
 
 
 def test_a_wait_ends_after_the_time_to_recover(tmp_path: Path) -> None:
-    _, history = run(tmp_path, **pair(), script=[CUT], patience="7s")
+    outcome, history = run(tmp_path, **pair(), script=[CUT], patience="7s", expect=["set-full", "no-crash"])
     [wait] = waits(history)
     assert (wait.ending, round(wait.seconds), changes(history)) == (Ending.TIME_UP, 7, [])
+    for claim in outcome.claims:
+        assert claim.verdict is Verdict.INCONCLUSIVE
+        assert "no failover happened within 7 s of partition-1. To change that, raise `patience`" in claim.why
+
+
+def test_a_violation_outranks_a_wait_in_vain(tmp_path: Path) -> None:
+    outcome, _ = run(tmp_path, **pair(), script=[CUT], patience="3s", expect=["linearizable"])
+    assert outcome.verdict is Verdict.FAIL
+
+
+def test_a_scheduled_fault_may_wait_in_vain(tmp_path: Path) -> None:
+    cuts = [{"name": "partition", "targets": "primaries", "interval": "300ms"}]
+    outcome, history = run(tmp_path, **pair(), nemeses=cuts, await_failovers=1, patience="3s")
+    assert ([wait.ending for wait in waits(history)], outcome.verdict) == ([Ending.TIME_UP], Verdict.PASS)
+
+
+@pytest.mark.parametrize(
+    ("ending", "fact"),
+    [
+        ({"ending": "failover"}, ""),
+        ({"ending": "served"}, ""),
+        ({"ending": "failover", "problem": "it was too late"}, ""),
+        ({"ending": "served", "problem": "it failed"}, "no failover happened during partition-1 (it failed)"),
+        (None, "partition-1 did not wait for its failover, because it had no effect or the load ended first"),
+    ],
+)
+def test_what_else_makes_a_wait_prove_nothing(
+    ending: dict[str, str] | None, fact: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    ended = [Wait("partition-1", 2, Ending(ending["ending"]), ending.get("problem", ""))] if ending else []
+    monkeypatch.setattr(failover_waits, "waits", lambda _: ended)
+    monkeypatch.setattr(failover_waits, "spans", lambda _: [SimpleNamespace(id="partition-1")])
+    assert "".join(gap.fact for gap in failover_waits.missing(None, ["partition-1"])) == fact
 
 
 def test_without_a_reported_primary_the_clients_end_the_wait_and_no_failover_is_recorded(tmp_path: Path) -> None:

@@ -48,7 +48,7 @@ def test_each_cell_is_that_of_the_worst_run_and_leads_to_it() -> None:
 
 def test_what_no_run_has_tested_or_measured_is_not_zero() -> None:
     silent = measured(failovers=0, outage_s=None, lost_writes=None, replicas_agree=None, models={})
-    assert cells(silent) == ["0", *["not measured"] * 4]
+    assert cells(silent, row="primary cut off (no failover)") == ["0", *["not measured"] * 4]
     assert cells(silent, row="primary killed") == ["not tested"] * 5
     assert shown(silent).impossible == ["damaged files: it cannot"]
 
@@ -75,7 +75,7 @@ def test_what_is_refuted_without_a_fault_is_refuted_under_each() -> None:
 
 def test_an_outage_that_only_the_heal_ends_has_no_length_of_its_own() -> None:
     assert cells(replace(measured(), is_down_at_heal=True))[:2] == ["1", "until the heal"]
-    assert cells(measured(failovers=0, outage_s=0.004))[1] == "4.0 ms"
+    assert cells(measured(outage_s=0.004))[1] == "4.0 ms"
     assert cells(measured(is_outage_open=True))[1] == "at least 11.0 s"
 
 

@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from splitbrain.harness.batch.campaign._overview.crash_points import points_tried
+from splitbrain.harness.batch.campaign._overview.document import ONLY_MEASURED
 from splitbrain.harness.batch.campaign._overview.sentences import missing_failovers
 from splitbrain.harness.cli import show
 from splitbrain.harness.cli._campaign import tables, wording
@@ -109,9 +110,13 @@ def _coverage(found: CampaignDocument) -> str:
         parts = ["only overload, at the loads above" if found["overload"] else "not counted"]
     if points := points_tried(found["experiments"].values()):
         parts.append(points)
-    if families := sorted({fault["family"] for fault in found["untried"] if fault.get("is_possible")}):
-        more = f" and {len(families) - _FAMILIES_MAX} more" if families[_FAMILIES_MAX:] else ""
-        parts.append(f"untried faults: {', '.join(families[:_FAMILIES_MAX])}{more}")
+    possible = [fault for fault in found["untried"] if fault.get("is_possible")]
+    for heading, is_measured in (("untried faults", False), ("measured, but not searched", True)):
+        if families := sorted(
+            {fault["family"] for fault in possible if (fault["why"] == ONLY_MEASURED) is is_measured}
+        ):
+            more = f" and {len(families) - _FAMILIES_MAX} more" if families[_FAMILIES_MAX:] else ""
+            parts.append(f"{heading}: {', '.join(families[:_FAMILIES_MAX])}{more}")
     if missed := len(found["never_hit"]):
         parts.append(f"assertions or test commands never hit: {missed:,}")
     if earlier := sum(not failure["here"] for failure in found["failures"]):

@@ -61,10 +61,14 @@ def _by_run(row: Sequence[Cell]) -> list[Proof]:
 
 
 def _situations(table: situation_text.Table, runs_root: Path) -> Iterator[str]:
-    tested = [row for row in table.rows if NOT_TESTED not in row]
+    tested = [row for row in table.rows if NOT_TESTED not in row and situation_text.ONLY_COMBINED not in row]
     if tested:
         yield from _aligned(situation_text.HEADINGS, tested, range(len(situation_text.HEADINGS)))
-    if waiting := [row[0].text for row in table.rows if row not in tested]:
+    for note in table.notes:
+        yield f"  {show.plain(note[:_SENTENCE_CHARS_MAX])}"
+    if combined := [row[0].text for row in table.rows if situation_text.ONLY_COMBINED in row]:
+        yield f"  so far only with other faults: {show.plain(', '.join(combined))}"
+    if waiting := [row[0].text for row in table.rows if NOT_TESTED in row]:
         yield f"  not tested yet: {show.plain(', '.join(waiting))}"
     for sentence in table.impossible:
         yield f"  not tested: {show.plain(sentence[:_SENTENCE_CHARS_MAX])}"

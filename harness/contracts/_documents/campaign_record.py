@@ -126,6 +126,7 @@ class RunEntry(TypedDict):
     situation: NotRequired[str]
     is_controlled: NotRequired[bool]
     is_down_at_heal: NotRequired[bool]
+    circumstances: NotRequired[Json]
     remark: NotRequired[str]
     has_own_faults: NotRequired[bool]
     attempt: NotRequired[Json]

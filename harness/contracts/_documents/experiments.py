@@ -115,6 +115,8 @@ class GapDocument(TypedDict):
     faults: list[str]
     places: list[str]
     experiments: int
+    measured: NotRequired[list[str]]
+    """Those of `faults` that the table of situations has had. Its runs try no experiment."""
 
 
 class ImpossibleFault(TypedDict):

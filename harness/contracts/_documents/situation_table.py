@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import NotRequired
+
 from typing_extensions import TypedDict
 
 from splitbrain.harness.contracts._documents.isolation_table import ProvingRun
@@ -29,7 +31,7 @@ class LossCell(ProvingRun):
     acknowledged: int
     is_lower_bound: bool
     is_violation: bool
-    """Whether that run violated a claim."""
+    """Whether a run of the row that lost writes has violated a claim."""
 
 
 class StrongestModelCell(ProvingRun):
@@ -60,12 +62,18 @@ class SituationRow(TypedDict):
 
     target: str
     situation: str
+    label: NotRequired[str]
+    """The row's name, which says what was hit, such as "1 of 3 primaries killed"."""
+    notes: NotRequired[list[str]]
+    """What else a reader of the figures must know about the fault, such as that no failover came."""
     workload: str
     """The workload of the situation's own runs, to which `model` refers."""
     runs: int
     """The runs in which the situation occurred, or 0 if it is not tested."""
+    combined_runs: NotRequired[int]
+    """The runs that had its fault together with others. They count for the row `other`."""
     obstacle: str
-    """The reason why the campaign cannot bring the situation about, if it cannot."""
+    """The reason why the campaign cannot bring the situation about, or why its attempts had no effect."""
     faults: list[str]
     failovers: FailoverCell | None
     outage: OutageCell | None

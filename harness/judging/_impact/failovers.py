@@ -49,6 +49,12 @@ class Wait:
     seconds: float
     ending: Ending
     problem: str = ""
+    is_promoted: bool = False
+
+    @property
+    def is_in_vain(self) -> bool:
+        """Whether no failover came. After a failed promotion, served writes are no sign of one."""
+        return self.ending is Ending.TIME_UP or (bool(self.problem) and self.ending is not Ending.FAILOVER)
 
 
 def failovers(history: History) -> list[Failover] | None:
@@ -71,6 +77,7 @@ def waits(history: History) -> list[Wait]:
             (op.time - op.value["since_ns"]) / 1e9,
             Ending(op.value["ending"]),
             op.value.get("problem", ""),
+            "promoted_on" in op.value,
         )
         for op in markers(history, WAIT)
     ]

@@ -14,6 +14,7 @@ from splitbrain.harness.judging._pass_rule import (
     breadth,
     collapses,
     extra_reads,
+    failover_waits,
     few_successes,
     outcomes,
     refusals,
@@ -71,6 +72,7 @@ def of_run(history: History, families: Collection[str], planned: Planned, whole:
         assumed_contention=few_successes.assumption(history, planned),
         assumed_answer=assumed_answers.assumption(whole or history),
         assumed_conflicts=assumed_conflicts.assumption(history),
+        missing_failovers=list(failover_waits.missing(whole or history, planned.awaiting_failovers)),
         is_outage=bool(has_lapsed or losses or stops or collapse) and not is_cut_short,
         is_cut_short=is_cut_short,
     )

@@ -34,6 +34,9 @@ class Planned:
     scripted: Collection[str] = ()
     """The IDs of the faults that the plan's script is to inject."""
 
+    awaiting_failovers: Collection[str] = ()
+    """Those of them that have `until: failover`."""
+
     served_min: float = 0.0
     """The share of operations that must succeed (see `few_successes`)."""
 

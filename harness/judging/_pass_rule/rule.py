@@ -3,7 +3,7 @@
 A violation fails a claim, whatever else happened. Without one, a claim passes only on this evidence:
 
 1. The run reached its end, and the checker reached its verdict.
-2. Every planned kind of fault took effect, under load.
+2. Every planned kind of fault took effect, under load, and each fault with `until: failover` got its failover.
 3. The system served: each kind of operation succeeded, more than a few did, an update took effect, operations succeeded
    with each kind of fault, no service stopped for good, and in the end the system served as widely as before them.
 
@@ -104,7 +104,7 @@ class Coverage:
     did not succeed again after a fault to that fault. `is_outage` is true if such work still failed after the
     system's time to settle. `is_cut_short` is true if the run did not reach its end. `losses` describes the nodes
     and keys that no longer serve, which is an outage too. The modules `under_load`, `extra_reads`, `collapses`,
-    `refusals`, `few_successes`, `assumed_answers` and `assumed_conflicts` explain the remaining fields.
+    `refusals`, `few_successes`, `assumed_answers`, `assumed_conflicts` and `failover_waits` explain the other fields.
     """
 
     ops: int
@@ -130,6 +130,7 @@ class Coverage:
     assumed_contention: str = ""
     assumed_answer: str = ""
     assumed_conflicts: str = ""
+    missing_failovers: Sequence[Gap] = ()
 
     def missing(self, *, answered: bool = True) -> str:
         """Returns why the coverage is insufficient for a pass, or an empty string if the coverage is sufficient.
@@ -209,6 +210,8 @@ def gaps(tested: Coverage, *, needs_service: bool) -> list[Gap]:
             found += faults_gaps
         elif needs_service:
             found += _served_with_faults(name, family)
+    if any(family.applied for family in tested.families.values()):  # otherwise, that is the only gap to name
+        found = [*tested.missing_failovers, *found]
     if not needs_service:
         return found
     service = [*_served_under_load(tested), *_worked_again(tested)]

@@ -17,6 +17,8 @@ from splitbrain.harness.contracts._documents.experiments import AccountDocument,
 Shown = tuple[str, str, Iterable[Run]]
 """The fingerprint of a distinct failure, a claim that it violates, and the runs that show it."""
 
+ONLY_MEASURED = "it was measured for the table of situations, but the search has judged no claim under it"
+
 
 def experiments(record: Record, failures: Iterable[Shown]) -> dict[str, AccountDocument]:
     """Returns the JSON object that the module docstring describes."""
@@ -28,13 +30,24 @@ def experiments(record: Record, failures: Iterable[Shown]) -> dict[str, AccountD
                     failed.setdefault(run.target, {}).setdefault(experiment, set()).add(fingerprint)
     # Without a scope, nothing says which experiments are missing.
     known = {target: account for target, account in accounts(record).items() if target in record.scopes}
-    return {target: _account(account, failed.get(target, {})) for target, account in known.items()}
+    documents = {target: _account(account, failed.get(target, {})) for target, account in known.items()}
+    measured = {(run.target, family) for run in record.runs if run.situation for family in run.applied}
+    for target, document in documents.items():
+        for gap in (gap for gap in document["gaps"] if gap["kind"] == GapKind.FAULT):
+            if families := [family for family in gap["faults"] if (target, family) in measured]:
+                gap["measured"] = families
+    return documents
 
 
 def untried_faults(by_target: Mapping[str, AccountDocument]) -> list[MissingFault]:
-    """Returns the fault families that a campaign could have tried but has not, given the result of `experiments`."""
+    """Returns the fault families that a search could have tried but has not, given the result of `experiments`."""
     return [
-        {"target": target, "family": family, "why": "no run has judged a claim under it", "is_possible": True}
+        {
+            "target": target,
+            "family": family,
+            "why": ONLY_MEASURED if family in gap.get("measured", ()) else "no run has judged a claim under it",
+            "is_possible": True,
+        }
         for target, account in by_target.items()
         for gap in account["gaps"]
         if gap["kind"] == GapKind.FAULT

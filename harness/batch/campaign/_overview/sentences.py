@@ -44,13 +44,15 @@ def with_own_options(why: str) -> str:
 
 def describe(gap: GapDocument, names_max: int) -> str:
     """Returns what a gap leaves untried. Longer lists than `names_max` are cut, but every fault family is named."""
-    return _GAPS[GapKind(gap["kind"])].format(
+    measured = f" (measured, but not searched: {', '.join(gap['measured'])})" if "measured" in gap else ""
+    untried = _GAPS[GapKind(gap["kind"])].format(
         claims=_listed([printed(claim) for claim in gap["claims"]], names_max),
         faults=_faults(gap["faults"], names_max),
         places=_listed(gap["places"], names_max),
         points=len(gap["places"]),
         requests=_requests(gap["places"]),
     )
+    return untried + measured
 
 
 def _faults(names: Sequence[str], names_max: int) -> str:
@@ -74,7 +76,11 @@ def advice(account: AccountDocument) -> list[str]:
 def missing_failovers(document: CampaignDocument) -> dict[str, str]:
     """Returns a sentence for each target whose primary was never seen to change, although runs needed that."""
     sentences = {}
+    counts = ((row["target"], row["failovers"]) for row in document.get("situations", ()))
+    failed_over = {target for target, cell in counts if cell and cell["count"]}
     for target, profile in document.get("profiles", {}).items():
+        if target in failed_over:  # the table says under which faults it did not
+            continue
         account = document.get("experiments", {}).get(target)
         lacking = account["why_untried"].get(Outcome.NO_FAILOVER, 0) if account else 0
         if sentence := profile.get("no_failover"):

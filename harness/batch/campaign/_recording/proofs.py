@@ -39,7 +39,7 @@ def _of_level(target: str, reading: Reading | None, *, has_faults: bool) -> Fact
 
 
 def _of_situation(target: str, workload: str, observed: Observation) -> Facts:
-    impact, situation, is_controlled, _ = observed
+    impact, situation, is_controlled = observed.impact, observed.situation, observed.is_controlled
     if impact is None or not situation:
         return {}
     loss = None if impact.lost_writes is None else weight_of_loss(impact)

@@ -23,6 +23,7 @@ from typing import BinaryIO, NamedTuple, Self
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch.campaign._recording.observations import KEPT, Observations
 from splitbrain.harness.batch.campaign._search.stored import Attempt, Scope
+from splitbrain.harness.batch.campaign._situations.circumstances import Circumstances
 from splitbrain.harness.contracts._documents import reading
 from splitbrain.harness.contracts._documents.campaign_record import ITEMS_MAX as ITEMS_MAX
 from splitbrain.harness.contracts._documents.campaign_record import (
@@ -71,6 +72,7 @@ _OMITTED_IF_EMPTY = (
     "situation",
     "is_controlled",
     "is_down_at_heal",
+    "circumstances",
     "remark",
     "has_own_faults",
 )
@@ -169,6 +171,7 @@ class Run:
     """Whether the run measured its situation with one fault of the usual length, under the usual conditions."""
     is_down_at_heal: bool = False
     """Whether writes had not resumed when that fault ended."""
+    circumstances: Circumstances = field(default_factory=Circumstances)
     remark: str = ""
     """What went wrong in a run that no claim covers, such as a node that did not start again."""
     has_own_faults: bool = False
@@ -231,6 +234,7 @@ class Run:
             "situation": self.situation,
             "is_controlled": self.is_controlled,
             "is_down_at_heal": self.is_down_at_heal,
+            "circumstances": self.circumstances.model_dump(mode="json", exclude_defaults=True),
             "remark": self.remark,
             "has_own_faults": self.has_own_faults,
         }
@@ -286,6 +290,7 @@ class Run:
             situation=_text(entry.get("situation", "")),
             is_controlled=entry.get("is_controlled", False),
             is_down_at_heal=entry.get("is_down_at_heal", False),
+            circumstances=Circumstances.from_json(entry.get("circumstances")),
             remark=_text(entry.get("remark", "")),
             has_own_faults=entry.get("has_own_faults", False),
         )

@@ -74,6 +74,9 @@ PRIMARY_CUT_OFF = _of_the_primary("primary-cut-off", "primary cut off", "partiti
 FAILOVERS = (PRIMARY_KILLED, PRIMARY_PAUSED, PRIMARY_CUT_OFF)
 """The situations whose rows state the cost of a failover."""
 
+NO_FAILOVER = " (no failover)"
+"""The end of such a row's label if none of its runs had one."""
+
 ALL_KILLED = Situation("all-killed", "all nodes killed", "kill", [{"targets": "all"}], _DOWN_S, includes=_at_all_nodes)
 
 # A node that keeps its power would repair the others. The files of the first start are synced, because many systems

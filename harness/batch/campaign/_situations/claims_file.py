@@ -102,14 +102,15 @@ def write(
     sections = []
     stand_ins = StandIns(spec.options for _, spec in written.values())
     for number, tour in enumerate((tour for tour in tours if tour.has_scripts), start=1):
-        samples = table.samples_of([run for run in record.runs if run.target == tour.target], *ROWS, OTHER)
+        runs = [run for run in record.runs if run.target == tour.target]
+        samples = table.samples_of(runs, *ROWS, OTHER)
         target, spec = written[tour.target]
         for situation in ROWS:
             if claims := list(_held(tour, situation, samples)):
                 prefix = situation.name if len(tours) == 1 else f"{_id_of(tour.target, number)}-{situation.name}"
                 shared = {"target": _seen_from(folder, stand_ins.in_target(target, spec.options)), "seeds": _SEEDS}
                 fields = shared | tour.fields(situation, profiles.get(tour.target) or Profile())
-                sections.append(_Section(situation.label.capitalize(), prefix, claims, fields))
+                sections.append(_Section(table.label_of(situation, runs).capitalize(), prefix, claims, fields))
     if not sections:
         with suppress(OSError):
             (folder / FILE).unlink()
@@ -124,8 +125,8 @@ def _held(tour: Tour, situation: Situation, samples: Sequence[Sample]) -> Iterat
     alike = [sample for sample in own if sample.run.is_controlled and sample.run.workload == tour.workload]
     if situation is NO_FAULT:  # the short runs that measure the system have another load
         alike = [sample for sample in alike if sample.run.schedule == survey.SCHEDULE]
-    # A gate cannot pass a run whose system does not come back.
-    if not alike or any(sample.run.remark or sample.run.is_outage for sample in own):
+    # A gate cannot pass a run whose system does not come back, or whose failover does not.
+    if not alike or any(sample.run.remark or sample.run.is_outage or sample.has_waited_in_vain for sample in own):
         return
     related = [sample for sample in samples if _is_related(sample, situation, own)]
     workload = make("workloads", PluginSpec(name=tour.workload), concurrency=CLIENTS)

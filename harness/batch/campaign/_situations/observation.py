@@ -6,10 +6,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
-from splitbrain.harness.batch.campaign._situations.catalogue import BY_NAME, NO_FAULT, situation_of
+from splitbrain.harness.batch.campaign._situations.catalogue import BY_NAME, NO_FAULT, OTHER, situation_of
+from splitbrain.harness.batch.campaign._situations.circumstances import TEXT_CHARS_MAX, Circumstances
 from splitbrain.harness.contracts._documents.run import FaultDocument
 from splitbrain.harness.contracts.faults import Status
+from splitbrain.harness.contracts.observations import markers
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._impact.failovers import PRIMARY, waits
 from splitbrain.harness.judging._impact.impact import Impact
 from splitbrain.harness.judging._models.consistency_models import LADDER, TRANSACTIONAL, implies
 
@@ -24,13 +27,37 @@ class Observation(NamedTuple):
     situation: str = ""
     is_controlled: bool = False
     is_down_at_heal: bool = False
+    circumstances: Circumstances = Circumstances()
 
     @classmethod
     def of(cls, outcome: Outcome) -> Observation:
         applied = [fault for fault in outcome.faults if fault["status"] == Status.APPLIED.value]
         situation = situation_of(outcome.experiment.plan.families, applied)
         is_controlled = outcome.experiment.measures_models and _has_only_its_fault(outcome, situation)
-        return cls(_impact(outcome), situation, is_controlled, is_controlled and _is_down_at_heal(outcome, applied))
+        is_down_at_heal = is_controlled and _is_down_at_heal(outcome, applied)
+        circumstances = _circumstances(outcome, situation, applied)
+        return cls(_impact(outcome), situation, is_controlled, is_down_at_heal, circumstances)
+
+
+def _circumstances(outcome: Outcome, situation: str, applied: Sequence[FaultDocument]) -> Circumstances:
+    families, history = outcome.experiment.plan.families, outcome.history
+    if not situation and outcome.faults:
+        missed = situation_of(families, outcome.faults)
+        return Circumstances(missed=missed, problem=outcome.faults[0]["why"][:TEXT_CHARS_MAX])
+    if situation == OTHER.name:
+        return Circumstances(combined=tuple(sorted({situation_of(families, [fault]) for fault in applied})))
+    if history is None or not applied:
+        return Circumstances()
+    first_report = next(iter(markers(history, PRIMARY)), None)
+    ended = waits(history)
+    awaiting = outcome.experiment.planned.awaiting_failovers
+    vain = next((wait for wait in ended if wait.fault in awaiting and wait.is_in_vain), None)
+    return Circumstances(
+        primaries=len(first_report.value.get("primaries", ())) if first_report else 0,
+        vain_wait_s=round(vain.seconds, 1) if vain else None,
+        is_promoted=any(wait.is_promoted for wait in ended),
+        problem=vain.problem[:TEXT_CHARS_MAX] if vain else "",
+    )
 
 
 def _has_only_its_fault(outcome: Outcome, situation: str) -> bool:

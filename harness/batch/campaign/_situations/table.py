@@ -3,12 +3,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from itertools import takewhile
 from typing import NamedTuple
 
 from splitbrain.harness.batch.campaign._recording.record import Record, Run
-from splitbrain.harness.batch.campaign._situations.catalogue import NO_FAULT, OTHER, ROWS, Situation
+from splitbrain.harness.batch.campaign._situations.catalogue import (
+    BY_NAME,
+    FAILOVERS,
+    NO_FAILOVER,
+    NO_FAULT,
+    OTHER,
+    ROWS,
+    Situation,
+)
 from splitbrain.harness.contracts._documents.campaign_record import TourEntry
 from splitbrain.harness.contracts._documents.isolation_table import ProvingRun
 from splitbrain.harness.contracts._documents.situation_table import (
@@ -20,6 +28,7 @@ from splitbrain.harness.contracts._documents.situation_table import (
     SituationRow,
     StrongestModelCell,
 )
+from splitbrain.harness.contracts._draws.parameters import ONE_PRIMARY
 from splitbrain.harness.judging._impact.impact import Impact, strongest_model
 from splitbrain.harness.judging._models.consistency_models import LADDER, Rung
 
@@ -31,6 +40,17 @@ class Sample(NamedTuple):
 
     run: Run
     impact: Impact
+
+    @property
+    def has_waited_in_vain(self) -> bool:
+        """Whether the fault was held for a failover that did not come. Earlier releases recorded only their number."""
+        has_waited = self.run.is_controlled and BY_NAME[self.run.situation].awaits_failover
+        return self.run.circumstances.vain_wait_s is not None or (has_waited and self.impact.failovers == 0)
+
+    @property
+    def lacks_failover(self) -> bool:
+        """Whether the run belongs to a row about a failover, and had none. Only its damage then means something."""
+        return BY_NAME[self.run.situation] in FAILOVERS and (self.has_waited_in_vain or self.impact.failovers == 0)
 
 
 def table(record: Record) -> list[SituationRow]:
@@ -52,21 +72,64 @@ def samples_of(runs: Sequence[Run], *situations: Situation) -> list[Sample]:
 def _row(target: str, tour: TourEntry, situation: Situation, runs: Sequence[Run]) -> SituationRow:
     own = [run for run in runs if run.situation == situation.name]
     samples = samples_of(own, situation)
+    failed_over = [sample for sample in samples if not sample.lacks_failover]
     return {
         "target": target,
         "situation": situation.name,
+        "label": label_of(situation, runs),
+        "notes": list(_notes(situation, samples)),
         "workload": tour["workload"],
         "runs": len(own),
-        "obstacle": "" if own else tour["obstacles"].get(situation.name, ""),
+        "combined_runs": sum(situation.name in run.circumstances.combined for run in runs if situation is not OTHER),
+        "obstacle": "" if own else tour["obstacles"].get(situation.name) or _why_missed(situation, runs),
         "faults": sorted({family for run in own for family in run.applied}),
         "failovers": _failovers(samples),
         "outage": outage_of(situation, samples),
-        "lost_writes": losses_of(samples),
+        "lost_writes": losses_of([sample for sample in samples if sample.impact.lost_writes] or failed_over),
         # A model that holds under a fault must also hold before it.
         "model": model_of(tour["workload"], samples, refuting=samples_of(runs, situation, NO_FAULT)),
         "replicas": agreement_of(samples),
         "remarks": _remarks(own),
     }
+
+
+def label_of(situation: Situation, runs: Sequence[Run]) -> str:
+    """Names what the situation's fault has hit, given all runs of the target."""
+    if situation not in FAILOVERS:
+        return situation.label
+    faulty = [sample for sample in samples_of(runs, *ROWS, OTHER) if sample.run.applied]
+    primaries = max((run.circumstances.primaries for run in runs if run.situation == situation.name), default=0)
+    label = situation.label
+    if primaries > 1:
+        label = label.replace("primary", f"1 of {primaries} primaries")
+    elif faulty and all(sample.impact.failovers is None for sample in samples_of(runs, situation) or faulty):
+        label = label.replace("primary", "one node")
+    own = samples_of(runs, situation)
+    return label + NO_FAILOVER if own and all(sample.lacks_failover for sample in own) else label
+
+
+def _notes(situation: Situation, samples: Sequence[Sample]) -> Iterator[str]:
+    controlled = [sample for sample in samples if sample.run.is_controlled]
+    done = [sample.run.circumstances for sample in controlled]
+    if situation in FAILOVERS and controlled and all(sample.impact.failovers is None for sample in controlled):
+        yield "the fault hit one node, because the target reports no primary"
+    primaries = max((circumstances.primaries for circumstances in done), default=0)
+    if situation not in FAILOVERS and primaries > 1 and situation.forms[0].get("targets") == ONE_PRIMARY:
+        yield f"the fault hit one node of a system with {primaries} primaries"
+    if any(circumstances.is_promoted for circumstances in done):
+        yield "the operator's command promoted a standby, and the outage includes no time for a person to react"
+    if vain := [sample.run.circumstances for sample in controlled if sample.has_waited_in_vain]:
+        within = f" within {vain[-1].vain_wait_s:.0f} s" if vain[-1].vain_wait_s else ""
+        share = f" in {len(vain)} of {len(controlled)} runs that waited" if len(vain) < len(controlled) else ""
+        yield f"no failover{within}{share}" + (f": {vain[-1].problem}" if vain[-1].problem else "")
+
+
+def _why_missed(situation: Situation, runs: Sequence[Run]) -> str:
+    """The search's runs are left out, because the situation's own run is still to come."""
+    missed = [run.circumstances for run in runs if run.is_measuring and run.circumstances.missed == situation.name]
+    if not missed:
+        return ""
+    return "the fault had no effect" + (f" ({missed[-1].problem})" if missed[-1].problem else "")
 
 
 def _failovers(samples: Sequence[Sample]) -> FailoverCell | None:
@@ -95,15 +158,17 @@ def outage_of(situation: Situation, samples: Sequence[Sample]) -> OutageCell | N
 def losses_of(samples: Sequence[Sample]) -> LossCell | None:
     """Prefers the loss of a single fault. That of a search's run grows with the number of its faults, and its load."""
     measured = [sample for sample in samples if sample.impact.lost_writes is not None]
+    measured = [sample for sample in measured if sample.impact.acknowledged_writes or sample.impact.lost_writes]
     if not measured:
         return None
+    is_violation = any(sample.run.failures for sample in measured if sample.impact.lost_writes)
     measured = [sample for sample in measured if sample.run.is_controlled and sample.impact.lost_writes] or measured
     worst = _worst(measured, weight_of_loss)
     return {
         "count": worst.impact.lost_writes or 0,
         "acknowledged": worst.impact.acknowledged_writes,
         "is_lower_bound": not worst.impact.is_loss_exact,
-        "is_violation": bool(worst.run.failures),
+        "is_violation": is_violation,
         **_address(worst),
     }
 
@@ -116,6 +181,7 @@ def weight_of_loss(impact: Impact) -> float:
 def model_of(workload: str, samples: Sequence[Sample], refuting: Sequence[Sample]) -> StrongestModelCell | None:
     """Only runs of `workload` support a model, because data types are not comparable. Any run refutes one."""
     testing = [sample for sample in samples if sample.run.workload == workload and _has_checked_all_models(sample)]
+    testing = [sample for sample in testing if not (sample.has_waited_in_vain or sample.lacks_failover)]
     if not testing:
         return None
     refutations = [_without_support(sample.impact) for sample in refuting]

@@ -3,11 +3,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from splitbrain.harness.batch.campaign._results.cells import NOT_MEASURED, NOT_TESTED, Cell, Proof, Rows
-from splitbrain.harness.batch.campaign._situations.catalogue import BY_NAME, OTHER
+from splitbrain.harness.batch.campaign._situations.catalogue import BY_NAME, NO_FAILOVER, OTHER
 from splitbrain.harness.contracts._documents.isolation_table import ProvingRun
 from splitbrain.harness.contracts._documents.situation_table import (
     AgreementCell,
@@ -21,6 +21,8 @@ from splitbrain.harness.judging._impact.wording import seconds
 
 HEADINGS = ("situation", "failovers seen", "longest outage", "writes lost", "strongest model", "replicas agreed")
 
+ONLY_COMBINED = Cell("only with other faults", is_known=False)
+
 
 class Table(NamedTuple):
     """The table of one target.
@@ -29,12 +31,14 @@ class Table(NamedTuple):
         rows: The situations that the campaign can bring about. Each has a cell for each of `HEADINGS`.
         damage: A sentence for each harm that no claim forbids. Losses come first.
         impossible: A sentence for each reason why situations have no row.
+        notes: A sentence for each circumstance that the labels leave out.
     """
 
     workload: str
     rows: Rows
     damage: Sequence[Proof]
     impossible: Sequence[str]
+    notes: Sequence[str]
 
 
 def by_target(rows: Sequence[SituationRow]) -> dict[str, Table]:
@@ -44,30 +48,28 @@ def by_target(rows: Sequence[SituationRow]) -> dict[str, Table]:
 
 
 def _table(rows: Sequence[SituationRow]) -> Table:
-    has_primary = any(row["failovers"] for row in rows) or not any(row["runs"] and row["faults"] for row in rows)
-    labels = {row["situation"]: _label(row["situation"], has_primary=has_primary) for row in rows}
-    possible = [row for row in rows if not row["obstacle"]]
-    excluded: dict[str, list[str]] = {}
-    for row in rows:
-        if row["obstacle"]:
-            excluded.setdefault(row["obstacle"], []).append(labels[row["situation"]])
+    labels = {row["situation"]: row.get("label") or BY_NAME[row["situation"]].label for row in rows}
+    possible = [row for row in rows if not row["obstacle"] or row.get("combined_runs")]
     return Table(
         workload=rows[0]["workload"],
         rows=[[Cell(labels[row["situation"]]), *_cells(row)] for row in possible],
         damage=list(_damage(possible, labels)),
-        impossible=[f"{', '.join(situations)}: {why}" for why, situations in excluded.items()],
+        impossible=_by_statement((labels[row["situation"]], row["obstacle"]) for row in rows if row not in possible),
+        notes=_by_statement((labels[row["situation"]], note) for row in rows for note in row.get("notes", ())),
     )
 
 
-def _label(situation: str, *, has_primary: bool) -> str:
-    """Where no run knows the primary, another node has stood in for it."""
-    label = BY_NAME[situation].label
-    return label if has_primary else label.replace("primary", "one node")
+def _by_statement(statements: Iterable[tuple[str, str]]) -> list[str]:
+    """Makes each statement once, after the labels of all rows to which it applies."""
+    labels: dict[str, list[str]] = {}
+    for label, statement in statements:
+        labels.setdefault(statement, []).append(label.removesuffix(NO_FAILOVER))
+    return [f"{', '.join(situations)}: {statement}" for statement, situations in labels.items()]
 
 
 def _cells(row: SituationRow) -> list[Cell]:
     if not row["runs"]:
-        return [NOT_TESTED] * (len(HEADINGS) - 1)
+        return [ONLY_COMBINED if row.get("combined_runs") else NOT_TESTED] * (len(HEADINGS) - 1)
     return [
         _failovers(row["failovers"], row),
         _outage(row["outage"]),

@@ -133,6 +133,7 @@ class Experiment:
             marks_end=True,
             awaits_every_node=self.awaits_every_node,
             scripted=scripted,
+            awaiting_failovers=[id for id, entry in by_id(self.plan.script).items() if entry.until],
             served_min=self.plan.served_min,
             may_overload=self.plan.arrivals == "fixed" or bool(capacity.of_nodes(self.system)),
             sweeping=[part.name for part in self.plan.nemeses if is_sweep(part.options) and part.name not in listed],
