@@ -12,13 +12,14 @@ from collections.abc import Sequence
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any
 
+from splitbrain.harness.contracts._data_effects import CONSUME, READ, WRITE
 from splitbrain.harness.contracts.faults import Effect, FaultSpan
 from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.judging.answers import client_answers
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
-_READS = ("read", "dequeue", "drain")
 _TIME = attrgetter("time")
 
 
@@ -28,12 +29,15 @@ def excused_writes(
     """Returns the rows of the invocations. `is_traceable` says whether reads return the values that were written."""
     writes: list[tuple[int, int | None, Operation]] = []
     reads, last_fault_ns = _Reads(), max((fault.injected_at_ns for fault in faults), default=0)
+    answers, indices = client_answers(history), history.column("index")
+    effects = dict(zip(answers.index, answers.effect, strict=True))
     for row, op in enumerate(history):
         if op.type is not Type.OK or (op.process or 0) < 0 or (invocation := history.invocation(row)) is None:
             continue
-        if op.f not in _READS:
+        effect = effects[indices[invocation]]
+        if effect is WRITE:
             writes.append((op.time, invocation, history[invocation]))
-        elif is_traceable:
+        elif is_traceable and effect in (READ, CONSUME):
             reads.add(history[invocation]._replace(value=op.value))
     writes.sort(key=_acknowledged_ns)
     reads.sort()

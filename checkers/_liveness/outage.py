@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from copy import copy
 from typing import TYPE_CHECKING, Annotated, Self
 
+from splitbrain.harness.contracts._data_effects import WRITE
 from splitbrain.harness.contracts.checker import Budget, Result
 from splitbrain.harness.contracts.observations import PROBE, markers
 from splitbrain.harness.contracts.option_signatures import DURATION, Takes, declared
@@ -15,8 +16,8 @@ from splitbrain.harness.judging._impact.checks import Checks
 from splitbrain.harness.judging._impact.losses import Loss, loss_of
 from splitbrain.harness.judging._impact.outage import OUTAGE, Outage, longest, outages
 from splitbrain.harness.judging._impact.wording import seconds
-from splitbrain.harness.judging._impact.writes import Write, is_storing, writes_of
-from splitbrain.harness.judging._pass_rule.attempts import READING_TXN, TXN, Attempt, Reply, of_probe, unconditional
+from splitbrain.harness.judging._impact.writes import Write, why_writes_are_unknown, writes_of
+from splitbrain.harness.judging._pass_rule.attempts import TXN, Attempt, Reply, is_unconditional, of_probe
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -50,6 +51,8 @@ class OutageBound:
 
         `stats` has `outage_s`, `is_open`, `lost`, and `unsettled`: the writes that a wait may show to be kept or lost.
         """
+        if why := why_writes_are_unknown(history):
+            return Result(Verdict.INCONCLUSIVE, OUTAGE, why=f"the outage was not measured, because {why}")
         loss = loss_of(Checks(history, self._workload, budget)) if self._workload else Loss(None)
         writes = writes_of(history)
         found = outages(history, writes, loss.events)
@@ -71,11 +74,11 @@ class OutageBound:
     def _has_ended_in_time(self, outage: Outage, history: History, writes: Sequence[Write]) -> bool:
         """Looks for a write that succeeded after the load, such as one that was in flight, or a probe."""
         probes = list(filter(_has_succeeded, map(of_probe, markers(history, PROBE))))
-        times_ns = [probe.completed_ns for probe in probes if is_storing(probe.kind) and probe.kind != READING_TXN]
+        times_ns = [probe.completed_ns for probe in probes if probe.effect is WRITE]
         times_ns += [write.completed_ns or 0 for write in writes if write.is_acknowledged]
         return any(outage.end_ns < time_ns <= outage.start_ns + self._max_s * 1e9 for time_ns in times_ns)
 
 
 def _has_succeeded(probe: Attempt) -> bool:
     """The first round records only that a probe was served. A refusal, or a transaction that only reads, may be too."""
-    return probe.is_ok or (probe.reply is Reply.SERVED and probe.kind != TXN and bool(unconditional([probe.kind])))
+    return probe.is_ok or (probe.reply is Reply.SERVED and probe.kind != TXN and is_unconditional(probe.kind))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from enum import StrEnum
 
 from splitbrain.harness.contracts.errors import UsageError
@@ -30,15 +30,15 @@ EffectOf = Callable[[Operation], DataEffect]
 _DECLARABLE = {effect.value: effect for effect in (READ, WRITE, CONSUME, NONE)}
 
 _USUAL: Mapping[str, DataEffect] = {
-    **dict.fromkeys(("read", "r", "list", "committed"), READ),
-    **dict.fromkeys(("write", "w", "cas", "create", "insert", "update", "delete", "add", "append", "remove"), WRITE),
-    **dict.fromkeys(("enqueue", "send", "broadcast", "post", "order", "transfer"), WRITE),
-    **dict.fromkeys(("acquire", "release", "generate"), WRITE),
+    **dict.fromkeys(("read", "r", "get", "list", "committed"), READ),
+    **dict.fromkeys(("write", "w", "put", "set", "cas", "create", "insert", "update", "delete"), WRITE),
+    **dict.fromkeys(("add", "append", "remove", "enqueue", "send", "broadcast", "post"), WRITE),
+    **dict.fromkeys(("order", "transfer", "acquire", "release", "generate"), WRITE),
     **dict.fromkeys(("dequeue", "drain", "poll", "commit", "consume"), CONSUME),
     **dict.fromkeys(("assign", "subscribe", "watch", "crash", "abort", "resend", "echo", "command", "learn"), NONE),
 }
-"""The names of the bundled workloads' operations and of Jepsen's. It is part of the format of histories, which record
-only the effects that differ from it, so an entry must never change."""
+"""The names that the bundled workloads, Jepsen and key-value stores use. The table is part of the format of histories,
+which record only the effects that differ from it, so an entry must never change."""
 
 WITH_STEPS = ("txn", "consume")
 """The usual names of the operations whose effect is that of their steps."""
@@ -51,7 +51,7 @@ def usual_effect(f: str, value: object = None) -> DataEffect:
     return _USUAL.get(f, UNKNOWN)
 
 
-def effect_of_steps(steps: list[object] | tuple[object, ...]) -> DataEffect:
+def effect_of_steps(steps: Sequence[object]) -> DataEffect:
     """Returns the effect of a transaction whose steps begin with their usual names, as `["r", key, null]` does."""
     effect = READ
     for step in steps:
@@ -61,6 +61,18 @@ def effect_of_steps(steps: list[object] | tuple[object, ...]) -> DataEffect:
         if own is UNKNOWN or (own is CONSUME and effect is READ):
             effect = own
     return effect
+
+
+def are_steps(value: object) -> bool:
+    """Returns whether a value is a list of steps `[name, key, value]`."""
+    return isinstance(value, list | tuple) and all(
+        isinstance(step, list | tuple) and len(step) == 3 and isinstance(step[0], str) for step in value
+    )
+
+
+def writing_steps(steps: Sequence[Sequence[object]]) -> list[Sequence[object]]:
+    """Returns the steps of a write's invocation that store something. One with an unusual name must carry a value."""
+    return [step for step in steps if _USUAL.get(str(step[0]), READ if step[2] is None else WRITE) is WRITE]
 
 
 def effect_by_name(op: Operation) -> DataEffect:
@@ -85,6 +97,16 @@ def effects_of(workload: object) -> EffectOf:
         raise UsageError(f"{_call(workload, op)} returned {answer!r}; expected {', '.join(_DECLARABLE)} or None")
 
     return effect_of
+
+
+def effect_in_mix(workload: object, name: str) -> DataEffect:
+    """Returns the effect of an entry of a workload's `mix`, which may name a step, and has no value to ask about."""
+    if (usual := usual_effect(name)) is not UNKNOWN:
+        return usual
+    try:
+        return effects_of(workload)(Operation(name))
+    except UsageError:
+        return UNKNOWN
 
 
 def _call(workload: object, op: Operation) -> str:

@@ -1,6 +1,6 @@
 """The effects of a history's operations (see `harness.contracts._data_effects`).
 
-A marker `effect` with the value `{"f": "get", "effect": "read"}` gives the effect of the later invocations of `f`, up
+A marker `effect` with the value `{"f": "fetch", "effect": "read"}` gives the effect of the later invocations of `f`, up
 to the next marker for that name. Before the first one, a name has its usual effect. A run records a marker just before
 the invocation that needs it, so every beginning of a history is complete, and most histories have no marker.
 """
@@ -27,11 +27,19 @@ def recorded_effects(history: History, events: Sequence[int], names: Sequence[st
     current = {f: usual_effect(f) for f in set(names).difference(WITH_STEPS)}
     for event, f in zip(events, names, strict=True):
         while change is not None and change.index < event:
-            current[str(change.value.get("f"))] = named_effect(change.value.get(EFFECT))
+            current[str(change.value.get("f"))] = _named_effect(change.value.get(EFFECT))
             change = next(changes, None)
         yield current.get(f) or usual_effect(f, history[bisect_left(indices, event)].value)
 
 
-def named_effect(name: object) -> DataEffect:
+def declared_effects(history: History) -> dict[str, set[DataEffect]]:
+    """Returns the effects that the markers give to each name."""
+    declared: dict[str, set[DataEffect]] = {}
+    for marker in markers(history, EFFECT):
+        declared.setdefault(str(marker.value.get("f")), set()).add(_named_effect(marker.value.get(EFFECT)))
+    return declared
+
+
+def _named_effect(name: object) -> DataEffect:
     """Reads an effect from a marker, which another tool may have written."""
     return next((effect for effect in DataEffect if effect == name), UNKNOWN)

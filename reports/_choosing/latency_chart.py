@@ -10,8 +10,10 @@ from markupsafe import Markup
 
 from splitbrain.harness.batch._comparing import cells
 from splitbrain.harness.batch._comparing.figure import extremes_at
+from splitbrain.harness.contracts._data_effects import READ
 from splitbrain.harness.contracts._documents.comparison import TargetFigures, Targets
 from splitbrain.harness.judging._models.consistency_models import LADDER
+from splitbrain.harness.judging._pass_rule.attempts import effect_of_kind
 from splitbrain.reports.charts import PALETTE, Scale, chart, decades, join, label, tag
 from splitbrain.reports.figures import Figure, Table
 from splitbrain.reports.text import show
@@ -112,7 +114,7 @@ def _mark(point: _Point, x: Scale, y: int, colour: str) -> Markup:
         "g",
         tag("title", show(f"{point.f} in {point.region}: {cells.digits(point.ms)} ms")),
         tag("line", **ends, y1=y, y2=y, class_=f"ink-{colour}", stroke=PALETTE[colour], stroke_opacity=0.6),
-        _dot(x.percent(point.ms), y, colour, is_read=point.f == "read"),
+        _dot(x.percent(point.ms), y, colour, is_read=effect_of_kind(point.f) is READ),
     )
 
 

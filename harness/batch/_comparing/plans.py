@@ -20,6 +20,7 @@ from splitbrain.harness.batch.campaign._search.drafting import drafts
 from splitbrain.harness.batch.campaign._search.loads import CLIENTS
 from splitbrain.harness.batch.campaign._search.plans import RECOVERY_S, plan_of
 from splitbrain.harness.batch.campaign._search.schedule import fault
+from splitbrain.harness.contracts._data_effects import READ, effect_in_mix
 from splitbrain.harness.contracts._documents.comparison import RunFigures
 from splitbrain.harness.contracts._draws.parameters import PRIMARIES
 from splitbrain.harness.contracts._no_claim import NO_CLAIM
@@ -79,9 +80,6 @@ _CLIENTS_PER_NODE = 4
 
 _CAPACITY_SHARE = 0.5
 """The default load uses at most this share of a node's capacity, so that it measures no overload."""
-
-_READS = ("read", "r")
-"""The names of reads in a workload's `mix`."""
 
 _OF_OWN_FAULTS = ("nemeses", "script", "faults", "fault_times", "branch", "stop_on_violation", "await_recovery")
 """The fields of the user's plan that an extra run resets, because they describe the plan's own faults."""
@@ -338,7 +336,8 @@ def _contended(workload: Workload, rate: float) -> dict[str, Any]:
     """Returns the options of a load on few keys. It has as many reads as writes, if it had none or mostly reads."""
     options: dict[str, Any] = {"rate": rate, **dict.fromkeys(evidence.KEY_OPTIONS, evidence.CONTENDED_KEYS)}
     own, even = OfWorkload(workload).mix or {}, _mix(workload, 1)
-    if even and not 0 < sum(own.get(f, 0) for f in _READS) <= sum(own.values()) / 2:
+    reads = sum(weight for f, weight in own.items() if effect_in_mix(workload, f) is READ)
+    if even and not 0 < reads <= sum(own.values()) / 2:
         options["mix"] = even
     return options
 
@@ -346,7 +345,7 @@ def _contended(workload: Workload, rate: float) -> dict[str, Any]:
 def _mix(workload: Workload, reads_per_write: int) -> Mapping[str, Any] | None:
     """Returns the workload's mix with another share of reads, or None if it has no such mix."""
     mix = OfWorkload(workload).mix or {}
-    read = next((f for f in _READS if f in mix), None)
+    read = next((f for f in mix if effect_in_mix(workload, f) is READ), None)
     writes = {f: weight for f, weight in mix.items() if f != read}
     if read is None or not writes:
         return None

@@ -8,12 +8,13 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from functools import cached_property
 
+from splitbrain.harness.contracts._data_effects import READ, WITH_STEPS, WRITE
 from splitbrain.harness.contracts._documents.comparison import Percentiles, RegionFigures, Served, Share
 from splitbrain.harness.contracts._layout import Layout
 from splitbrain.harness.contracts.faults import Effect, FaultSpan, Status, load_end_ns, spans
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Type
-from splitbrain.harness.judging._pass_rule.attempts import READS, TXN, subject_of
+from splitbrain.harness.judging._pass_rule.attempts import TXN, effect_of_kind, subject_in
 from splitbrain.harness.judging._statistics import quantile
 from splitbrain.harness.judging.answers import NO_NODE, client_answers
 from splitbrain.harness.judging.partition_sides import regime_at, regimes
@@ -66,10 +67,10 @@ class Requests:
 
     def latencies(self, nodes: Collection[str] | None = None) -> dict[str, Percentiles]:
         """Returns the latencies of the operations that succeeded without a fault, on the given nodes or on all."""
-        answers, latencies_ns = self._answers, self._calm_latencies_ns
+        latencies_ns = self._calm_latencies_ns
         taken_ns = defaultdict(list)
         for row in latencies_ns if nodes is None else self._on(nodes, latencies_ns):
-            taken_ns[answers.fs[answers.f[row]]].append(latencies_ns[row])
+            taken_ns[self._name(row)].append(latencies_ns[row])
         return {f: _percentiles(sorted(taken_ns[f])) for f in sorted(taken_ns, key=operation_order)}
 
     def served(self) -> dict[str, Served]:
@@ -117,13 +118,16 @@ class Requests:
 
     def _kind(self, row: int, *, has_flows: bool) -> str:
         answers = self._answers
-        kind = answers.fs[answers.f[row]]
-        if kind == TXN:
-            kind, _ = subject_of(self._history[bisect_left(self._history.column("index"), answers.index[row])])
+        kind, _ = subject_in(self._history, row)
         if has_flows and answers.key[row] >= 0:
             flow, _, _ = answers.keys[answers.key[row]].partition("/")
             return f"{flow}/{kind}"
         return kind
+
+    def _name(self, row: int) -> str:
+        """Returns the kind of a request, except that all transactions have one name."""
+        f = self._answers.fs[self._answers.f[row]]
+        return f if f == TXN else subject_in(self._history, row)[0]
 
     def _outcomes_on(self, side: str, nodes: Sequence[str]) -> dict[int, bool]:
         answers, timeline = self._answers, regimes(self._faults, nodes)
@@ -170,7 +174,7 @@ class Requests:
     def _counted(self, served: Mapping[int, bool]) -> Served:
         by_f = defaultdict(list)
         for row, was_served in served.items():
-            by_f[self._answers.fs[self._answers.f[row]]].append(was_served)
+            by_f[self._name(row)].append(was_served)
         return with_total({f: _share(by_f[f]) for f in sorted(by_f, key=operation_order)})
 
     def _on(self, nodes: Collection[str], rows: Iterable[int]) -> list[int]:
@@ -185,13 +189,14 @@ def with_total(by_f: dict[str, Share]) -> Served:
 
 
 def is_write(kind: str) -> bool:
-    """Returns whether a kind of operation, which may begin with its flow, can change data."""
-    return kind.rpartition("/")[2] not in (*READS, "poll", "list")
+    """Returns whether a kind of operation, which may begin with its flow, is known to include writes."""
+    kind = kind.rpartition("/")[2]
+    return kind in WITH_STEPS or effect_of_kind(kind) is WRITE
 
 
 def operation_order(f: str) -> tuple[bool, bool, str]:
-    """Returns the sort key that puts reads first and writes second."""
-    return f != "read", f != "write", f
+    """Returns the sort key that puts reads first, and plain writes second."""
+    return effect_of_kind(f) is not READ, f != "write", f
 
 
 def _cuts_off(fault: FaultSpan, nodes: Collection[str], everyone: Collection[str]) -> bool:

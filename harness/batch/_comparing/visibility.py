@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator
+from itertools import compress
 from typing import Any
 
-from splitbrain.harness.batch._comparing.regions import ASKED_MIN, is_write
+from splitbrain.harness.batch._comparing.regions import ASKED_MIN
+from splitbrain.harness.contracts._data_effects import CONSUME, READ, WRITE, DataEffect, are_steps
 from splitbrain.harness.contracts.faults import phases
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Operation, Type
@@ -15,17 +17,14 @@ from splitbrain.harness.judging.answers import client_answers
 
 NEVER_VISIBLE = "no write ever became visible"
 
-_TAKING = ("dequeue", "drain")
-"""The operations that change data, and return it as a read does."""
-
 
 def writes_became_visible(history: History) -> bool | None:
     """Returns True if two reads of a key differ, False if none do despite enough writes in between, or else None."""
     first_read: dict[str | None, Any] = {}
     writes_since_read: Counter[str | None] = Counter()
     unseen_writes = 0
-    for op in _served(history):
-        written, read = _effects(op)
+    for op, effect in _served(history):
+        written, read = _accesses(op, effect)
         for key, value in read.items():
             if first_read.setdefault(key, value) != value:
                 return True
@@ -41,32 +40,36 @@ def final_reads_differ(history: History) -> bool:
     if final is None:
         return False
     values: defaultdict[str | None, dict[str | None, Any]] = defaultdict(dict)
-    for op in _served(history):
-        if op.index > final.index and op.f in ("read", TXN):
-            for key, value in _effects(op)[1].items():
+    for op, effect in _served(history):
+        if op.index > final.index and effect is READ:
+            for key, value in _accesses(op, effect)[1].items():
                 values[key][op.node] = repr(value)
     return any(len(set(by_node.values())) > 1 for by_node in values.values())
 
 
-def _served(history: History) -> Iterator[Operation]:
-    """Yields the completions of served requests, which include refusals such as "insufficient funds"."""
+def _served(history: History) -> Iterator[tuple[Operation, DataEffect]]:
+    """Yields the completions of served requests, which include refusals such as "insufficient funds".
+
+    Each comes with the effect of its invocation.
+    """
     answers = client_answers(history)
-    served = {index for index, was_served in zip(answers.index, answers.served, strict=True) if was_served}
+    served = dict(compress(zip(answers.index, answers.effect, strict=True), answers.served))
     indices = history.column("index")
     for row in range(len(history)):
         invocation = history.invocation(row)
         if invocation not in (None, row) and indices[invocation] in served:
-            yield history[row]
+            yield history[row], served[indices[invocation]]
 
 
-def _effects(op: Operation) -> tuple[list[str | None], dict[str | None, Any]]:
+def _accesses(op: Operation, effect: DataEffect) -> tuple[list[str | None], dict[str | None, Any]]:
     """Returns the keys that an operation wrote, and the values that it read from other keys."""
     key = None if op.key is None else str(op.key)
-    kind, keys = subject_of(op)
-    if op.f == TXN and kind != TXN:
-        written = keys if is_write(kind) else []
+    if op.f == TXN and are_steps(op.value):
+        written = subject_of(op, effect)[1] if effect is WRITE else []
         reads = [(str(key), value) for action, key, value in op.value if action == "r" and op.type is Type.OK]
         return [*written], {key: value for key, value in reads if key not in written}
-    if is_write(kind) and kind not in _TAKING:
+    if effect is WRITE:
         return [key], {}
+    if effect not in (READ, CONSUME):
+        return [], {}
     return [], {key: op.value if op.type is Type.OK else None}

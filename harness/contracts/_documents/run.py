@@ -244,7 +244,7 @@ class ImpactFigures(TypedDict):
     """The longest time in which writes were requested, and none was acknowledged and kept."""
     is_outage_open: bool
     """Whether that outage lasted until the end of the load, so that `outage_s` is a lower bound."""
-    acknowledged_writes: int
+    acknowledged_writes: int | None
     lost_writes: int | None
     is_loss_exact: bool
     """False if `lost_writes` is a lower bound."""

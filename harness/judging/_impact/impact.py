@@ -29,7 +29,8 @@ class Impact(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's base cla
         failovers: The number of times that another node took over as the primary.
         outage_s: The longest outage of writes (see `harness.judging._impact.outage`).
         is_outage_open: Whether that outage lasted until the end of the load.
-        acknowledged_writes: The writes that the system acknowledged.
+        acknowledged_writes: The writes that the system acknowledged. None if it is unknown which operations write,
+            unless `lost_writes` was counted among those that are known to.
         lost_writes: The acknowledged writes that were lost.
         is_loss_exact: False if more may have been lost, as when a later write to a register hides a loss.
         replicas_agree: Whether all copies were equal in the end. None unless at least two were read.
@@ -42,7 +43,7 @@ class Impact(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's base cla
     failovers: _Count | None = None
     outage_s: _Seconds | None = None
     is_outage_open: bool = False
-    acknowledged_writes: _Count = 0
+    acknowledged_writes: _Count | None = 0
     lost_writes: _Count | None = None
     is_loss_exact: bool = False
     replicas_agree: bool | None = None

@@ -19,7 +19,7 @@ from splitbrain.harness.judging._impact.impact import Impact
 from splitbrain.harness.judging._impact.ladder import Ladder
 from splitbrain.harness.judging._impact.losses import LOST_WRITES, OVERWRITTEN, Loss, loss_checkers, loss_of
 from splitbrain.harness.judging._impact.outage import Outage, longest, outages
-from splitbrain.harness.judging._impact.writes import Write, writes_of
+from splitbrain.harness.judging._impact.writes import Write, why_writes_are_unknown, writes_of
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts._documents.run import RunImpact
@@ -57,7 +57,13 @@ class Facts:
         return Loss(None, f"{loss.count:,} acknowledged writes were still missing, but the run did not wait for them")
 
     @cached_property
+    def why_writes_are_unknown(self) -> str:
+        return why_writes_are_unknown(self.history)
+
+    @cached_property
     def outage(self) -> Outage | None:
+        if self.why_writes_are_unknown:
+            return None
         return longest(outages(self.history, self.writes, self.loss.events))
 
     @cached_property
@@ -79,7 +85,7 @@ class Measurement:
     """The `figures` of a run, and the `facts` behind them.
 
     `proofs` maps `outage`, `lost_writes`, `replicas_agree` and the name of each refuted model to an example. `doubts`
-    maps `lost_writes`, `replicas_agree` and the name of a model to the reason why it is open, or only a lower bound.
+    maps the same names to the reason why a figure is open, or only a lower bound.
     """
 
     figures: Impact
@@ -118,11 +124,12 @@ def measured(facts: Facts, *, with_models: bool) -> Measurement:
     loss, outage = facts.loss, facts.outage
     models = facts.ladder.results() if with_models else {}
     changes = failovers(facts.history)
+    acknowledged = sum(write.steps for write in facts.writes if write.is_acknowledged)
     figures = Impact(
         failovers=None if changes is None else len(changes),
         outage_s=outage.seconds if outage else None,
         is_outage_open=bool(outage and outage.is_open),
-        acknowledged_writes=sum(write.steps for write in facts.writes if write.is_acknowledged),
+        acknowledged_writes=None if facts.why_writes_are_unknown and loss.count is None else acknowledged,
         lost_writes=loss.count,
         is_loss_exact=loss.is_exact,
         replicas_agree=_HOLDS.get(facts.agreement.verdict),
@@ -135,6 +142,8 @@ def measured(facts: Facts, *, with_models: bool) -> Measurement:
         **{name: next(iter(one.anomalies), None) for name, one in results.items() if one.verdict is Verdict.FAIL},
     }
     doubts = {name: one.why for name, one in results.items() if one.verdict is Verdict.INCONCLUSIVE}
+    if facts.why_writes_are_unknown:
+        doubts["outage"] = facts.why_writes_are_unknown
     if loss.why:
         doubts["lost_writes"] = loss.why
     return Measurement(figures, {name: proof for name, proof in examples.items() if proof}, doubts, facts)

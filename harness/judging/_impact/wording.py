@@ -18,7 +18,11 @@ def seconds(value: float) -> str:
 
 def line(impact: Impact, doubts: Mapping[str, str]) -> str:
     """States the failovers, the longest outage and the losses, and a disagreement of the replicas."""
-    parts = [_failovers(impact), _outage(impact), _losses(impact, doubts.get("lost_writes", ""))]
+    parts = [
+        _failovers(impact),
+        _outage(impact, doubts.get("outage", "")),
+        _losses(impact, doubts.get("lost_writes", "")),
+    ]
     if impact.replicas_agree is False:
         parts.append("the replicas did not agree again")
     return "; ".join(filter(None, parts))
@@ -27,9 +31,10 @@ def line(impact: Impact, doubts: Mapping[str, str]) -> str:
 def rows(impact: Impact, doubts: Mapping[str, str]) -> list[tuple[str, str, str]]:
     """Returns the label and the text of each figure, and the reason why it is missing or a lower bound."""
     agreement = {True: "yes", False: "no", None: NOT_MEASURED}[impact.replicas_agree]
+    outage_doubt = "until the load ended" if impact.is_outage_open else doubts.get("outage", "")
     found = [
         ("failovers", NOT_MEASURED if impact.failovers is None else f"{impact.failovers:,}", ""),
-        ("longest outage of writes", _duration(impact), "until the load ended" if impact.is_outage_open else ""),
+        ("longest outage of writes", _duration(impact), outage_doubt),
         ("acknowledged writes lost", _lost_share(impact), doubts.get("lost_writes", "")),
         ("replicas agreed again", agreement, doubts.get("replicas_agree", "")),
     ]
@@ -52,9 +57,9 @@ def _duration(impact: Impact) -> str:
     return seconds(impact.outage_s) if impact.is_outage_exact else f"at least {seconds(impact.outage_s)}"
 
 
-def _outage(impact: Impact) -> str:
+def _outage(impact: Impact, doubt: str) -> str:
     if impact.outage_s is None:
-        return "no write was requested"
+        return f"the outage of writes was not measured ({doubt})" if doubt else "no write was requested"
     return f"longest outage of writes {_duration(impact)}" + (", until the load ended" if impact.is_outage_open else "")
 
 

@@ -6,13 +6,16 @@ from __future__ import annotations
 from bisect import bisect_left
 from typing import TYPE_CHECKING, NamedTuple
 
-from splitbrain.harness.contracts._data_effects import UNKNOWN, WRITE, usual_effect
+from splitbrain.harness.contracts._data_effects import UNKNOWN, WRITE, are_steps, writing_steps
 from splitbrain.harness.contracts.operation import Type
-from splitbrain.harness.judging._pass_rule.attempts import WRITING_TXN
 from splitbrain.harness.judging.answers import OPEN, client_answers
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
+
+
+_NAMES_MAX = 5
+"""More names would not fit in a line, and the remedy is the same for all."""
 
 
 class Write(NamedTuple):
@@ -24,10 +27,6 @@ class Write(NamedTuple):
     completed_ns: int | None
     is_acknowledged: bool
     steps: int
-
-
-def is_storing(f: str) -> bool:
-    return usual_effect(f) is WRITE or f == WRITING_TXN
 
 
 def writes_of(history: History) -> list[Write]:
@@ -44,19 +43,22 @@ def writes_of(history: History) -> list[Write]:
             continue
         event, completed_ns = answers.index[place], answers.completed_ns[place]
         row = bisect_left(indices, event)
-        steps = _writing_steps(history[row].value) if has_steps.get(f, True) else 0
+        steps = _count_steps(history[row].value) if has_steps.get(f, True) else 0
         has_steps.setdefault(f, steps > 0)
         ended_ns = None if completed_ns == OPEN else completed_ns
         writes.append(Write(row, event, answers.invoked_ns[place], ended_ns, is_acknowledged, steps or 1))
     return writes
 
 
-def _writing_steps(value: object) -> int:
-    """Counts the steps `[name, key, value]` of an invocation that write. One of an unusual name must carry a value."""
-    count = 0
-    for step in value if isinstance(value, list) else ():
-        match step:
-            case [str(name), _, argument]:
-                effect = usual_effect(name)
-                count += effect is WRITE or (effect is UNKNOWN and argument is not None)
-    return count
+def _count_steps(value: object) -> int:
+    return len(writing_steps(value)) if isinstance(value, list) and are_steps(value) else 0
+
+
+def why_writes_are_unknown(history: History) -> str:
+    """Names the operations that may or may not be writes, and says what to declare. Returns "" if there are none."""
+    answers = client_answers(history)
+    names = sorted({answers.fs[f] for f, effect in zip(answers.f, answers.effect, strict=True) if effect is UNKNOWN})
+    if not names:
+        return ""
+    named = " or ".join(f"`{name}`" for name in names[:_NAMES_MAX])
+    return f"it is unknown whether {named} is a write: declare that with the workload's method `effect_of`"

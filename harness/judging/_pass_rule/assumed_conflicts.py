@@ -12,10 +12,11 @@ from dataclasses import dataclass, field
 from itertools import compress
 from typing import TYPE_CHECKING
 
+from splitbrain.harness.contracts._data_effects import READ
 from splitbrain.harness.contracts.faults import FaultSpan, Status, phases, spans
 from splitbrain.harness.contracts.observations import PROBE, markers
 from splitbrain.harness.judging._pass_rule import attempts
-from splitbrain.harness.judging._pass_rule.attempts import READS, Attempt, Reply, function_of
+from splitbrain.harness.judging._pass_rule.attempts import Attempt, Reply, function_of
 from splitbrain.harness.judging._pass_rule.conditions import COMPARED
 from splitbrain.harness.judging._pass_rule.members import removed_nodes
 from splitbrain.harness.judging._pass_rule.rule import TRIED
@@ -71,10 +72,10 @@ def assumption(history: History) -> str:
 
 def _endings(history: History) -> dict[tuple[str, str], _Ending]:
     """Returns the ending of each pair of a node and an update that any client may make."""
-    updates = {*COMPARED, *attempts.unconditional(client_answers(history).fs)}.difference(READS)
+    updates = {*COMPARED, *attempts.unconditional(history)}
     endings: defaultdict[tuple[str, str], _Ending] = defaultdict(_Ending)
     for attempt in _last_attempts(history):
-        if (f := function_of(attempt.kind)) not in updates:
+        if (f := function_of(attempt.kind)) not in updates or attempt.effect is READ:
             continue
         if attempt.reply is Reply.SERVED:
             endings[f, attempt.node] = _Ending(attempt.invoked_ns)

@@ -3,13 +3,26 @@
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from splitbrain.harness.contracts._data_effects import (
+    CONSUME,
+    NONE,
+    READ,
+    UNKNOWN,
+    WRITE,
+    DataEffect,
+    are_steps,
+    effect_by_name,
+    usual_effect,
+    writing_steps,
+)
 from splitbrain.harness.contracts._load.arrivals import is_unserved
 from splitbrain.harness.contracts.observations import COMMAND, is_silence
 from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.judging._recorded_effects import declared_effects
 from splitbrain.harness.judging.answers import NO_NODE, OPEN, client_answers
 
 if TYPE_CHECKING:
@@ -17,7 +30,10 @@ if TYPE_CHECKING:
 
 TXN, READING_TXN, WRITING_TXN = "txn", "read-only txn", "writing txn"
 
-READS = ("read", READING_TXN)
+_ADJECTIVES = {READ: "read-only", WRITE: "writing", CONSUME: "consuming", NONE: "auxiliary"}
+"""The kind of an operation is its name, after one of these words if the name alone does not tell its effect."""
+
+_EFFECTS = {adjective: effect for effect, adjective in _ADJECTIVES.items()}
 
 CONFLICTS = (200, 400, 402, 404, 409, 410, 412, 422, 423)
 """The HTTP statuses with which a healthy system refuses an operation whose condition does not hold."""
@@ -71,10 +87,14 @@ class Attempt(NamedTuple):
     error: Any = None
 
     @property
+    def effect(self) -> DataEffect:
+        return effect_of_kind(self.kind)
+
+    @property
     def is_refusal(self) -> bool:
         """Whether the node itself turned the operation away, for another reason than its condition."""
         if self.reply is Reply.DECLINED:
-            return function_of(self.kind) in _UNCONDITIONAL
+            return is_unconditional(self.kind)
         if self.reply is not Reply.FAILED or self.has_hung or self._field("type") in ("not-sent", "no-client"):
             return False
         return self.is_definite or self._field("status") is not None
@@ -92,32 +112,61 @@ def are_most(conditions: Iterable[bool]) -> bool:
     return sum(1 if holds else -1 for holds in conditions) > 0
 
 
-def subject_of(op: Operation) -> tuple[str, list[str]]:
-    """Returns the kind and the keys of an invocation. The keys of a writing transaction are those that it writes."""
-    if op.f != TXN or not _are_steps(op.value):
-        return op.f, [] if op.key is None else [str(op.key)]
-    written = [key for action, key, _ in op.value if action != "r"]
-    keys = written or [key for _, key, _ in op.value]
-    return WRITING_TXN if written else READING_TXN, list(dict.fromkeys(map(str, keys)))
+def subject_of(op: Operation, effect: DataEffect | None = None) -> tuple[str, list[str]]:
+    """Returns the kind and the keys of an invocation. The keys of a writing transaction are those that it writes.
+
+    Without `effect`, the operation has the usual one.
+    """
+    usual = effect_by_name(op)
+    effect = effect or usual
+    is_plain = effect is UNKNOWN or (effect is usual and op.f != TXN)
+    kind = op.f if is_plain else f"{_ADJECTIVES[effect]} {op.f}"
+    if is_plain or op.key is not None or not are_steps(op.value):
+        return kind, [] if op.key is None else [str(op.key)]
+    keys = [key for _, key, _ in writing_steps(op.value) or op.value]
+    return kind, list(dict.fromkeys(map(str, keys)))
+
+
+def subject_in(history: History, row: int) -> tuple[str, list[str]]:
+    """Returns the kind and the keys of the operation in a row of the history's `client_answers`."""
+    answers = client_answers(history)
+    f, key, effect = answers.fs[answers.f[row]], answers.key[row], answers.effect[row]
+    if f != TXN and effect is usual_effect(f):
+        return f, [answers.keys[key]] if key >= 0 else []
+    return subject_of(history[bisect_left(history.column("index"), answers.index[row])], effect)
 
 
 def function_of(kind: str) -> str:
-    return TXN if kind in (READING_TXN, WRITING_TXN) else kind
+    adjective, _, f = kind.partition(" ")
+    return f if f and adjective in _EFFECTS else kind
 
 
-def unconditional(functions: Collection[str]) -> set[str]:
+def effect_of_kind(kind: str) -> DataEffect:
+    adjective, _, f = kind.partition(" ")
+    return _EFFECTS[adjective] if f and adjective in _EFFECTS else usual_effect(kind)
+
+
+def is_unconditional(kind: str) -> bool:
+    """Returns whether a kind of operation can succeed whatever the data is. A declared read can, under any name."""
+    f = function_of(kind)
+    return f in _UNCONDITIONAL or (f != kind and effect_of_kind(kind) is READ)
+
+
+def unconditional(history: History) -> set[str]:
     """Returns the functions of a load that any client may perform at any time. Under a lock, only its holder may."""
-    return set() if "acquire" in functions else set(functions).intersection(_UNCONDITIONAL)
+    functions = client_answers(history).fs
+    reads = (f for f, effects in declared_effects(history).items() if effects == {READ})
+    return set() if "acquire" in functions else set(functions).intersection((*_UNCONDITIONAL, *reads))
 
 
 def of_rows(history: History, rows: Iterable[int]) -> Iterator[Attempt]:
     """Yields the operations in these rows of the history's `client_answers` that were sent to a node, and ended."""
     answers, indices = client_answers(history), history.column("index")
     for row in rows:
-        kind, key, reply = answers.fs[answers.f[row]], answers.key[row], Reply.SERVED
-        outcome, error = answers.outcome[row], None
-        if kind == COMMAND or answers.node[row] == NO_NODE or answers.completed_ns[row] == OPEN:
+        if answers.fs[answers.f[row]] == COMMAND or answers.node[row] == NO_NODE or answers.completed_ns[row] == OPEN:
             continue
+        kind, keys = subject_in(history, row)
+        outcome, reply, error = answers.outcome[row], Reply.SERVED, None
         if not answers.served[row]:
             completed = history[history.completion(bisect_left(indices, answers.index[row])) or 0]
             if is_unserved(error := completed.error):
@@ -125,50 +174,41 @@ def of_rows(history: History, rows: Iterable[int]) -> Iterator[Attempt]:
             reply = _unserved_reply(kind, completed.type, error)
         elif outcome == Type.FAIL:
             reply = _reply_with_current_value(kind)
-        keys = [answers.keys[key]] if key >= 0 else []
-        if kind == TXN:
-            kind, keys = subject_of(history[bisect_left(indices, answers.index[row])])
         node = answers.nodes[answers.node[row]]
         times_ns = answers.invoked_ns[row], answers.completed_ns[row]
         yield Attempt(kind, node, keys, reply, *times_ns, outcome == Type.OK, outcome != Type.INFO, error)
 
 
 def of_probe(marker: Operation) -> Attempt:
-    """Returns the attempt that a probe's marker records. Only the second round records kinds, all keys and `ok`."""
+    """Returns the attempt that a probe's marker records. Only the second round records all kinds, keys and `ok`."""
     value = marker.value
-    f, reply = str(value.get("f")), Reply.SERVED
+    kind, reply = str(value.get("kind", value.get("f"))), Reply.SERVED
     if not value.get("served"):
         outcome = Type.INFO if value.get("type") == Type.INFO.label else Type.FAIL
-        reply = _unserved_reply(f, outcome, value.get("error"))
+        reply = _unserved_reply(kind, outcome, value.get("error"))
     elif value.get("type") == Type.FAIL.label:
-        reply = _reply_with_current_value(f)
+        reply = _reply_with_current_value(kind)
     keys = [value["key"]] if "key" in value else value.get("keys", [])
     times_ns = value.get("at_ns", marker.time), marker.time
     is_ok, is_definite = value.get("type") == Type.OK.label, value.get("type") != Type.INFO.label
-    return Attempt(
-        value.get("kind", f), str(marker.node), keys, reply, *times_ns, is_ok, is_definite, value.get("error")
-    )
+    return Attempt(kind, str(marker.node), keys, reply, *times_ns, is_ok, is_definite, value.get("error"))
 
 
-def _are_steps(value: Any) -> bool:
-    return isinstance(value, list | tuple) and all(isinstance(step, list | tuple) and len(step) == 3 for step in value)
-
-
-def _reply_with_current_value(f: str) -> Reply:
+def _reply_with_current_value(kind: str) -> Reply:
     """Such a refusal is the result of an operation with a condition. Any other has simply not been performed."""
-    return Reply.DECLINED if f in _UNCONDITIONAL else Reply.SERVED
+    return Reply.DECLINED if is_unconditional(kind) else Reply.SERVED
 
 
-def _unserved_reply(f: str, outcome: Type, error: Any) -> Reply:
+def _unserved_reply(kind: str, outcome: Type, error: Any) -> Reply:
     if is_silence(outcome, error):
         return Reply.TIMED_OUT if outcome is Type.INFO else Reply.FAILED
     fields = error if isinstance(error, Mapping) else {}
-    return Reply.DECLINED if _may_be_about_data(f, outcome, fields) else Reply.FAILED
+    return Reply.DECLINED if _may_be_about_data(kind, outcome, fields) else Reply.FAILED
 
 
-def _may_be_about_data(f: str, outcome: Type, error: Mapping[str, Any]) -> bool:
+def _may_be_about_data(kind: str, outcome: Type, error: Mapping[str, Any]) -> bool:
     if "status" in error:
         return error["status"] in CONFLICTS
     if "code" in error and "type" not in error:  # a database's own codes come with a type
         return error["code"] in _CONFLICT_CODES
-    return outcome is Type.FAIL and f not in _UNCONDITIONAL and error.get("type") != "not-sent"
+    return outcome is Type.FAIL and not is_unconditional(kind) and error.get("type") != "not-sent"

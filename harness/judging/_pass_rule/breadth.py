@@ -20,6 +20,7 @@ from dataclasses import dataclass
 from heapq import nlargest
 from typing import TYPE_CHECKING, NamedTuple
 
+from splitbrain.harness.contracts._data_effects import READ
 from splitbrain.harness.contracts.faults import Status, phases, spans
 from splitbrain.harness.contracts.observations import PROBE, PROBES_MIN, markers
 from splitbrain.harness.contracts.operation import Operation
@@ -27,7 +28,6 @@ from splitbrain.harness.judging._pass_rule import attempts
 from splitbrain.harness.judging._pass_rule.attempts import (
     ANSWERS,
     READING_TXN,
-    READS,
     Attempt,
     Reply,
     Scope,
@@ -117,7 +117,7 @@ def losses(history: History) -> list[Loss]:
 
 def failed_last_probes(history: History) -> dict[tuple[str, str], Reply]:
     """Returns the pairs of a node and a function whose latest probe failed, or was declined without a condition."""
-    unconditional = attempts.unconditional(client_answers(history).fs)
+    unconditional = attempts.unconditional(history)
     probes = map(attempts.of_probe, markers(history, PROBE))
     replies = {(probe.node, function_of(probe.kind)): probe.reply for probe in probes}
     return {
@@ -138,7 +138,7 @@ class Breadth:
         self._load_end_ns = settle.time if settle else sys.maxsize
         self._removed = removed_nodes(history)
         self._nodes = sorted(set(answers.nodes) - self._removed)
-        self._unconditional = attempts.unconditional(answers.fs)
+        self._unconditional = attempts.unconditional(history)
         self._declined_in_a_row = Counter[str]()
         self.trials = {Scope(f): Trials() for f in COMPARED if compares_conditions}
         self.places: defaultdict[Scope, defaultdict[str, Place]] = defaultdict(lambda: defaultdict(Place))
@@ -162,7 +162,7 @@ class Breadth:
             if attempt.invoked_ns < self._load_end_ns:
                 place.add(reply, attempt.invoked_ns)
                 concerns_node = key is None or reply is Reply.DISPUTED
-                place.needs_load = concerns_node and attempt.kind in READS and place.failures > 0
+                place.needs_load = concerns_node and attempt.effect is READ and place.failures > 0
             elif not place.needs_load:
                 place.add(reply, attempt.invoked_ns)
 

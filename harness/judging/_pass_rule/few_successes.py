@@ -46,7 +46,7 @@ def assumption(history: History, planned: Planned) -> str:
 def _shortfall(history: History, planned: Planned, *, trusts_words: bool) -> str:
     answers = client_answers(history)
     load = answers.between(0, load_end_ns(history))
-    functions = attempts.unconditional(answers.fs)
+    functions = attempts.unconditional(history)
     rows = [row for row in load if answers.fs[answers.f[row]] in functions]
     if sum(answers.served[row] for row in rows) >= planned.served_min * len(rows):
         return ""

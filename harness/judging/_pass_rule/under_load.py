@@ -98,7 +98,7 @@ def _of_operations(history: History, first_fault_ns: int, end_ns: int) -> Iterat
     answers = client_answers(history)
     if answers.served.count(0, 0, answers.between(0, first_fault_ns).stop) < TRIED:
         return
-    unconditional = attempts.unconditional(answers.fs)
+    unconditional = attempts.unconditional(history)
     servers: set[tuple[str, str]] = set()
     failures: defaultdict[str, list[Attempt]] = defaultdict(list)
     for attempt in attempts.of_rows(history, answers.between(0, end_ns)):

@@ -14,6 +14,7 @@ from splitbrain.harness.batch.campaign._search.schedule import (
 )
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace, measures_time
 from splitbrain.harness.contracts import payloads
+from splitbrain.harness.contracts._data_effects import CONSUME, READ, WITH_STEPS, usual_effect
 from splitbrain.harness.contracts.observations import DEFAULT_CLAIMS
 from splitbrain.harness.contracts.units import format_duration
 from splitbrain.harness.contracts.workload import LOST_WRITES
@@ -41,9 +42,6 @@ _OVERFLOWING_INTERVALS = 8
 
 _LARGE_RATE_MIN = 5
 """The lowest rate to which large values slow a load. A longer load gets smaller values instead."""
-
-_READING = ("read", "r", "poll", "dequeue")
-"""The operations that a load which only writes leaves out."""
 
 
 def plan_fields(
@@ -82,7 +80,7 @@ def _without_reads(space: SearchSpace, workload: str) -> dict[str, Any]:
     mixes = [shares for options in space.loads[workload] if isinstance(shares := options.get("mix"), Mapping)]
     if not mixes or LOST_WRITES not in space.detects.get(workload, ()):
         return {}
-    mix = {operation: int(operation not in _READING) for operation in mixes[0]}
+    mix = {f: int(f in WITH_STEPS or usual_effect(f) not in (READ, CONSUME)) for f in mixes[0]}
     return {"mix": mix} if any(mix.values()) else {}
 
 
@@ -93,7 +91,7 @@ def _with_fewest_keys(variants: Sequence[Mapping[str, Any]]) -> Sequence[Mapping
 
 def with_few_reads(space: SearchSpace, workload: str, load: Load) -> Load:
     """Adapts a load to large values if each of its reads returns all writes. The cost would grow with their square."""
-    if "read" not in _without_reads(space, workload).get("mix", ()):
+    if READ not in map(usual_effect, _without_reads(space, workload).get("mix", ())):
         return load
     return replace(load, writes_only=True, clients=CLIENTS[:1])
 

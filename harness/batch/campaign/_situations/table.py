@@ -166,7 +166,7 @@ def losses_of(samples: Sequence[Sample]) -> LossCell | None:
     worst = _worst(measured, weight_of_loss)
     return {
         "count": worst.impact.lost_writes or 0,
-        "acknowledged": worst.impact.acknowledged_writes,
+        "acknowledged": worst.impact.acknowledged_writes or 0,
         "is_lower_bound": not worst.impact.is_loss_exact,
         "is_violation": is_violation,
         **_address(worst),

@@ -14,6 +14,7 @@ from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from splitbrain.harness.contracts._data_effects import WRITE, EffectOf, are_steps, effect_by_name, writing_steps
 from splitbrain.harness.contracts._load.arrivals import STAND_INS
 from splitbrain.harness.contracts.operation import Operation, Type
 
@@ -45,6 +46,7 @@ class _Request(NamedTuple):
 @dataclass(slots=True)
 class _Node:
     threads: range
+    effect_of: EffectOf
     regulars: dict[int, Operation] = field(default_factory=dict)
     """The requests of the regular clients that are in flight, by process, oldest first."""
     stand_ins: dict[int, _Request] = field(default_factory=dict)
@@ -63,7 +65,7 @@ class _Node:
 
     def waiting(self) -> list[_Request]:
         """Returns the requests in flight that were sent since the node last recovered."""
-        regulars = (_Request(_kind(op), op.time) for op in self.regulars.values())
+        regulars = (_Request(_kind(op, self.effect_of), op.time) for op in self.regulars.values())
         return [request for request in (*regulars, *self.stand_ins.values()) if request.sent_ns >= self.recovered_ns]
 
     def note_latency(self, latency_ns: int) -> None:
@@ -79,11 +81,20 @@ class StandIns:
     Only the first `threads` regular clients count, by default all.
     """
 
-    def __init__(self, *, concurrency: int, nodes: int, timeout_ns: int, threads: int | None = None) -> None:
+    def __init__(
+        self,
+        *,
+        concurrency: int,
+        nodes: int,
+        timeout_ns: int,
+        threads: int | None = None,
+        effect_of: EffectOf = effect_by_name,
+    ) -> None:
+        self._effect_of = effect_of
         self._threads = concurrency if threads is None else min(threads, concurrency)
         self._concurrency = concurrency
         self._patience_ns_max = timeout_ns // 2
-        self._nodes = [_Node(range(first, self._threads, nodes)) for first in range(nodes)]
+        self._nodes = [_Node(range(first, self._threads, nodes), effect_of) for first in range(nodes)]
         self._blocked_from_ns: dict[int, int] = {}
         """For each node whose regular clients are all busy, the time at which the last request is overdue."""
 
@@ -98,7 +109,7 @@ class StandIns:
 
     def may_send(self, op: Operation, now_ns: int) -> bool:
         """Returns whether a stand-in on the node of the operation's process may send this kind of request now."""
-        node, kind = self._node_of(op.process or 0), _kind(op)
+        node, kind = self._node_of(op.process or 0), _kind(op, self._effect_of)
         if kind in node.futile:
             return False
         waiting = node.waiting()
@@ -118,7 +129,7 @@ class StandIns:
             if len(node.regulars) == len(node.threads):
                 self._blocked_from_ns[node.threads.start] = op.time + self._patience_ns(node)
             return
-        node.stand_ins[process] = _Request(_kind(op), op.time)
+        node.stand_ins[process] = _Request(_kind(op, self._effect_of), op.time)
         if process in node.idle:
             node.idle.remove(process)
         else:
@@ -172,8 +183,8 @@ class StandIns:
         return min(max(_PATIENCE_NS_MIN, _USUAL_LATENCIES * node.latency_ns), self._patience_ns_max)
 
 
-def _kind(op: Operation) -> Hashable:
+def _kind(op: Operation, effect_of: EffectOf) -> Hashable:
     """Returns the kind of a request. Transactions that only read, only write, or do both are different kinds."""
-    if op.f == "txn" and isinstance(op.value, list):
-        return frozenset(step[:1] == ["r"] for step in op.value if isinstance(step, list))
-    return op.f
+    effect = effect_of(op)
+    also_reads = effect is WRITE and are_steps(op.value) and len(writing_steps(op.value)) < len(op.value)
+    return op.f, effect, also_reads

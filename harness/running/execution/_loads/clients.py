@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 
+from splitbrain.harness.contracts._data_effects import effects_of
 from splitbrain.harness.contracts._load.demand import demand_on
 from splitbrain.harness.contracts._load.traits import traits_of
 from splitbrain.harness.contracts.generators import Generator, clients, on
@@ -52,6 +53,7 @@ class ClientLoad(Load):
                 nodes=len(experiment.system.serving),
                 timeout_ns=round(experiment.plan.timeout * 1e9),
                 threads=OfWorkload(experiment.workload).stand_in_threads,
+                effect_of=effects_of(experiment.workload),
             )
 
     async def begin(self) -> None:

@@ -31,7 +31,7 @@ def has_coverage(history: History, families: Collection[str], keys: int = 0, pla
     Writes must also have succeeded on at least `keys` different keys.
     """
     answers = client_answers(history)
-    served = compress(zip(answers.key, answers.effect, strict=True), answers.served)
+    served = compress(zip(answers.key, answers.effect, strict=True), answers.served) if keys else ()
     written = {key for key, effect in served if effect is WRITE}
     return len(written) >= keys and not measuring.of_load(history, answers, families, planned or Planned()).missing()
 

@@ -7,9 +7,16 @@ from collections.abc import Sequence
 from enum import IntEnum, auto
 from typing import Any
 
+from splitbrain.harness.contracts._data_effects import EffectOf
 from splitbrain.harness.contracts.observations import PROBES_MIN
 from splitbrain.harness.contracts.operation import Operation, Type
-from splitbrain.harness.judging._pass_rule.attempts import Attempt, unconditional
+from splitbrain.harness.judging._pass_rule.attempts import (
+    READING_TXN,
+    WRITING_TXN,
+    Attempt,
+    is_unconditional,
+    subject_of,
+)
 from splitbrain.harness.judging.answers import refused
 from splitbrain.harness.running.execution.journal import Journal
 
@@ -38,7 +45,8 @@ class Agenda(ABC):
     A refusal gets `refusal_ns` to end, even beyond the deadline, because the run's own reads may have used up a quota.
     """
 
-    def __init__(self, journal: Journal, deadline_ns: int, refusal_ns: int) -> None:
+    def __init__(self, journal: Journal, effect_of: EffectOf, deadline_ns: int, refusal_ns: int) -> None:
+        self._effect_of = effect_of
         self._journal = journal
         self._deadline_ns = deadline_ns
         self._refusal_ns = refusal_ns
@@ -65,6 +73,9 @@ class Agenda(ABC):
         else:
             self._complete(at, self.asking.pop(at), event)
 
+    def _subject_of(self, invoked: Operation) -> tuple[str, list[str]]:
+        return subject_of(invoked, self._effect_of(invoked))
+
     def _has_had_its_time(self, probes: Sequence[Attempt]) -> bool:
         """Returns whether another probe would add nothing to these consecutive ones."""
         if len(probes) < PROBES_MIN or probes[-1].invoked_ns < self._deadline_ns:
@@ -77,13 +88,15 @@ class Agenda(ABC):
         self.due_ns[at] = min(end_ns, last_call_ns) if now_ns < last_call_ns else end_ns
 
 
-def marker_value(invoked: Operation, event: Operation, key: str | None = None) -> dict[str, Any]:
+def marker_value(invoked: Operation, event: Operation, kind: str, key: str | None = None) -> dict[str, Any]:
     """Returns the value of a probe's marker. `key` is the key to which the first round returned on purpose."""
     is_served = event.type is Type.OK or refused(event.error)
     value: dict[str, Any] = {"f": event.f, "at_ns": invoked.time, "served": is_served}
     if key is not None:
         value["key"] = key
-    is_declined = event.type is Type.FAIL and bool(unconditional([event.f]))
+    if kind not in (event.f, READING_TXN, WRITING_TXN):  # the workload has declared what the name does not tell
+        value |= {"kind": kind, "type": event.type.label}
+    is_declined = event.type is Type.FAIL and is_unconditional(kind)
     if is_declined or not is_served:
         value |= {"type": event.type.label, "error": event.error}
     return value

@@ -5,9 +5,16 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection
 
+from splitbrain.harness.contracts._data_effects import READ, EffectOf
 from splitbrain.harness.contracts.observations import PROBE
 from splitbrain.harness.contracts.operation import Operation, Type
-from splitbrain.harness.judging._pass_rule.attempts import READS, Attempt, Scope, function_of, of_probe, subject_of
+from splitbrain.harness.judging._pass_rule.attempts import (
+    Attempt,
+    Scope,
+    effect_of_kind,
+    function_of,
+    of_probe,
+)
 from splitbrain.harness.judging._pass_rule.breadth import RELAPSE, SOUGHT, TRIAL, Breadth
 from splitbrain.harness.running.execution._probes.agenda import DETOURS_MAX, Agenda, Worth, marker_value
 from splitbrain.harness.running.execution.journal import Journal
@@ -31,11 +38,12 @@ class Doubts(Agenda):
         breadth: Breadth,
         blocking: Collection[str],
         journal: Journal,
+        effect_of: EffectOf,
         deadline_ns: int,
         refusal_ns: int,
         relapsed: Collection[Scope] = (),
     ) -> None:
-        super().__init__(journal, deadline_ns, refusal_ns)
+        super().__init__(journal, effect_of, deadline_ns, refusal_ns)
         self._breadth = breadth
         self._blocking = blocking
         scopes = [scope for scope in breadth.places if not relapsed or scope in relapsed]
@@ -53,9 +61,9 @@ class Doubts(Agenda):
         return set(self._goals)
 
     def worth(self, at: str, op: Operation) -> Worth:
-        kind, keys = subject_of(op)
+        kind, keys = self._subject_of(op)
         if self._must_prepare(at):
-            return Worth.IDEAL if (kind in READS) == (at not in self._needing_load) else Worth.USELESS
+            return Worth.IDEAL if (effect_of_kind(kind) is READ) == (at not in self._needing_load) else Worth.USELESS
         if not _matching(self._goals.get(at, ()), kind, keys):
             return Worth.USELESS
         is_outdated = at in self._needing_value and str(op.key) != str(self.preparations[at].key)
@@ -68,10 +76,11 @@ class Doubts(Agenda):
         super().take(event)
 
     def _complete(self, at: str, invoked: Operation, event: Operation) -> None:
-        kind, keys = subject_of(invoked)
+        kind, keys = self._subject_of(invoked)
         goals = self._purposes.pop(at)
         sought = _matching(goals, kind, keys)
-        value = marker_value(invoked, event) | {"kind": kind, "keys": keys, SOUGHT: [scope.key for scope in sought]}
+        value = marker_value(invoked, event, kind)
+        value |= {"kind": kind, "keys": keys, SOUGHT: [scope.key for scope in sought]}
         if Scope(kind) in self._breadth.trials:
             value |= {TRIAL: True, "type": event.type.label}
         if self._follows_relapse:

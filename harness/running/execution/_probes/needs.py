@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from typing import NamedTuple
 
+from splitbrain.harness.contracts._data_effects import EffectOf
 from splitbrain.harness.contracts.observations import PROBE, is_silence
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging._pass_rule.attempts import Attempt, of_probe
@@ -39,12 +40,13 @@ class Needs(Agenda):
         pairs: set[tuple[str, str]],
         suspects: dict[tuple[str, str], list[str]],
         journal: Journal,
+        effect_of: EffectOf,
         deadline_ns: int,
         refusal_ns: int,
         *,
         each_node: bool,
     ) -> None:
-        super().__init__(journal, deadline_ns, refusal_ns)
+        super().__init__(journal, effect_of, deadline_ns, refusal_ns)
         self._each_node = each_node
         self.refusals: dict[str, Operation] = {}
         self._pairs = pairs
@@ -71,7 +73,8 @@ class Needs(Agenda):
 
     def _complete(self, at: str, invoked: Operation, event: Operation) -> None:
         goal = next((one for one in self._goals() if one.is_tried_by(at, invoked)), None)
-        value = marker_value(invoked, event, goal.key if goal else None)
+        kind, _ = self._subject_of(invoked)
+        value = marker_value(invoked, event, kind, goal.key if goal else None)
         self._journal.mark(PROBE, value, at)
         pair, is_served = (at, event.f), value["served"]
         if goal:

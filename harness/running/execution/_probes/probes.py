@@ -20,7 +20,7 @@ from typing import Any
 
 from splitbrain.harness._core import Recorder
 from splitbrain.harness.contracts import generators
-from splitbrain.harness.contracts._data_effects import READ
+from splitbrain.harness.contracts._data_effects import READ, effects_of
 from splitbrain.harness.contracts.faults import Effect, Status, load_end_ns, phases, spans
 from splitbrain.harness.contracts.generators import Context, Generator, nemesis, sleep, time_limit
 from splitbrain.harness.contracts.generators.protocol import Liftable
@@ -116,6 +116,7 @@ class Probes:
         self._refusal_ns = round(_refusal_s(experiment) * 1e9)
         self._timeout_s = max(experiment.plan.timeout, PROBE_TIMEOUT_S)
         self._journal = journal
+        self._effect_of = effects_of(experiment.workload)
         self._spawn = spawn
         self._clients = clients
         self._load = Load()
@@ -210,7 +211,9 @@ class Probes:
                 return None
             pairs, suspects = {(at, f) for at in nodes for f in unconfirmed}, {}
         deadline_ns = phases(history)["settle"].time + round(self._first_round_s * 1e9)
-        needs = Needs(pairs, suspects, self._journal, deadline_ns, self._refusal_ns, each_node=self._bound_s > 0)
+        needs = Needs(
+            pairs, suspects, self._journal, self._effect_of, deadline_ns, self._refusal_ns, each_node=self._bound_s > 0
+        )
         return partial(self._probe, needs)
 
     def _second_round(self) -> _Round | None:
@@ -229,7 +232,7 @@ class Probes:
         deadline_ns = phases(history)["settle"].time + round(_time_to_serve_s(self._experiment) * 1e9)
         breadth = Breadth(history)
         blocking = OfWorkload(self._experiment.workload).blocking
-        doubts = Doubts(breadth, blocking, self._journal, deadline_ns, self._refusal_ns)
+        doubts = Doubts(breadth, blocking, self._journal, self._effect_of, deadline_ns, self._refusal_ns)
         return partial(self._probe, doubts) if doubts.nodes() else None
 
     def _third_round(self) -> _Round | None:
@@ -242,7 +245,7 @@ class Probes:
         scopes = [scope for node, f in sorted(failing) for scope in breadth.doubt(node, f, failing[node, f])]
         deadline_ns = self._journal.now() + round(patience_s(self._experiment) * 1e9)
         blocking = OfWorkload(self._experiment.workload).blocking
-        doubts = Doubts(breadth, blocking, self._journal, deadline_ns, refusal_ns=0, relapsed=scopes)
+        doubts = Doubts(breadth, blocking, self._journal, self._effect_of, deadline_ns, refusal_ns=0, relapsed=scopes)
         return partial(self._probe, doubts) if scopes and doubts.nodes() else None
 
     async def _probe(self, agenda: Agenda) -> None:
@@ -267,6 +270,7 @@ class Probes:
             timeout_ns=round(self._timeout_s * 1e9),
             processes=range(first, first + concurrency),
             on_event=on_event,
+            effect_of=self._effect_of,
         )
         self._last_process = max(tally.processes)
 
