@@ -16,6 +16,7 @@ from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._recording.observations import Derivation, Observations
 from splitbrain.harness.batch.campaign._recording.record import CHARS_MAX, Record, Run
 from splitbrain.harness.batch.campaign._results.findings import document
+from splitbrain.harness.batch.campaign._situations.circumstances import Circumstances
 from splitbrain.harness.contracts._documents import campaign, campaign_record, experiments, listings, reading
 from splitbrain.harness.contracts._documents.campaign import CampaignDocument
 from splitbrain.harness.contracts._documents.campaign_record import RecordLine, RunEntry
@@ -50,6 +51,7 @@ WITH_EVERY_FIELD = run_with(
     situation="other",
     is_controlled=True,
     is_down_at_heal=True,
+    circumstances=Circumstances(primaries=3, vain_wait_s=90, combined=("all-killed",)),
     remark="n1 did not start again",
     has_own_faults=True,
 )

@@ -112,9 +112,8 @@ def _coverage(found: CampaignDocument) -> str:
         parts.append(points)
     possible = [fault for fault in found["untried"] if fault.get("is_possible")]
     for heading, is_measured in (("untried faults", False), ("measured, but not searched", True)):
-        if families := sorted(
-            {fault["family"] for fault in possible if (fault["why"] == ONLY_MEASURED) is is_measured}
-        ):
+        families = sorted({fault["family"] for fault in possible if (fault["why"] == ONLY_MEASURED) is is_measured})
+        if families:
             more = f" and {len(families) - _FAMILIES_MAX} more" if families[_FAMILIES_MAX:] else ""
             parts.append(f"{heading}: {', '.join(families[:_FAMILIES_MAX])}{more}")
     if missed := len(found["never_hit"]):

@@ -10,5 +10,6 @@ outage.py      finds the outages of writes
 losses.py      finds the acknowledged writes that were lost
 agreement.py   decides whether the copies were equal in the end
 ladder.py      decides which models a history refutes
+trials.py      decides whether it could have refuted them
 wording.py     puts the figures into words
 """

@@ -19,6 +19,7 @@ from splitbrain.harness.judging._impact.impact import Impact
 from splitbrain.harness.judging._impact.ladder import Ladder
 from splitbrain.harness.judging._impact.losses import LOST_WRITES, OVERWRITTEN, Loss, loss_checkers, loss_of
 from splitbrain.harness.judging._impact.outage import Outage, longest, outages
+from splitbrain.harness.judging._impact.trials import why_untried
 from splitbrain.harness.judging._impact.writes import Write, why_writes_are_unknown, writes_of
 
 if TYPE_CHECKING:
@@ -146,7 +147,11 @@ def measured(facts: Facts, *, with_models: bool) -> Measurement:
         doubts["outage"] = facts.why_writes_are_unknown
     if loss.why:
         doubts["lost_writes"] = loss.why
-    return Measurement(figures, {name: proof for name, proof in examples.items() if proof}, doubts, facts)
+    measurement = Measurement(figures, {name: proof for name, proof in examples.items() if proof}, doubts, facts)
+    # The weaker models would understate a system whose order of operations was neither refuted nor tried.
+    keeps_order = any(figures.models.get(rung.name) for rung in facts.ladder.rungs if CONVERGES not in rung.checkers)
+    untried = why_untried(facts.history) if keeps_order else ""
+    return measurement.undecided(untried) if untried else measurement
 
 
 def has_waited(history: History, patience_s: float) -> bool:

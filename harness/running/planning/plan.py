@@ -114,7 +114,7 @@ class Plan(Strict):
     - `capacity`: the requests a second that each role or node answers in a simulation. It replaces the target's.
     - `arrivals`: `fixed` sends requests at times that do not depend on the target, and counts a request that finds no
       free client as unserved. With `adaptive`, a request waits for any free client. `sustained` adds temporary
-      clients to a node whose own clients all hang.
+      clients to a node whose own clients all hang. `racing` also follows some writes with a rival write and a read.
     - `value_size`: the number of bytes to which each value of the workload is padded. 0 sends plain integers.
     - `statements`: the forms that SQL clients mix with their plain statements. By default, the seed chooses them.
     - `quotas`: what the nodes may use of the host.

@@ -24,6 +24,7 @@ from splitbrain.harness.batch.campaign._search.plans import plan_of
 from splitbrain.harness.batch.campaign._search.schedule import RATES, Conditions, Load, RandomSchedule
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.contracts._documents.fields import JsonObject
+from splitbrain.harness.contracts._load.arrivals import RACING
 from splitbrain.harness.contracts._load.traits import traits_of
 from splitbrain.harness.contracts._no_claim import NO_CLAIM
 from splitbrain.harness.contracts.randomness import Streams
@@ -180,15 +181,21 @@ def _failover_probe(space: SearchSpace, profile: Profile) -> list[Plan]:
         claimed = [draft for draft in drafts(space, schedule, random) if draft.workload in workloads]
         claimed.sort(key=lambda draft: (workloads.index(draft.workload), -len(draft.checked)))
         if claimed:
-            return [_under_usual_conditions(space, plan_of(space, profile, claimed[0], profile.first_seed, 0))]
+            return [_as_situation(space, plan_of(space, profile, claimed[0], profile.first_seed, 0))]
     nodes = space.bounds.nodes or USUAL_NODES
     for schedule, workload in product(schedules, workloads):
         fault = schedule.script[0].fault
         is_named = space.bounds.families is None or fault.name in space.bounds.families
         if is_named and space.admits(fault) and space.can_inject(fault, nodes):
             plan = plan_of(space, profile, Draft(schedule, workload, nodes, [fault]), profile.first_seed, 0)
-            return [_under_usual_conditions(space, plan).model_copy(update={"expect": [NO_CLAIM]})]
+            return [_as_situation(space, plan).model_copy(update={"expect": [NO_CLAIM]})]
     return []
+
+
+def _as_situation(space: SearchSpace, plan: Plan) -> Plan:
+    """Returns the plan with the arrivals of a situation's run, because it fills a row of that table too."""
+    arrivals = plan.arrivals if plan.arrivals == "fixed" else RACING
+    return _under_usual_conditions(space, plan).model_copy(update={"arrivals": arrivals})
 
 
 def _under_usual_conditions(space: SearchSpace, plan: Plan) -> Plan:

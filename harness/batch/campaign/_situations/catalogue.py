@@ -131,16 +131,17 @@ ROWS = (
 
 BY_URGENCY = (
     PRIMARY_CUT_OFF,
+    NO_FAULT,
     PRIMARY_KILLED,
     POWER_LOSSES,
     PRIMARY_PAUSED,
     ALL_KILLED,
-    NO_FAULT,
     FAILING_DISK,
     WRONG_CLOCKS,
     DAMAGED_FILES,
 )
-"""The situations in the order of their runs. A short campaign reaches those that most often lose writes."""
+"""The situations in the order of their runs. A short campaign reaches those that most often lose writes, and
+the run without a fault, which refutes the most models."""
 
 BY_NAME = {situation.name: situation for situation in (*ROWS, OTHER)}
 

@@ -23,7 +23,7 @@ from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._recording.record import Record, Run
 from splitbrain.harness.batch.campaign._search.loads import CLIENTS
 from splitbrain.harness.batch.campaign._situations import survey, table
-from splitbrain.harness.batch.campaign._situations.catalogue import BY_NAME, NO_FAULT, OTHER, ROWS, Situation
+from splitbrain.harness.batch.campaign._situations.catalogue import NO_FAULT, OTHER, ROWS, Situation
 from splitbrain.harness.batch.campaign._situations.survey import Tour
 from splitbrain.harness.batch.campaign._situations.table import Sample
 from splitbrain.harness.contracts import files
@@ -174,13 +174,8 @@ def _at_most(writes: int, workload: Workload) -> Json:
 
 def _is_related(sample: Sample, situation: Situation, own: Sequence[Sample]) -> bool:
     """Returns whether a run had no other kind of fault than a situation, or may have failed over as that has."""
-    has_failovers = _may_have_failed_over(sample) and any(map(_may_have_failed_over, own))
+    has_failovers = sample.may_have_failed_over and table.has_failover(own)
     return has_failovers or set(sample.run.applied) <= {situation.family}
-
-
-def _may_have_failed_over(sample: Sample) -> bool:
-    failovers = sample.impact.failovers
-    return BY_NAME[sample.run.situation].awaits_failover if failovers is None else failovers > 0
 
 
 def _lines(sections: Sequence[_Section]) -> Iterator[str]:

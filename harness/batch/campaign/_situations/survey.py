@@ -22,6 +22,7 @@ from splitbrain.harness.batch.campaign._situations.catalogue import Situation
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts._documents.campaign_record import TourEntry
 from splitbrain.harness.contracts._documents.fields import Json
+from splitbrain.harness.contracts._load.arrivals import RACING
 from splitbrain.harness.contracts._load.traits import traits_of
 from splitbrain.harness.contracts._no_claim import NO_CLAIM
 from splitbrain.harness.contracts.claims import Claim
@@ -131,6 +132,7 @@ class Tour:
             **{name: usual[name] for name in ("timeout", "settle") if name in usual},
             "nodes": nodes,
             "workload": {"name": self.workload, **self._load(situation, time_s)},
+            "arrivals": RACING,
             "concurrency": max(CLIENTS, len(self.space.system_with(nodes).serving)),
             "time": format_duration(time_s),
             "extend": format_duration(2 * _AFTERWARDS_S),

@@ -34,6 +34,8 @@ from splitbrain.harness.judging._models.consistency_models import LADDER, Rung
 
 _REMARKS_MAX = 3
 
+_LUCKY = "it may be chance that no write was lost, because another failover has lost some"
+
 
 class Sample(NamedTuple):
     """A run that has measured something."""
@@ -46,6 +48,11 @@ class Sample(NamedTuple):
         """Whether the fault was held for a failover that did not come. Earlier releases recorded only their number."""
         has_waited = self.run.is_controlled and BY_NAME[self.run.situation].awaits_failover
         return self.run.circumstances.vain_wait_s is not None or (has_waited and self.impact.failovers == 0)
+
+    @property
+    def may_have_failed_over(self) -> bool:
+        failovers = self.impact.failovers
+        return BY_NAME[self.run.situation].awaits_failover if failovers is None else failovers > 0
 
     @property
     def lacks_failover(self) -> bool:
@@ -73,11 +80,16 @@ def _row(target: str, tour: TourEntry, situation: Situation, runs: Sequence[Run]
     own = [run for run in runs if run.situation == situation.name]
     samples = samples_of(own, situation)
     failed_over = [sample for sample in samples if not sample.lacks_failover]
+    # A failover loses only the writes that it happens to meet, so one that lost none says little after one that did.
+    lossy = [sample for sample in samples_of(runs, *FAILOVERS) if sample.impact.lost_writes]
+    related = [sample for sample in lossy if sample.may_have_failed_over and has_failover(samples)]
+    losses = losses_of([sample for sample in samples if sample.impact.lost_writes] or failed_over)
+    is_lucky = bool(related and losses and not losses["count"])
     return {
         "target": target,
         "situation": situation.name,
         "label": label_of(situation, runs),
-        "notes": list(_notes(situation, samples)),
+        "notes": [*_notes(situation, samples), *[_LUCKY] * is_lucky],
         "workload": tour["workload"],
         "runs": len(own),
         "combined_runs": sum(situation.name in run.circumstances.combined for run in runs if situation is not OTHER),
@@ -85,12 +97,16 @@ def _row(target: str, tour: TourEntry, situation: Situation, runs: Sequence[Run]
         "faults": sorted({family for run in own for family in run.applied}),
         "failovers": _failovers(samples),
         "outage": outage_of(situation, samples),
-        "lost_writes": losses_of([sample for sample in samples if sample.impact.lost_writes] or failed_over),
+        "lost_writes": losses,
         # A model that holds under a fault must also hold before it.
-        "model": model_of(tour["workload"], samples, refuting=samples_of(runs, situation, NO_FAULT)),
+        "model": model_of(tour["workload"], samples, refuting=[*related, *samples_of(runs, situation, NO_FAULT)]),
         "replicas": agreement_of(samples),
         "remarks": _remarks(own),
     }
+
+
+def has_failover(samples: Sequence[Sample]) -> bool:
+    return any(sample.may_have_failed_over for sample in samples)
 
 
 def label_of(situation: Situation, runs: Sequence[Run]) -> str:

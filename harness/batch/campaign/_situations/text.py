@@ -117,7 +117,7 @@ def _model(cell: StrongestModelCell | None) -> Cell:
         return NOT_MEASURED
     detail = f"not {cell['refuted']}" if cell["refuted"] else "report"
     if cell["model"] is None and cell["is_undecided"]:
-        return _shown("undecided", cell, detail)._replace(is_known=False)
+        return _shown("undecided" if cell["refuted"] else NOT_MEASURED.text, cell, detail)._replace(is_known=False)
     return _shown(cell["model"] or "none", cell, detail)
 
 

@@ -47,7 +47,7 @@ class ClientLoad(Load):
         self._checks = SuiteRun(experiment, stage.cluster, stage.journal, stage.monitors, is_load=False, api=api)
         self._probes = Probes(experiment, stage.journal, stage.spawn, stage.client)
         self._unless_rejected = partial(unless_rejected, experiment.target, self._recorder)
-        if experiment.plan.arrivals == "sustained" and _accepts_stand_ins(OfWorkload(experiment.workload)):
+        if experiment.plan.arrivals in ("sustained", "racing") and _accepts_stand_ins(OfWorkload(experiment.workload)):
             self.stand_ins = StandIns(
                 concurrency=experiment.plan.concurrency,
                 nodes=len(experiment.system.serving),

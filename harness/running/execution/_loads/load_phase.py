@@ -33,6 +33,7 @@ from splitbrain.harness.running.execution._faults.triggering import TriggerInjec
 from splitbrain.harness.running.execution._loads.arrivals import fixed_arrivals
 from splitbrain.harness.running.execution._loads.extension import extended, has_coverage
 from splitbrain.harness.running.execution._loads.plan_clock import HeldFaults, OnPlanClock, PlanClock, Requests
+from splitbrain.harness.running.execution._loads.racing import Racing
 from splitbrain.harness.running.execution._loads.rereading import REGISTERS, rereading
 from splitbrain.harness.running.execution._loads.standing_in import StandingIn
 from splitbrain.harness.running.execution._observing.traffic import InferredLeaders
@@ -118,6 +119,8 @@ def _requests(
     if rate := fixed_rate(plan, experiment.workload):
         demand.nodes, streams = experiment.system.serving, experiment.load_streams
         return fixed_arrivals(workload, rate=rate, concurrency=plan.concurrency, streams=streams, demand=demand)
+    if plan.arrivals == "racing":
+        workload = Racing(workload, len(experiment.system.serving))
     operations = clients(workload)
     triggered = [injector.nemesis.family for injector in injectors if isinstance(injector, TriggerInjector)]
     if triggered and plan.workload.name in REGISTERS:
