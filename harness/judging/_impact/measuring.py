@@ -19,7 +19,7 @@ from splitbrain.harness.judging._impact.impact import Impact
 from splitbrain.harness.judging._impact.ladder import Ladder
 from splitbrain.harness.judging._impact.losses import LOST_WRITES, OVERWRITTEN, Loss, loss_checkers, loss_of
 from splitbrain.harness.judging._impact.outage import Outage, longest, outages
-from splitbrain.harness.judging._impact.trials import why_untried
+from splitbrain.harness.judging._impact.trials import only_tried
 from splitbrain.harness.judging._impact.writes import Write, why_writes_are_unknown, writes_of
 
 if TYPE_CHECKING:
@@ -123,7 +123,7 @@ class Measurement:
 def measured(facts: Facts, *, with_models: bool) -> Measurement:
     """Measures a run. Its models hold only if it also has the evidence for a pass, which the caller decides."""
     loss, outage = facts.loss, facts.outage
-    models = facts.ladder.results() if with_models else {}
+    models = only_tried(facts.ladder.results(), facts.checks, loss) if with_models else {}
     changes = failovers(facts.history)
     acknowledged = sum(write.steps for write in facts.writes if write.is_acknowledged)
     figures = Impact(
@@ -147,11 +147,7 @@ def measured(facts: Facts, *, with_models: bool) -> Measurement:
         doubts["outage"] = facts.why_writes_are_unknown
     if loss.why:
         doubts["lost_writes"] = loss.why
-    measurement = Measurement(figures, {name: proof for name, proof in examples.items() if proof}, doubts, facts)
-    # The weaker models would understate a system whose order of operations was neither refuted nor tried.
-    keeps_order = any(figures.models.get(rung.name) for rung in facts.ladder.rungs if CONVERGES not in rung.checkers)
-    untried = why_untried(facts.history) if keeps_order else ""
-    return measurement.undecided(untried) if untried else measurement
+    return Measurement(figures, {name: proof for name, proof in examples.items() if proof}, doubts, facts)
 
 
 def has_waited(history: History, patience_s: float) -> bool:

@@ -1,23 +1,31 @@
 # mypy: disallow-any-explicit
-"""Whether a history could have refuted a model that orders operations, such as linearizability or an isolation level.
+"""Whether a history could have refuted the models that it keeps.
 
 A store that replicates in the background, or isolates nothing, keeps every model while its requests are far apart. A
-run has tried a model only if writes raced with other writes, and were read at once through other nodes.
+run has tried a model that orders operations only if writes raced with other writes, and were read at once through other
+nodes.
 """
 
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, NamedTuple
 
 from splitbrain.harness.contracts._data_effects import READ, WRITE
 from splitbrain.harness.contracts._load.arrivals import keys_of
+from splitbrain.harness.contracts.checker import Result
 from splitbrain.harness.contracts.faults import load_end_ns, spans
 from splitbrain.harness.contracts.operation import Type
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._impact.agreement import CONVERGES
+from splitbrain.harness.judging._models.consistency_models import LADDER, has_levels
 from splitbrain.harness.judging.answers import client_answers
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
+    from splitbrain.harness.judging._impact.checks import Checks
+    from splitbrain.harness.judging._impact.losses import Loss
 
 _TRIALS_MIN = 5
 """A replica that lags fails almost every prompt read, so a few are enough. The light load has one or two by chance."""
@@ -34,6 +42,22 @@ class _Write(NamedTuple):
     invoked_ns: int
     keys: frozenset[str]
     written: frozenset[str]
+
+
+def only_tried(results: Mapping[str, Result], checks: Checks, loss: Loss) -> dict[str, Result]:
+    """Returns the results of the models, in which one that the history could not have refuted is inconclusive."""
+    kept = [rung for rung in LADDER if rung.name in results and results[rung.name].verdict is Verdict.PASS]
+    doubts = {}
+    if loss.count == 0 and not loss.is_exact and not any(rung.keeps_writes and not rung.needs_losses for rung in kept):
+        # A hidden loss would leave these models undecided (see `Ladder.result`). Isolation levels ignore losses.
+        doubted = (
+            rung for rung in kept if rung.needs_losses or not (rung.allows_losses or has_levels(checks.workload))
+        )
+        doubts = {rung.name: loss.why for rung in doubted}
+    keeps_order = any(CONVERGES not in rung.checkers and rung.name not in doubts for rung in kept)
+    if keeps_order and (why := why_untried(checks.history)):
+        doubts = {rung.name: why for rung in kept}  # a weaker model alone would understate the system
+    return {**results, **{name: Result(Verdict.INCONCLUSIVE, name, why=why) for name, why in doubts.items()}}
 
 
 def why_untried(history: History) -> str:
