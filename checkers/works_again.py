@@ -29,6 +29,7 @@ from splitbrain.checkers._liveness import commands_again
 from splitbrain.checkers.collection import count
 from splitbrain.checkers.no_crash import FAMILIES
 from splitbrain.checkers.recovery import down_at_the_end
+from splitbrain.harness.contracts._data_effects import UNKNOWN
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import FaultSpan, Status, phases, spans
@@ -46,7 +47,15 @@ from splitbrain.harness.contracts.option_signatures import DURATION, Takes, decl
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule import breadth
-from splitbrain.harness.judging._pass_rule.attempts import CONFLICTS, PATIENCE_NS, function_of
+from splitbrain.harness.judging._pass_rule.attempts import (
+    CONFLICTS,
+    PATIENCE_NS,
+    TXN,
+    Reply,
+    effect_of_kind,
+    function_of,
+    of_probe,
+)
 from splitbrain.harness.judging._pass_rule.members import removed_nodes
 from splitbrain.harness.judging._pass_rule.refusals import wording
 from splitbrain.harness.judging.answers import Answers, client_answers
@@ -195,6 +204,8 @@ class WorksAgain:
         for loss in losses:
             first, last = loss.probes[0], loss.probes[-1]
             after_s = (last.value["at_ns"] - healed_ns) / 1e9
+            if loss.scope.kind != TXN and effect_of_kind(loss.scope.kind) is UNKNOWN and _are_declined(loss):
+                continue  # like a lock, it may be meant to succeed for only one client
             if loss.has_worked and not loss.is_relapse and after_s >= self._within_s:
                 message = f"{after_s:.0f} s after the load, {loss}; required: within {self._within_s:g} s"
                 details = {"nodes": list(loss.nodes), "operation": function_of(loss.scope.kind)}
@@ -223,6 +234,10 @@ def _failing(attempts: Sequence[_Attempt], kinds: Collection[str]) -> list[str]:
     """Returns the kinds of operation that were tried, and never served."""
     served = {attempt.f for attempt in attempts if attempt.is_served}
     return sorted({attempt.f for attempt in attempts if attempt.f in kinds} - served)
+
+
+def _are_declined(loss: breadth.Loss) -> bool:
+    return all(of_probe(probe).reply is Reply.DECLINED for probe in loss.probes)
 
 
 def _unproven(

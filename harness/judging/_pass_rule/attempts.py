@@ -211,4 +211,5 @@ def _may_be_about_data(kind: str, outcome: Type, error: Mapping[str, Any]) -> bo
         return error["status"] in CONFLICTS
     if "code" in error and "type" not in error:  # a database's own codes come with a type
         return error["code"] in _CONFLICT_CODES
-    return outcome is Type.FAIL and not is_unconditional(kind) and error.get("type") != "not-sent"
+    is_declared = function_of(kind) != kind  # such a workload reports its conflicts in one of the ways above
+    return outcome is Type.FAIL and not (is_declared or is_unconditional(kind)) and error.get("type") != "not-sent"

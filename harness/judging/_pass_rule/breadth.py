@@ -20,7 +20,7 @@ from dataclasses import dataclass
 from heapq import nlargest
 from typing import TYPE_CHECKING, NamedTuple
 
-from splitbrain.harness.contracts._data_effects import READ
+from splitbrain.harness.contracts._data_effects import READ, UNKNOWN, usual_effect
 from splitbrain.harness.contracts.faults import Status, phases, spans
 from splitbrain.harness.contracts.observations import PROBE, PROBES_MIN, markers
 from splitbrain.harness.contracts.operation import Operation
@@ -28,6 +28,7 @@ from splitbrain.harness.judging._pass_rule import attempts
 from splitbrain.harness.judging._pass_rule.attempts import (
     ANSWERS,
     READING_TXN,
+    TXN,
     Attempt,
     Reply,
     Scope,
@@ -140,7 +141,8 @@ class Breadth:
         self._nodes = sorted(set(answers.nodes) - self._removed)
         self._unconditional = attempts.unconditional(history)
         self._declined_in_a_row = Counter[str]()
-        self.trials = {Scope(f): Trials() for f in COMPARED if compares_conditions}
+        unknown = (f for f in answers.fs if f != TXN and usual_effect(f) is UNKNOWN)  # each may have a condition
+        self.trials = {Scope(f): Trials() for f in (*COMPARED, *unknown) if compares_conditions}
         self.places: defaultdict[Scope, defaultdict[str, Place]] = defaultdict(lambda: defaultdict(Place))
         self.ended_losses: dict[Scope, Loss] = {}
         self._before = Widths()

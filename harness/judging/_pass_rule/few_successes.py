@@ -16,6 +16,7 @@ from splitbrain.harness.judging._pass_rule import attempts, contention
 from splitbrain.harness.judging._pass_rule.attempts import TXN, Attempt, Reply, function_of
 from splitbrain.harness.judging._pass_rule.refusals import wording
 from splitbrain.harness.judging._pass_rule.rule import TRIED
+from splitbrain.harness.judging._recorded_effects import declared_effects
 from splitbrain.harness.judging.answers import client_answers
 from splitbrain.harness.judging.common_errors import CHARS_MAX, error_text
 
@@ -46,7 +47,7 @@ def assumption(history: History, planned: Planned) -> str:
 def _shortfall(history: History, planned: Planned, *, trusts_words: bool) -> str:
     answers = client_answers(history)
     load = answers.between(0, load_end_ns(history))
-    functions = attempts.unconditional(history)
+    functions = {*attempts.unconditional(history), *declared_effects(history)}
     rows = [row for row in load if answers.fs[answers.f[row]] in functions]
     if sum(answers.served[row] for row in rows) >= planned.served_min * len(rows):
         return ""
