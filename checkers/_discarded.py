@@ -1,25 +1,29 @@
 """Finds register writes that a store acknowledged and then discarded, even if a later write hides the loss.
 
 A read *overlooks* a write if it begins after the acknowledgement and returns an older value. A lagging replica does
-that too, so one such read proves nothing. Two observations tell a discarded write from a late one:
+that too, so one such read proves nothing. Three observations tell a discarded write from a late one:
 
 - Every node overlooked the write, and no read returned it afterwards. The observation is ignored in a history in which
   such a write did reappear, because all the nodes of that store can lag at once.
 - The writes that were overlooked for the longest time were never read. A late write is read about as often as any
   other, so a long series of unread ones has another cause.
+- The store overlooks writes only across restarts, none of them reappears, and after one restart, every node that can
+  have a copy overlooks one of them. A node that answered no read while the others were down has no copy of its own.
 
 The result is a lower bound.
 """
 
 from __future__ import annotations
 
-from bisect import bisect_right
+from bisect import bisect_left, bisect_right
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import takewhile
+from operator import attrgetter
 
 from splitbrain.checkers.requests import NEVER_NS, Request
+from splitbrain.harness.contracts.faults import Effect, FaultSpan
 
 CHANCE_MAX = 1e-5
 """The highest probability with which lag alone may explain a series of unread writes.
@@ -28,6 +32,7 @@ A comparison checks up to hundreds of histories, and should accuse no store by c
 """
 
 _NEVER_READ = -1
+_START = attrgetter("start_ns")
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,21 +58,37 @@ class Overlooked:
     def reappeared(self) -> bool:
         return self.last_read_ns >= min(read.start_ns for read in self.reads)
 
+    def spans(self, restart: FaultSpan) -> bool:
+        """Returns whether the write began before its nodes stopped, and was overlooked afterwards."""
+        stop_ns = restart.end_ns if restart.has(Effect.IMPAIRS) else restart.start_ns
+        return self.write.start_ns <= stop_ns and all(read.end_ns >= restart.injected_at_ns for read in self.reads)
 
-def discarded(operations: Sequence[Request], initial: str) -> list[Overlooked]:
-    """Returns the discarded writes of a register history in order. `initial` is the `repr` of the initial value."""
+
+@dataclass(frozen=True, slots=True)
+class Discarded:
+    """The discarded writes in order. `is_by_restart` is true if a restart dropped some of them."""
+
+    writes: Sequence[Overlooked] = ()
+    is_by_restart: bool = False
+
+
+def discarded(operations: Sequence[Request], initial: str, faults: Sequence[FaultSpan]) -> Discarded:
+    """Returns the discarded writes of a register history. `initial` is the `repr` of the initial value."""
     by_key: dict[str | None, list[Request]] = defaultdict(list)
     for operation in operations:
         by_key[operation.key].append(operation)
     registers = [_Register(of_key, initial) for of_key in by_key.values()]
     overlooked = [write for register in registers for write in register.overlooked()]
     if not overlooked:
-        return []
-    nodes = len({operation.node for operation in operations})
+        return Discarded()
+    nodes = {operation.node for operation in operations}
     writes = sum(len(register.acknowledged) for register in registers)
     unread_share = sum(register.unread for register in registers) / writes
-    found = [*_missing_everywhere(overlooked, nodes), *_never_read(overlooked, unread_share)]
-    return sorted({missed.write.start: missed for missed in found}.values(), key=lambda missed: missed.write.start)
+    restarts = [fault for fault in faults if fault.applied and fault.has(Effect.RESTARTS)]
+    dropped = list(_dropped_by_restarts(overlooked, restarts, operations, nodes))
+    inferred = [*_missing_everywhere(overlooked, len(nodes)), *_never_read(overlooked, unread_share), *dropped]
+    by_row = {missed.write.start: missed for missed in inferred}
+    return Discarded([by_row[row] for row in sorted(by_row)], is_by_restart=bool(dropped))
 
 
 def _missing_everywhere(overlooked: Sequence[Overlooked], nodes: int) -> list[Overlooked]:
@@ -81,6 +102,36 @@ def _never_read(overlooked: Sequence[Overlooked], unread_share: float) -> list[O
     longest_first = sorted(overlooked, key=lambda missed: missed.write.end_ns - missed.latest.start_ns)
     series = list(takewhile(lambda missed: not missed.was_read, longest_first))
     return series if unread_share ** len(series) <= CHANCE_MAX else []
+
+
+def _dropped_by_restarts(
+    overlooked: Sequence[Overlooked],
+    restarts: Sequence[FaultSpan],
+    operations: Sequence[Request],
+    nodes: set[str | None],
+) -> Iterator[Overlooked]:
+    if any(missed.last_read_ns > min(read.end_ns for read in missed.reads) for missed in overlooked):
+        return
+    if not all(any(map(missed.spans, restarts)) for missed in overlooked):
+        return
+    for restart in restarts:
+        across = [missed for missed in overlooked if missed.spans(restart) and missed.last_read_ns < restart.end_ns]
+        reads = [read for missed in across for read in missed.reads]
+        stopped = set(restart.resolved.get("nodes", restart.nodes))
+        holders = stopped | (nodes - _unable_to_read(operations, restart))
+        if holders == stopped and len(stopped) == 1:  # once it is back, the other nodes pass on what it returns
+            if any(read.end_ns >= restart.end_ns for read in reads):
+                yield from across
+        elif (asked := holders & nodes) and asked <= {read.node for read in reads}:
+            yield from across
+
+
+def _unable_to_read(operations: Sequence[Request], fault: FaultSpan) -> set[str | None]:
+    """Returns the nodes that answered no read during a fault, although they had at least half of its time for one."""
+    first, last = (bisect_left(operations, time_ns, key=_START) for time_ns in (fault.start_ns, fault.end_ns))
+    reads = [operation for operation in operations[first:last] if operation.f == "read"]
+    asked = {read.node for read in reads if read.start_ns <= (fault.start_ns + fault.end_ns) // 2}
+    return asked - {read.node for read in reads if read.ok and read.end_ns <= fault.end_ns}
 
 
 class _Register:

@@ -1,48 +1,183 @@
-"""Tells the lost writes to registers from those that are only late."""
+"""Finds the lost writes to registers, for the claim `lost-writes` and for the impact of a run alike."""
 
 from __future__ import annotations
 
+import json
 from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING, Any, NamedTuple
 
-from splitbrain.harness.contracts.faults import phases
-from splitbrain.harness.contracts.operation import Operation
-from splitbrain.harness.judging._impact.final_reads import Read, reads_after
+from splitbrain.checkers import _discarded
+from splitbrain.checkers.core_results import refusal
+from splitbrain.checkers.findings import at
+from splitbrain.checkers.requests import Request, requests
+from splitbrain.harness import _core
+from splitbrain.harness.contracts.checker import Anomaly
+from splitbrain.harness.contracts.faults import phases, spans
+from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.judging._impact.final_reads import Read, final_reads, reads_after
+from splitbrain.harness.judging._impact.losses import OVERWRITTEN, Loss, first_completed
 from splitbrain.harness.judging._impact.writes import writes_of
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
+_LOST_WRITE = "lost-write"
 
-def without_stale_copies(history: History) -> History:
-    """Leaves out the final reads that returned an older value than another did, so that no lag counts as a loss."""
-    final = phases(history).get("final")
-    reads: defaultdict[str | int | None, list[Read]] = defaultdict(list)
-    for read in reads_after(history, "read", final.index) if final else ():
-        reads[read[0].key].append(read)
+
+class LostWrite(NamedTuple):
+    """`event` is the index of the write's invocation."""
+
+    event: int | None
+    proof: Anomaly
+
+
+class Registers:
+    """The acknowledged writes that the registers of a history have lost. `initial` is their first value, as JSON.
+
+    A write is lost if a compare-and-set, or the newest final read of its key, saw an older value. If `infers` is true,
+    so is a write that was discarded before a later one replaced it (`checkers._discarded`).
+
+    Raises `HistoryError` if the history is not one of registers.
+    """
+
+    def __init__(self, history: History, initial: str, *, infers: bool) -> None:
+        self._initial = initial
+        newest, stale = _newest_and_stale(history)
+        self._history = _without(history, stale)
+        self.keys = self._findings(self._history)
+        self.acknowledged: int = sum(key["acknowledged"] for key in self.keys)
+        self.unread = _unread_keys(history, [key["key"] for key in self.keys if key["acknowledged"]], newest)
+        self.lost = self._witnessed(self._history, self.keys)
+        operations = requests(self._history, "read", "write", "cas") if infers else []
+        self._add(self._missing_from_copies(operations, newest))
+        lacking = self._witnessed(history, self._findings(history)) if stale else []
+        self._is_past_waiting = self._add_discarded(operations)
+        self.partly_seen = len({write.event for write in lacking} - {write.event for write in self.lost})
+        """The number of writes that some final reads lack, and others have."""
+
+    @property
+    def doubt(self) -> str:
+        """Why the values of a key do not show which writes they stem from, or "" if they all do."""
+        for key in self.keys:
+            if key["unsure"] is not None:
+                return key["unsure"] if key["key"] is None else f"key {key['key']}: {key['unsure']}"
+        return ""
+
+    def loss(self) -> Loss:
+        """Returns a lower bound, because a write can vanish and be overwritten without any read in between."""
+        if not self.lost:
+            return Loss(0, OVERWRITTEN, partly_seen=self.partly_seen)
+        events = frozenset(write.event for write in self.lost if write.event is not None)
+        may_be_late = not self._is_past_waiting and self._may_be_late(events)
+        return Loss(len(self.lost), OVERWRITTEN, events, self.lost[0].proof, may_be_late, self.partly_seen)
+
+    def _findings(self, history: History) -> Sequence[Any]:
+        try:
+            return _core.lost_register_writes(history.core, initial=self._initial, witnesses_max=len(history))
+        except _core.MalformedHistory as malformed:
+            raise refusal(malformed) from None
+
+    @staticmethod
+    def _witnessed(history: History, keys: Sequence[Any]) -> list[LostWrite]:
+        return [
+            LostWrite(first_completed(history, events), Anomaly(_LOST_WRITE, message, tuple(events), key["key"]))
+            for key in keys
+            for message, events in key["witnesses"]
+        ]
+
+    def _add(self, writes: Iterator[LostWrite]) -> int:
+        """Adds the writes that are in no proof yet, and returns their number.
+
+        Of two compare-and-sets that replaced the same value, either may be the lost one, but not both.
+        """
+        cited = {event for write in self.lost for event in write.proof.ops}
+        further = [write for write in writes if write.event not in cited]
+        self.lost += further
+        return len(further)
+
+    def _missing_from_copies(self, operations: Sequence[Request], newest: dict[str, Read]) -> Iterator[LostWrite]:
+        """Yields the writes that the read of a node's own copy lacks. The core sees only the reads of clients."""
+        copies = {key: done for key, (_, done) in newest.items() if not _is_of_client(done)}
+        if not copies:
+            return
+        writes = [write for write in operations if write.f != "read" and not write.failed and str(write.key) in copies]
+        written_by_ns = dict.fromkeys(copies, -1)
+        for write in writes:
+            key = str(write.key)
+            if _written(write.f, write.asked) == copies[key].value:
+                written_by_ns[key] = max(written_by_ns[key], write.end_ns)
+        for write in writes:
+            read = copies[str(write.key)]
+            if write.ok and written_by_ns[str(write.key)] < write.start_ns:
+                yield _lost(write, f"{read.node} still had {json.dumps(read.value)} at {at(read.time)}", [read.index])
+
+    def _add_discarded(self, operations: Sequence[Request]) -> bool:
+        """Returns whether no wait could have undone some loss: the write was overwritten, or a restart dropped it."""
+        discarded = _discarded.discarded(operations, repr(json.loads(self._initial)), spans(self._history))
+        overwritten = self._add(
+            _lost(write, f"{read.node} returned the older {json.dumps(read.got)} at {at(read.end_ns)}", read.ops)
+            for write, read in ((missed.write, missed.latest) for missed in discarded.writes)
+        )
+        return bool(overwritten) or discarded.is_by_restart
+
+    def _may_be_late(self, events: frozenset[int]) -> bool:
+        """Returns whether only reads miss the lost writes, and none had returned one of them."""
+        history, indices = self._history, self._history.column("index")
+        for write in self.lost:
+            cited = [history[bisect_left(indices, event)] for event in write.proof.ops]
+            if all(op.f != "read" and _is_of_client(op) for op in cited):
+                return False
+        writes = (history[bisect_left(indices, event)] for event in events)
+        values = {(write.key, repr(_written(write.f, write.value))) for write in writes if write.value is not None}
+        return all((read.key, repr(read.value)) not in values for _, read in reads_after(history, "read", min(events)))
+
+
+def _lost(write: Request, evidence: str, events: Sequence[int]) -> LostWrite:
+    message = (
+        f"the {write.f} of {json.dumps(write.asked)} on {write.node} was acknowledged at {at(write.end_ns)} "
+        f"and then discarded: {evidence}"
+    )
+    return LostWrite(write.ops[0], Anomaly(_LOST_WRITE, message, tuple(sorted({*write.ops, *events})), write.key))
+
+
+def _newest_and_stale(history: History) -> tuple[dict[str, Read], list[Read]]:
+    """Returns each key's final read with the newest value, and those with an older one, whose nodes may only lag."""
+    reads: defaultdict[str, list[Read]] = defaultdict(list)
+    for read in final_reads(history, "read") if "final" in phases(history) else ():
+        reads[str(read[0].key)].append(read)
+    newest = {key: of_key[0] for key, of_key in reads.items()}
     disputed = {key: of_key for key, of_key in reads.items() if len({repr(done.value) for _, done in of_key}) > 1}
-    if not disputed:
-        return history
-    writes = (history[write.row] for write in writes_of(history))
-    written_at = {(write.key, repr(_written(write))): write.index for write in writes}
-    stale: set[int] = set()
+    writes = (history[write.row] for write in (writes_of(history) if disputed else ()))
+    written_at = {(str(write.key), repr(_written(write.f, write.value))): write.index for write in writes}
+    stale = []
     for key, of_key in disputed.items():
         ages = [written_at.get((key, repr(done.value)), -1) for _, done in of_key]
-        stale.update(op.index for read, age in zip(of_key, ages, strict=True) if age < max(ages) for op in read)
-    return history.select(row for row, index in enumerate(history.column("index")) if index not in stale)
+        latest = max(ages)
+        newest[key] = of_key[ages.index(latest)]
+        stale += [read for read, age in zip(of_key, ages, strict=True) if age < latest]
+    return newest, stale
 
 
-def may_be_late(history: History, witnesses: Sequence[Sequence[int]], lost: frozenset[int]) -> bool:
-    """Returns whether only reads miss the lost writes, and none had returned one of them."""
-    indices = history.column("index")
-    if any(all(history[bisect_left(indices, event)].f != "read" for event in witness) for witness in witnesses):
-        return False
-    writes = (history[bisect_left(indices, event)] for event in lost)
-    values = {(write.key, repr(_written(write))) for write in writes if write.value is not None}
-    return all((read.key, repr(read.value)) not in values for _, read in reads_after(history, "read", min(lost)))
+def _without(history: History, reads: Sequence[Read]) -> History:
+    events = {op.index for read in reads for op in read if _is_of_client(op)}
+    if not events:
+        return history
+    return history.select(row for row, index in enumerate(history.column("index")) if index not in events)
 
 
-def _written(write: Operation) -> Any:
-    return write.value[1] if write.f == "cas" and isinstance(write.value, list | tuple) else write.value
+def _unread_keys(history: History, written: Sequence[str | None], answered: dict[str, Read]) -> list[str]:
+    """Returns the written keys for which the final phase has reads, but no answer."""
+    final = phases(history).get("final")
+    rows = range(bisect_left(history.column("index"), final.index), len(history)) if final else ()
+    asked = {str(op.key) for op in map(history.__getitem__, rows) if op.f == "read" and op.type is Type.INVOKE}
+    return [key for key in map(str, written) if key in asked and key not in answered]
+
+
+def _is_of_client(op: Operation) -> bool:
+    return (op.process or 0) >= 0
+
+
+def _written(f: str, value: Any) -> Any:
+    return value[1] if f == "cas" and isinstance(value, list | tuple) else value

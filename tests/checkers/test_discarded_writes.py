@@ -6,9 +6,13 @@ from random import Random
 
 import pytest
 
+from splitbrain.checkers.linearizable import Linearizable
 from splitbrain.checkers.lost_writes import LostWrites
 from splitbrain.harness.contracts.checker import Budget, Result
-from tests.histories import INFO, Script
+from splitbrain.harness.contracts.operation import NEMESIS, Operation, Type
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._pass_rule import extra_reads
+from tests.histories import FAIL, INFO, OK, Script, ns
 
 NODES = ("n1", "n2", "n3")
 
@@ -31,10 +35,14 @@ def overwritten(script: Script) -> Script:
 
 def test_a_write_that_every_node_dropped_is_lost_although_the_final_state_is_right() -> None:
     script = overwritten(overlooked_by(*NODES))
-    assert checked(script, discarded=False).stats["lost"] == 0
-    result = checked(script)
+    result = checked(script, discarded=False)
     assert result.stats["lost"] == 1
     assert "the write of 2 on n2 was acknowledged" in result.anomalies[0].message
+
+
+def test_without_final_reads_only_the_option_counts_a_discarded_write() -> None:
+    script = overlooked_by(*NODES)
+    assert [checked(script, discarded=discarded).stats["lost"] for discarded in (False, True)] == [0, 1]
 
 
 def test_a_write_that_only_some_nodes_lack_may_be_late() -> None:
@@ -54,6 +62,52 @@ def test_an_indeterminate_write_may_take_effect_after_a_newer_one() -> None:
 
 def test_a_write_that_the_final_reads_also_miss_counts_once() -> None:
     assert checked(overlooked_by(*NODES).phase("final", 9).op(10, "n1", value=1)).stats["lost"] == 1
+
+
+def restarted(stopped: list[str], *, others: Type | None) -> Script:
+    """1 and then 2 are written to x and y. `others` is the outcome of reads on the running nodes during a restart."""
+    script = Script().fault("power-1", 3, 4, stopped)
+    for key in "xy":
+        script.op(1, "n1", f="write", key=key, value=1).op(2, "n2", f="write", key=key, value=2)
+        script.op(8, "n1", f="write", key=key, value=3).op(10, "n1", key=key, value=3)
+    for node in NODES:
+        if others is not None and node not in stopped:
+            script.op(3.1, node, others, key="z")
+    return script.phase("final", 9)
+
+
+@pytest.mark.parametrize(("others", "lost"), [(FAIL, 1), (OK, 0), (None, 0)], ids=["forward", "have copies", "idle"])
+def test_one_read_shows_a_loss_only_if_the_restarted_node_had_the_only_copy(others: Type | None, lost: int) -> None:
+    script = restarted(["n1"], others=others).op(5, "n3", value=1)
+    assert checked(script).stats["lost"] == lost
+
+
+def test_after_a_restart_of_several_nodes_each_must_lack_some_write() -> None:
+    script = restarted(["n1", "n2"], others=FAIL).op(5, "n1", key="x", value=1)
+    assert checked(script).stats["lost"] == 0
+    assert checked(script.op(5, "n2", key="y", value=1)).stats["lost"] == 2
+
+
+def test_a_store_that_lags_is_not_blamed_for_a_stale_read_after_a_restart() -> None:
+    caught_up = restarted(["n1"], others=FAIL).op(5, "n1", key="x", value=1).op(5, "n1", key="y", value=1)
+    assert checked(caught_up.op(6, "n1", key="y", value=2)).stats["lost"] == 0
+    stale_before = restarted(["n1"], others=FAIL).op(5, "n1", key="x", value=1).op(2.5, "n3", key="y", value=1)
+    assert checked(stale_before).stats["lost"] == 0
+
+
+def test_a_write_that_one_final_read_has_is_not_lost_but_no_pass() -> None:
+    script = Script().op(1, "n1", f="write", value=1).op(2, "n1", f="write", value=2).phase("final", 9)
+    result = checked(script.op(10, "n1", value=2).op(10, "n2", value=1))
+    assert (result.verdict, result.stats["lost"], result.stats["partly_seen"]) == (Verdict.INCONCLUSIVE, 0, 1)
+
+
+@pytest.mark.parametrize(("held", "lost"), [(None, 2), (1, 1), (2, 0)])
+def test_the_read_of_a_nodes_own_copy_is_a_final_read(held: int | None, lost: int) -> None:
+    script = Script().op(1, "n1", f="write", value=1).op(2, "n1", f="write", value=2).phase("final", 9)
+    read = {"f": "read", "key": "x", "at_ns": ns(10), "value": held}
+    marker = Operation(extra_reads.MARKER, None, read, NEMESIS, Type.INVOKE, ns(10.1), "n2")
+    script.events.append((marker, marker._replace(type=INFO)))
+    assert checked(script).stats["lost"] == lost
 
 
 def replicated(seed: int, *, lag_s: float, discarding: str | None = None) -> tuple[Script, int]:
@@ -89,3 +143,34 @@ def test_the_writes_of_a_node_that_discards_them_are_counted_up_to_their_number(
 
 def discarding(seed: int) -> tuple[Script, int]:
     return replicated(seed, lag_s=0, discarding="n2")
+
+
+def power_cut(seed: int, *, forwards: bool) -> tuple[Script, int]:
+    """n1 restarts without its latest writes. Also returns how many of them no node has any more.
+
+    Either the other nodes forward their requests to n1, or they have copies, from which n1 soon catches up.
+    """
+    random, script = Random(seed), Script().fault("power-1", 3, 4, ["n1"]).phase("final", 9)
+    log: list[tuple[float, str, int]] = []
+    synced_s, caught_up_s = random.uniform(1, 3), random.uniform(4, 5)
+    for step in range(1, 300):
+        now, node, key = step * 0.02 + 0.005, random.choice(NODES), random.choice("abcdefgh")
+        f = random.choice(["read", "write"])
+        is_behind = now > 3 and (forwards or (node == "n1" and now < caught_up_s))
+        values = [value for at, of, value in log if of == key and not (is_behind and synced_s < at < 3)]
+        if 3 < now < 4 and (forwards or node == "n1"):
+            script.op(now, node, FAIL, f=f, key=key, value=step)
+        elif f == "write":
+            log.append((now, key, step))
+            script.op(now, node, f=f, key=key, value=step)
+        else:
+            script.op(now, node, key=key, value=values[-1] if values else None)
+    return script, sum(synced_s < at < 3 for at, _, _ in log) if forwards else 0
+
+
+@pytest.mark.parametrize("seed", range(10))
+def test_a_restart_counts_as_a_loss_only_if_no_other_node_had_a_copy(seed: int) -> None:
+    assert checked(power_cut(seed, forwards=False)[0]).stats["lost"] == 0
+    script, dropped = power_cut(seed, forwards=True)
+    is_stale = Linearizable().check(script.history(), budget=Budget()).verdict is Verdict.FAIL
+    assert is_stale <= checked(script).stats["lost"] <= dropped

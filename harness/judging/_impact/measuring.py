@@ -17,7 +17,7 @@ from splitbrain.harness.judging._impact.checks import Checks
 from splitbrain.harness.judging._impact.failovers import failovers
 from splitbrain.harness.judging._impact.impact import Impact
 from splitbrain.harness.judging._impact.ladder import Ladder
-from splitbrain.harness.judging._impact.losses import LOST_WRITES, OVERWRITTEN, Loss, loss_checkers, loss_of
+from splitbrain.harness.judging._impact.losses import Loss, loss_of
 from splitbrain.harness.judging._impact.outage import Outage, longest, outages
 from splitbrain.harness.judging._impact.trials import only_tried
 from splitbrain.harness.judging._impact.writes import Write, why_writes_are_unknown, writes_of
@@ -50,8 +50,6 @@ class Facts:
 
     @cached_property
     def loss(self) -> Loss:
-        if _is_pass(self.checks.claimed.get("linearizable")) and loss_checkers(self.checks.workload) == [LOST_WRITES]:
-            return Loss(0, OVERWRITTEN)  # linearizable registers show no loss, so the search for one is saved
         loss = loss_of(self.checks)
         if not loss.may_be_late or self._has_waited:
             return loss

@@ -67,7 +67,7 @@ def _lost_share(impact: Impact) -> str:
     if impact.lost_writes is None:
         return NOT_MEASURED
     if not impact.lost_writes and not impact.is_loss_exact:
-        return f"none seen among {impact.acknowledged_writes:,}"
+        return f"could not be counted among {impact.acknowledged_writes:,}"
     return f"{'' if impact.is_loss_exact else 'at least '}{impact.lost_writes:,} of {impact.acknowledged_writes:,}"
 
 
@@ -82,4 +82,4 @@ def _losses(impact: Impact, doubt: str) -> str:
     acknowledged = f"{impact.acknowledged_writes:,} acknowledged writes"
     if impact.is_loss_exact:
         return f"none of {acknowledged} was lost"
-    return f"no loss was seen among {acknowledged}{reason}"
+    return f"the losses among {acknowledged} could not be counted{reason}"

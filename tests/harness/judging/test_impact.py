@@ -162,7 +162,7 @@ def test_a_write_that_only_some_copies_have_is_neither_lost_nor_kept() -> None:
     found = measure(script).figures
     assert (found.lost_writes, found.is_loss_exact, found.replicas_agree) == (0, False, False)
     line = wording.line(found, measure(script).doubts)
-    assert "no loss was seen" in line and "reached only some of the copies)" in line
+    assert "could not be counted" in line and "reached only some of the copies)" in line
     assert measure(script, has_waited=False).figures.replicas_agree is None
     assert checked(script, {"lost_writes": 0}).verdict is Verdict.INCONCLUSIVE
 
