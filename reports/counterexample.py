@@ -78,7 +78,7 @@ class Counterexample:
     @property
     def other_details(self) -> dict[str, object]:
         """The anomaly's details, except the dependency cycle and the log excerpt, which are rendered separately."""
-        shown = ("cycle" if self.cycle else None, "log" if self.log else None, STATEMENTS, "guessed")
+        shown = ("cycle" if self.cycle else None, "log" if self.log else None, STATEMENTS, "guessed", "is_lost")
         return {name: value for name, value in self.anomaly.details.items() if name not in shown}
 
     @property

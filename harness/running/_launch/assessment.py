@@ -123,7 +123,16 @@ def _with_impact(outcome: Outcome, history: History) -> Outcome:
     is_cut_off = unfinished.is_cut_off(history)
     checks = Checks(history, experiment.workload, experiment.budget, outcome.claims, is_cut_off=is_cut_off)
     facts = Facts(checks, has_waited=has_waited(history, patience_s(experiment)))
-    return replace(outcome, impact=measured(facts, with_models=experiment.measures_models))
+    impact = measured(facts, with_models=experiment.measures_models)
+    return replace(outcome, impact=impact, claims=[_with_headline(claim, facts) for claim in outcome.claims])
+
+
+def _with_headline(claim: ClaimVerdict, facts: Facts) -> ClaimVerdict:
+    if claim.verdict is not Verdict.FAIL:
+        return claim
+    from splitbrain.harness.running._timeline.story.headline import with_headline  # a passing run needs no story
+
+    return with_headline(claim, facts.history, facts.loss)
 
 
 def _with_isolation(outcome: Outcome) -> Outcome:

@@ -122,7 +122,8 @@ def record_exchanges(run: RunFolder) -> None:
 
 def _disk_query(experiment: Experiment, history: History, anomalies: Sequence[Anomaly]) -> DiskQuery | None:
     """Asks for the disk calls until the violations whose stories may open the output, and for their values."""
-    from splitbrain.harness.running._timeline.story.telling import ANOMALIES_MAX, sought_values  # slow to import
+    from splitbrain.harness.running._timeline.story.headline import ANOMALIES_MAX
+    from splitbrain.harness.running._timeline.story.telling import sought_values  # slow to import
 
     if not is_worth_logging(history):
         return None

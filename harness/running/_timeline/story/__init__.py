@@ -4,6 +4,7 @@ A story is a selection of facts by heuristics, and never affects a verdict. It n
 connects that cause to the failure. Faults and losses that are merely near in time are listed apart.
 
 telling.py    `Stories`, which the terminal, the reports, gates and pytest use
+headline.py   the reason of a failed claim, which names the same lost write as the story
 steps.py      a story, and its lines of text
 records.py    what a run has recorded
 calls.py      the exchanges, each with the faults that hit it

@@ -17,19 +17,17 @@ from splitbrain.harness.running._timeline.history_entries import beginning_ns, m
 from splitbrain.harness.running._timeline.story import counters
 from splitbrain.harness.running._timeline.story.clues import clues_of
 from splitbrain.harness.running._timeline.story.crashes import crash_story
+from splitbrain.harness.running._timeline.story.headline import ANOMALIES_MAX
 from splitbrain.harness.running._timeline.story.operations import operations_story
 from splitbrain.harness.running._timeline.story.records import Records
 from splitbrain.harness.running._timeline.story.requests import request_story
 from splitbrain.harness.running._timeline.story.steps import Story, near
 from splitbrain.harness.running._timeline.story.value.accesses import sample_write
 from splitbrain.harness.running._timeline.story.value.doubled import doubled_story, doubled_value
-from splitbrain.harness.running._timeline.story.value.missed import missed_value
+from splitbrain.harness.running._timeline.story.value.missed import IS_LOST, missed_value
 from splitbrain.harness.running._timeline.story.value.telling import value_story
 from splitbrain.harness.running._timeline.value_search import Sought
 from splitbrain.harness.running.run_directory import RunFolder
-
-ANOMALIES_MAX = 8
-"""The story that opens the output is one of this many first violations."""
 
 _TESTS_MAX = 3
 """The terminal names this many violations of a claim."""
@@ -55,11 +53,14 @@ class Stories:
         return story.lines() if story else []
 
     def most_telling(self, anomalies: Sequence[Anomaly]) -> Anomaly | None:
-        """Returns the first violation with a precise cause, or else with a vague one, with steps, or with any story."""
+        """Returns the first violation that is a lost write, which its claim names, or that has a precise cause.
+
+        Failing that, it returns the first with a vague cause, with steps, or with any story.
+        """
         others = []
         for anomaly in anomalies[:ANOMALIES_MAX]:
             if story := self.of(anomaly):
-                if story.cause and not story.cause.is_vague:
+                if anomaly.details.get(IS_LOST) or (story.cause and not story.cause.is_vague):
                     return anomaly
                 others.append((anomaly, story))
         return max(others, key=lambda pair: (bool(pair[1].cause), bool(pair[1].steps)))[0] if others else None

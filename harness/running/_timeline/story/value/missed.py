@@ -13,6 +13,9 @@ from splitbrain.harness.contracts.history import History
 from splitbrain.harness.judging.witness import invocations_of
 from splitbrain.harness.running._timeline.story.value.accesses import Access, accesses_before, accesses_of
 
+IS_LOST = "is_lost"
+"""The detail of an anomaly that says whether the run counts its missed value as a lost write."""
+
 _TYPES = ("stale-read", "lost", "lost-write", "read-your-writes", "monotonic-reads", "unbounded-staleness")
 """In these anomalies, the cited read is wrong. In others, it may have returned a later value of a register."""
 
@@ -26,6 +29,7 @@ class MissedValue:
     A write without an acknowledgement ends with the first read that returned its value. In a log, `read` may be the
     send that got the same offset. `is_unique` is false if another operation wrote the same value to the key. `cited` is
     the write in the proof, which `write` may have replaced. `kept` is the latest write whose value the read did return.
+    `is_lost` is None unless the losses of the run were compared with the anomaly.
     """
 
     write: Access
@@ -34,6 +38,7 @@ class MissedValue:
     is_unique: bool
     cited: Access
     kept: Access | None = None
+    is_lost: bool | None = None
 
     @property
     def label(self) -> str:
@@ -84,7 +89,8 @@ def missed_value(history: History, anomaly: Anomaly) -> MissedValue | None:
     read = _first_miss(accesses, [write, *sightings], read)
     known_ns = max(access.start_ns for access in (write, *sightings))
     stop_ns = min([read.end_ns, *(time_ns for time_ns in restarts_ns if time_ns >= known_ns)])
-    return MissedValue(write, sightings, read, is_unique, pair[0], _kept(everything, read, stop_ns))
+    kept = _kept(everything, read, stop_ns)
+    return MissedValue(write, sightings, read, is_unique, pair[0], kept, anomaly.details.get(IS_LOST))
 
 
 def _stop_ns(fault: FaultSpan) -> int:

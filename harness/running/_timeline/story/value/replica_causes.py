@@ -104,7 +104,8 @@ class Replication:
                 yield self._across(fault, read.node, f"{read.node} answered the read without it{self._when(fault)}.")
             for node in sorted(self._successors):
                 if self._keeps_from(fault, node):
-                    yield self._across(fault, node, f"{node} then became the primary, and the value was discarded.")
+                    fate = " without the value" if self._value.is_lost is False else ", and the value was discarded"
+                    yield self._across(fault, node, f"{node} then became the primary{fate}.")
             for rival in self._later_writes:
                 is_prevailing = read.has(rival.value) and self._has_had(read.node) and not self._restarts(read.node)
                 if is_prevailing and fault.may_hold_at(rival.end_ns) and self._cuts_off(fault, rival.node):

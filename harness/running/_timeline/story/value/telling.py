@@ -84,14 +84,9 @@ def _read(read: Access, value: MissedValue) -> Step:
         reply = f"{len(read.value):,} values" if isinstance(read.value, list) else shortened(reply, _CHARS_MAX)
     if read.has(written):
         return Step(read.end_ns, CLIENT, read.node, request(read), f"{reply} (the last read that has it)")
-    return Step(
-        read.end_ns,
-        CLIENT,
-        read.node,
-        request(read),
-        reply,
-        f"{'the deletion' if written is None else written} is missing",
-    )
+    missing = f"{'the deletion' if written is None else written} is missing"
+    trouble = f"{missing}: a stale read, which proves no loss" if value.is_lost is False else missing
+    return Step(read.end_ns, CLIENT, read.node, request(read), reply, trouble)
 
 
 def _deliveries(journey: Journey) -> Iterator[Step]:
