@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
-from splitbrain.checkers._losses.bound import PARTLY_SEEN, LossBound
+from splitbrain.checkers._losses.bound import PARTLY_SEEN, LossBound, may_yet_be_lost
 from splitbrain.checkers._losses.elements import LISTS, Elements
 from splitbrain.checkers._losses.lag import JudgesEveryNode
 from splitbrain.checkers._losses.registers import Registers
@@ -22,7 +22,7 @@ from splitbrain.harness.contracts.faults import phases
 from splitbrain.harness.contracts.option_signatures import ANY, COUNT, FLAG, Kind, Takes, declared
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._impact.losses import LOST_WRITES, Loss
-from splitbrain.harness.judging._pass_rule.members import without_former_members
+from splitbrain.harness.judging._impact.survivors import of_survivors
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -84,7 +84,7 @@ class LostWrites(JudgesEveryNode):
         The check takes near-linear time and ignores the budget. Raises `HistoryError` if the history is not a register
         history.
         """
-        history = without_former_members(history)
+        history = of_survivors(history)
         if self.model == "list-append":
             return self._of_lists(history)
         return self._of_registers(self._registers(history))
@@ -92,7 +92,7 @@ class LostWrites(JudgesEveryNode):
     def _losses(self, history: History, budget: Budget) -> Loss:
         if self.model == "list-append":
             return Elements(history, LISTS).loss()
-        registers = self._registers(without_former_members(history))
+        registers = self._registers(history)
         if not registers.lost and (registers.doubt or registers.unread or not registers.acknowledged):
             return Loss(None, self._of_registers(registers).why)
         return registers.loss()
@@ -120,26 +120,23 @@ class LostWrites(JudgesEveryNode):
         if acknowledged and lost <= self.max and registers.doubt:
             why = f"{registers.doubt}; {lost:,} of {acknowledged:,} acknowledged writes were certainly lost"
             return Result(Verdict.INCONCLUSIVE, "lost_writes", anomalies, stats, why)
-        if lost <= self.max < lost + registers.partly_seen:
-            why = f"{count(registers.partly_seen, 'write')} reached only some of the copies, and may yet be lost"
-            return Result(Verdict.INCONCLUSIVE, "lost_writes", anomalies, stats, why)
         return self._result(anomalies, stats, registers.unread)
 
     def _of_lists(self, history: History) -> Result:
         found = Elements(history, LISTS)
-        missing = found.lost if self._may_lag(history) else found.lacking
         lost: Counter[str] = Counter()
         anomalies = []
-        for element in missing:
+        for element in found.lost:
             lost[element.key] += 1
             if lost[element.key] <= WITNESSES_MAX:
                 anomalies.append(found.anomaly(element))
         stats = {
-            "lost": len(missing),
+            "lost": len(found.lost),
             "acknowledged": len(found.acknowledged),
             "keys": len(found.keys),
             "keys_failed": len(lost),
             "keys_undecided": 0,
+            PARTLY_SEEN: 0 if self._may_lag(history) else found.partly_seen,
         }
         return self._result(anomalies, stats, found.unread)
 
@@ -148,6 +145,8 @@ class LostWrites(JudgesEveryNode):
         if lost > self.max:
             why = f"{lost:,} of {acknowledged:,} acknowledged writes were lost; {anomalies[0].message}"
             return Result(Verdict.FAIL, "lost_writes", anomalies, stats, why)
+        if lost + stats[PARTLY_SEEN] > self.max:
+            return Result(Verdict.INCONCLUSIVE, "lost_writes", anomalies, stats, may_yet_be_lost(stats[PARTLY_SEEN]))
         if acknowledged == 0:
             return Result(Verdict.INCONCLUSIVE, "lost_writes", (), stats, "no write was acknowledged")
         if unread:

@@ -8,20 +8,10 @@ node down. Healing a fault does not restart a node that was already down before 
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from weakref import WeakKeyDictionary
 
-from splitbrain.harness.contracts.cluster import Cluster, Processes, whole
+from splitbrain.harness.contracts._held_nodes import RETIRED, holders
+from splitbrain.harness.contracts.cluster import Cluster, Processes
 from splitbrain.harness.contracts.faults import Evidence, Status, family_of
-
-_wanted: WeakKeyDictionary[Cluster, dict[str, list[str]]] = WeakKeyDictionary()
-
-
-def _record(cluster: Cluster) -> dict[str, list[str]]:
-    """Returns a map from each fault's ID to the nodes that the fault keeps down.
-
-    All views of a cluster share one map.
-    """
-    return _wanted.setdefault(whole(cluster), {})
 
 
 def want(cluster: Cluster, fault: str, nodes: Sequence[str]) -> None:
@@ -29,19 +19,19 @@ def want(cluster: Cluster, fault: str, nodes: Sequence[str]) -> None:
 
     Healing can then restart those nodes even if the injection fails partway.
     """
-    _record(cluster)[fault] = list(nodes)
+    holders(cluster)[fault] = list(nodes)
 
 
 def settle(cluster: Cluster, fault: str, evidence: Mapping[str, Evidence]) -> None:
     """Updates the list of nodes that `fault` keeps down. A node is removed if the fault was skipped on that node."""
-    wanted = _record(cluster)
+    wanted = holders(cluster)
     nodes = wanted.get(fault, [])
     wanted[fault] = [node for node in nodes if node not in evidence or evidence[node].status is not Status.SKIPPED]
 
 
 def held(cluster: Cluster, *, but: str = "") -> set[str]:
     """Returns the nodes that active faults keep down. `but` is the ID of a fault to ignore."""
-    return {node for fault, nodes in _record(cluster).items() if fault != but for node in nodes}
+    return {node for fault, nodes in holders(cluster).items() if fault != but for node in nodes}
 
 
 async def release(cluster: Cluster, fault: str) -> dict[str, Evidence]:
@@ -50,18 +40,24 @@ async def release(cluster: Cluster, fault: str) -> dict[str, Evidence]:
     Does nothing if `fault` is unknown.
     """
     # A start takes time. A fault that is healed in the meantime must not leave its nodes to this one.
-    mine = _record(cluster).pop(fault, [])
-    still_held = Evidence(Status.SKIPPED, why="another fault still holds this node down")
+    mine = holders(cluster).pop(fault, [])
+    still_held = {node: _still_held(cluster, node) for node in mine if node in held(cluster)}
     try:
-        return {node: still_held for node in mine if node in held(cluster)} | dict(await start_unheld(cluster, mine))
+        return still_held | dict(await start_unheld(cluster, mine))
     except BaseException:
         want(cluster, fault, mine)  # so that the next heal tries again
         raise
 
 
+def _still_held(cluster: Cluster, node: str) -> Evidence:
+    if node in holders(cluster).get(RETIRED, ()):
+        return Evidence(Status.SKIPPED, why="this node was retired when a standby was promoted")
+    return Evidence(Status.SKIPPED, why="another fault still holds this node down")
+
+
 async def release_all(cluster: Cluster, family: str) -> None:
     """Ends all faults of one family, such as `kill`, and restarts the nodes unless another fault keeps them down."""
-    wanted = _record(cluster)
+    wanted = holders(cluster)
     for fault in [fault for fault in wanted if family_of(fault) == family]:
         del wanted[fault]
     await start_unheld(cluster, cluster.nodes)

@@ -18,7 +18,7 @@ from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.client import Client
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import NodeError, UnknownName
-from splitbrain.harness.contracts.target import Bug, Membership, NodeService, OperatorCommand, Trial
+from splitbrain.harness.contracts.target import Bug, Membership, NodeService, OperatorCommand, Rejoin, Trial
 from splitbrain.harness.node import RpcError
 
 Connect = Callable[[], Any]
@@ -100,7 +100,7 @@ class Toy:
 
     `refutable_claims` hold as well, but the store refuses too much of the default load for a pass. They are checked
     only in a run that none of `claims` covers. `promotion` promotes a standby of a store that does not fail over by
-    itself.
+    itself, and `rejoin` makes the old primary a standby.
     """
 
     name: str
@@ -114,6 +114,7 @@ class Toy:
     variants: Sequence[Mapping[str, Any]] = ()
     refutable_claims: Sequence[Claim] = ()
     promotion: OperatorCommand | None = None
+    rejoin: Rejoin | None = None
 
     def for_layout(self, layout: Layout, chosen: Collection[str]) -> Toy:
         """See `harness.contracts._layout.FollowsLayout`."""

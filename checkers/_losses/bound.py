@@ -20,6 +20,10 @@ PARTLY_SEEN = "partly_seen"
 """The statistic that counts the writes which only some copies have. They may yet spread, or be discarded."""
 
 
+def may_yet_be_lost(partly_seen: int) -> str:
+    return f"{count(partly_seen, 'write')} reached only some of the copies, and may yet be lost"
+
+
 @dataclass(frozen=True, slots=True)
 class LossBound:
     max: int
@@ -41,8 +45,7 @@ class LossBound:
             why = "; ".join([found, *(anomaly.message for anomaly in anomalies)])
             return Result(Verdict.FAIL, LOST_WRITES, anomalies, stats, why)
         if loss.count + loss.partly_seen > self.max:
-            why = f"{count(loss.partly_seen, 'write')} reached only some of the copies, and may yet be lost"
-            return Result(Verdict.INCONCLUSIVE, LOST_WRITES, anomalies, stats, why)
+            return Result(Verdict.INCONCLUSIVE, LOST_WRITES, anomalies, stats, may_yet_be_lost(loss.partly_seen))
         if loss.count:
             return Result(Verdict.PASS, LOST_WRITES, anomalies, stats, f"{found}, {self.max:,} are allowed")
         why = f"none of {writes} was lost" if loss.is_exact else f"no loss was seen among {writes}"

@@ -15,7 +15,6 @@ from splitbrain.checkers.collection import count
 from splitbrain.checkers.findings import at
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.errors import HistoryError
-from splitbrain.harness.contracts.faults import phases
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.judging._impact.final_reads import Read, final_reads, reads_after
 from splitbrain.harness.judging._impact.losses import Loss
@@ -23,6 +22,8 @@ from splitbrain.harness.judging._impact.writes import Write, writes_of
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
+
+_NOWHERE = "no final read contains it"
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,8 +76,8 @@ class Element(NamedTuple):
 class Elements:
     """The acknowledged elements of a history, except those that are `excused`. Raises `HistoryError`.
 
-    `lost` are those that no final read has, and `lacking` those that some final read lacks. Without a final phase, the
-    final reads are those that began after the last write, and may still lag.
+    `lost` are those that no final read has. `partly_seen` counts the others that some final read lacks. Without a final
+    phase, the final reads are those that began after the last write.
     """
 
     def __init__(self, history: History, dialect: Dialect, excused: Collection[Hashable] = ()) -> None:
@@ -98,7 +99,7 @@ class Elements:
         self.keys = Counter(element.key for element in self.acknowledged)
         self.unread = [key for key in self.keys if key not in self._reads]
         self.lost = self._missing_from(self._somewhere)
-        self.lacking = self._missing_from(self._everywhere) if "final" in phases(history) else self.lost
+        self.partly_seen = len(self._missing_from(self._everywhere)) - len(self.lost)
 
     def _take(self, read: Read) -> None:
         for key, values in self._dialect.shown(read[1]):
@@ -112,10 +113,9 @@ class Elements:
 
     def anomaly(self, element: Element) -> Anomaly:
         completed = self._history[self._history.completion(element.write.row) or element.write.row]
-        value = _hashable(element.value)
-        read = next(read for read, found in reversed(self._reads[element.key]) if value not in found)
-        is_elsewhere = value in self._somewhere[element.key]
-        state = f"the final read on {read[0].node} lacks it" if is_elsewhere else "no final read contains it"
+        read, _ = self._reads[element.key][-1]
+        servers = {done.node for (_, done), _ in self._reads[element.key]}
+        state = f"the final read on {read[1].node} lacks it" if servers == {read[1].node} - {None} else _NOWHERE
         message = (
             f"the {self._dialect.verb} of {json.dumps(element.value)} to key {element.key} was acknowledged at "
             f"{at(completed.time)}, but {state}"
@@ -124,7 +124,7 @@ class Elements:
         return Anomaly("lost-write", message, (element.write.event, completed.index, *reads), element.key)
 
     def loss(self) -> Loss:
-        partly_seen = len(self._missing_from(self._everywhere)) - len(self.lost)
+        partly_seen = self.partly_seen
         why = f"{count(partly_seen, 'write')} reached only some of the copies" if partly_seen else ""
         if self.unread:
             why = f"no final read of {count(len(self.unread), 'key')} was answered, such as {self.unread[0]}"

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
 
+from splitbrain.harness.contracts.client import Failed
 from splitbrain.harness.contracts.faults import nemesis_ops
 from splitbrain.harness.contracts.operation import REPLICAS
 
@@ -25,8 +26,11 @@ OUTDATED_PROBE = (
 """The entry of `claim_reasons` with which a protocol says that it knows no copies, although there may be some."""
 
 
-class OnAnotherShard(Exception):
+class OnAnotherShard(Failed):
     """The error of a reader whose server is not meant to hold the key."""
+
+    def __init__(self, text: str = "") -> None:
+        super().__init__(text)
 
 
 @dataclass(frozen=True, slots=True)

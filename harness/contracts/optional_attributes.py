@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from splitbrain.harness.contracts.operation import Operation
-    from splitbrain.harness.contracts.target import Bug, Membership, OperatorCommand, Trial
+    from splitbrain.harness.contracts.target import Bug, Membership, OperatorCommand, Rejoin, Trial
 
 _EMPTY: Mapping[str, Any] = MappingProxyType({})
 
@@ -31,6 +31,12 @@ class OfTarget(PluginView):
 
     promotion: OperatorCommand | None = None
     """The command that promotes a standby. A fault that waits for a failover runs it, by default on a standby."""
+
+    rejoin: Rejoin | None = None
+    """Makes the primary that `promotion` has replaced a standby. Without it, that node stays retired."""
+
+    standbys_follow: bool = True
+    """Whether the claims about replicas also cover a run with a promotion, which may leave standbys behind."""
 
     nodes_needed: int | None = None
     """The number of nodes, if it is fixed."""

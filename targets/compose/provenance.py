@@ -34,7 +34,7 @@ _PLAIN = re.compile(r"""[^\s'"\\;&|<>()`=]+""")
 _COMMAND = re.compile(r"services/[^/]+/(command|entrypoint)")
 _TEST_COMMAND = re.compile(
     r"x-splitbrain/((test|setup)(/\d+)?(/command)?|(ready|client)/command"
-    r"|operator/[^/]+(/command)?|membership/(members|leave|join))"
+    r"|operator/[^/]+(/command)?|rejoin|membership/(members|leave|join))"
 )
 _SPLIT: Sequence[tuple[re.Pattern[str], Callable[[str], list[str]]]] = (
     (_COMMAND, words.split),

@@ -47,7 +47,7 @@ from splitbrain.targets.program.http_client import HttpClient
 from splitbrain.targets.program.http_results import HttpResults
 from splitbrain.targets.program.line_client import LineClient, Programs
 from splitbrain.targets.program.node_fields import Peers
-from splitbrain.targets.program.operating import DescribedMembership, described_command
+from splitbrain.targets.program.operating import DescribedMembership, described_command, rejoin
 from splitbrain.targets.program.operations import DELETING, OPERATIONS
 from splitbrain.targets.program.placeholders import Placeholders
 from splitbrain.targets.program.replicas import copy_of
@@ -123,6 +123,8 @@ class Described:
         self.operator_commands = {name: described_command(self, entry) for name, entry in fields.operator.items()}
         # A promotion at a random time would give a healthy system two primaries, so it is no maintenance command.
         self.promotion = self.operator_commands.pop(fields.promote or "", None)
+        self.rejoin = partial(rejoin, self, fields.rejoin) if fields.rejoin else None
+        self.standbys_follow = bool(fields.claims)  # no vendor promises that of a promotion by hand
         self.log_files: Sequence[str] = fields.logs
         self._programs: Programs | None = None
         self._results = {name: HttpResults(name) for name in fields.client.served}

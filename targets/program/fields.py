@@ -59,7 +59,7 @@ from splitbrain.targets.program.field_types import Words as Words
 from splitbrain.targets.program.node_fields import NodeFields, NodeList, Override, Role, RoleName, check_nodes, nodes_of
 from splitbrain.targets.program.node_fields import Peers as Peers
 from splitbrain.targets.program.operations import DELETING, OPERATIONS
-from splitbrain.targets.program.operator_fields import LEADERSHIP, MembershipFields, OperatorEntries
+from splitbrain.targets.program.operator_fields import LEADERSHIP, MembershipFields, OperatorEntries, RejoinWords
 from splitbrain.targets.program.suite_fields import DroppedClaims, SuiteEntries
 from splitbrain.targets.program.trial_fields import TrialFields
 
@@ -463,6 +463,7 @@ class TestFields(Strict):
     test_timeout: Seconds | None = None
     operator: OperatorEntries = {}
     promote: str | None = None
+    rejoin: RejoinWords | None = None
     membership: MembershipFields | None = None
     replica: Annotated[Replica | None, BeforeValidator(with_command)] = None
     capacity: Capacity = {}
@@ -483,6 +484,8 @@ class TestFields(Strict):
 
     @model_validator(mode="after")
     def _promotion_exists(self) -> Self:
+        if self.rejoin and self.promote is None:
+            raise invalid(("rejoin",), "only a promotion retires a primary: set `promote` too, or remove `rejoin`")
         if (name := self.promote) is not None and name not in self.operator:
             expected = f"expected one of {listed(self.operator)}" if self.operator else "define it under operator"
             raise invalid(

@@ -32,6 +32,12 @@ def described_command(target: NodeAccess, entry: OperatorEntry) -> OperatorComma
     return operator_command(partial(_send, target, str(entry.request)), entry.node or "")
 
 
+async def rejoin(target: NodeAccess, words: Sequence[str], cluster: Cluster, node: str, primary: str) -> None:
+    """Runs the command of the field `rejoin` on a retired primary."""
+    addresses = cluster.place(node).addresses if isinstance(cluster, RunsCommands) else {}
+    await _execute(target, words, cluster, node, None, primary=primary, primary_address=addresses.get(primary, ""))
+
+
 async def _send(target: NodeAccess, request: str, cluster: Cluster, node: str) -> None:
     if (port := target.port_of(node)) is None:
         raise NotSent(f"{node} has no port")

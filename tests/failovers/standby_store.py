@@ -36,6 +36,10 @@ class Server(Node):
         self._term, self._leads = 1, True
         return {"type": "promote_ok"}
 
+    def on_rejoin(self, source: str, body: Body) -> Body:
+        self._leads, self._sets = False, {}
+        return {"type": "rejoin_ok"}
+
     async def on_txn(self, source: str, body: Body) -> Body:
         [[f, key, value]] = body["steps"]
         if f == "r":
@@ -74,8 +78,22 @@ async def _promote(cluster: Cluster, node: str) -> None:
     await connection.close()
 
 
-def pair(*, timer_s: float | None = None, waits: bool = False, reports: bool = True, manual: bool = False) -> Toy:
+async def _rejoin(cluster: Cluster, node: str, primary: str) -> None:
+    connection = await cluster.connect(node)
+    await connection.call({"type": "rejoin"})
+    await connection.close()
+
+
+def pair(
+    *,
+    timer_s: float | None = None,
+    waits: bool = False,
+    reports: bool = True,
+    manual: bool = False,
+    rejoins: bool = False,
+) -> Toy:
     options: dict[str, Any] = {"timer_s": timer_s, "waits": waits, "reports": reports}
     claim = Claim.of("keeps-writes", "set-full", workload="set", nemeses=("partition",))
     service = NodeService(f"{__name__}:Server", options=options, packages=())
-    return Toy("pair", service, (claim,), ("set",), promotion=OperatorCommand(_promote) if manual else None)
+    promotion = OperatorCommand(_promote) if manual else None
+    return Toy("pair", service, (claim,), ("set",), promotion=promotion, rejoin=_rejoin if rejoins else None)

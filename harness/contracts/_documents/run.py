@@ -249,6 +249,8 @@ class ImpactFigures(TypedDict):
     is_loss_exact: bool
     """False if `lost_writes` is a lower bound."""
     replicas_agree: bool | None
+    rival_primaries: NotRequired[list[str]]
+    """The nodes that all still acted as the primary in the end, although one had replaced another."""
     models: dict[str, bool | None]
     """In a comparison or a campaign: whether each model held, strongest first. Null if it is undecided."""
 

@@ -6,6 +6,7 @@ checks.py      runs the checkers of a workload
 failovers.py   finds the changes of the primary
 writes.py      says which operations are writes
 final_reads.py finds the reads that show what the system kept
+survivors.py   finds the system that survived, and leaves out the final reads of other nodes
 outage.py      finds the outages of writes
 losses.py      finds the acknowledged writes that were lost
 agreement.py   decides whether the copies were equal in the end

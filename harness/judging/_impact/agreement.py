@@ -7,12 +7,18 @@ from collections import defaultdict
 
 from splitbrain.harness.contracts._copies import recorded_comparison
 from splitbrain.harness.contracts.checker import Result
+from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.observations import markers
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._impact.checks import Checks
 from splitbrain.harness.judging._impact.final_reads import final_reads
+from splitbrain.harness.judging._impact.survivors import answered_final_reads
 from splitbrain.harness.judging._models.consistency_models import has_levels
+from splitbrain.harness.judging._pass_rule import extra_reads
 
 CONVERGES, _REPLICAS_AGREE = "converges", "replicas-agree"
+
+_ONE_COPY = Result(Verdict.INCONCLUSIVE, CONVERGES, why="one server answered all final reads")
 
 
 def agreement_of(checks: Checks, *, has_waited: bool) -> Result:
@@ -31,9 +37,15 @@ def agreement_of(checks: Checks, *, has_waited: bool) -> Result:
     if differences:
         return Result(Verdict.INCONCLUSIVE, CONVERGES, why="the copies differed, but the run did not wait for them")
     if any(result.verdict is Verdict.PASS for result in results.values()):
-        return Result(Verdict.PASS, CONVERGES)
+        return Result(Verdict.PASS, CONVERGES) if _has_read_several(checks.history) else _ONE_COPY
     why = next((result.why for result in results.values()), f"the workload {checks.workload.name} cannot test it")
     return Result(Verdict.INCONCLUSIVE, CONVERGES, why=why)
+
+
+def _has_read_several(history: History) -> bool:
+    """Clients that find the primary by themselves all read the same copy."""
+    servers = {read.answer.node for read in answered_final_reads(history)}
+    return len(servers) != 1 or any(markers(history, extra_reads.MARKER))
 
 
 def _has_equal_sets(checks: Checks) -> bool:

@@ -2,7 +2,8 @@
 
 Both are markers in the history (see `harness.contracts.observations`), with these values:
 
-    primary        {"primaries": ["n1"]} for the target's first report, and then {"former": "n1", "successor": "n2"}
+    primary        {"primaries": ["n1"]} for the target's first report, and then {"former": "n1", "successor": "n2"};
+                   {"rivals": ["n1", "n2"]} if both were still reported after the time to recover
     failover-wait  {"of": "partition-1", "since_ns": 3002000000, "ending": "failover"}: the end of a fault's wait; it
                    also has `promoted_on` or `problem` if the target has a command that promotes a standby
 """

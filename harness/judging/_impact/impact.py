@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts._documents.fields import Json
 
 _Count = Annotated[int, Field(ge=0, lt=1 << 63)]
+_Node = Annotated[str, Field(pattern=r"^[A-Za-z0-9_.-]+$")]
 _Seconds = Annotated[float, Field(ge=0, lt=1 << 63, allow_inf_nan=False)]
 
 
@@ -34,6 +35,7 @@ class Impact(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's base cla
         lost_writes: The acknowledged writes that were lost.
         is_loss_exact: False if more may have been lost, as when a later write to a register hides a loss.
         replicas_agree: Whether all copies were equal in the end. None unless at least two were read.
+        rival_primaries: The nodes that all still acted as the primary in the end, although one had replaced another.
         models: The models of the workload, strongest first: true if the run tested a model and did not refute it, false
             if it refuted the model, and None if it is undecided. Empty unless the run was asked to measure them.
     """
@@ -47,6 +49,7 @@ class Impact(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's base cla
     lost_writes: _Count | None = None
     is_loss_exact: bool = False
     replicas_agree: bool | None = None
+    rival_primaries: tuple[_Node, ...] = ()
     models: Annotated[dict[str, bool | None], AfterValidator(_in_order)] = {}
 
     @classmethod

@@ -1,14 +1,15 @@
 # mypy: disallow-any-explicit
 """The acknowledged writes that a run lost, as far as the checkers of its workload can tell.
 
-A write is lost if no copy has it in the end. A write that only some copies lack is a disagreement of the replicas.
+A write is lost if the surviving system lacks it in the end: the last primary, or every replica of a system without one
+(see `survivors`). Any other write that some copies lack is a disagreement of the replicas.
 """
 
 from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from splitbrain.harness.contracts import plugins
@@ -18,6 +19,7 @@ from splitbrain.harness.contracts.faults import phases
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging import flows
 from splitbrain.harness.judging._impact.checks import Checks, statistic_of
+from splitbrain.harness.judging._impact.survivors import has_successor_answered, of_survivors
 from splitbrain.harness.judging._pass_rule import unfinished
 
 if TYPE_CHECKING:
@@ -84,7 +86,7 @@ def loss_of(checks: Checks) -> Loss:
     total = _total([_found_by(name, checks) for name in names])
     if total.count == 0 and "final" not in phases(checks.history):
         return Loss(None, "the run ended before its final reads")
-    return total
+    return replace(total, may_be_late=False) if total.may_be_late and has_successor_answered(checks.history) else total
 
 
 def reported(history: History, result: Result, statistic: Sequence[str]) -> Loss:
@@ -111,13 +113,15 @@ def first_completed(history: History, events: Sequence[int]) -> int | None:
 
 
 def _found_by(name: str, checks: Checks) -> Loss:
-    checker, history = checks.prepared(name)
-    if not isinstance(checker, _FindsLosses):
-        return reported(history, checks.result(name), statistic_of(name, LOST_WRITES) or ())
+    checker, whole = checks.prepared(name)
+    history = of_survivors(whole)
     try:
-        return checker._losses(history, checks.budget)
+        if isinstance(checker, _FindsLosses):
+            return checker._losses(history, checks.budget)
+        result = checks.result(name) if history is whole else checker.check(history, budget=checks.budget)
     except HistoryError as problem:
         return Loss(None, str(problem))
+    return reported(history, result, statistic_of(name, LOST_WRITES) or ())
 
 
 def _total(parts: Sequence[Loss]) -> Loss:

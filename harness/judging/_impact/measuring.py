@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import TYPE_CHECKING
@@ -19,6 +19,7 @@ from splitbrain.harness.judging._impact.impact import Impact
 from splitbrain.harness.judging._impact.ladder import Ladder
 from splitbrain.harness.judging._impact.losses import Loss, loss_of
 from splitbrain.harness.judging._impact.outage import Outage, longest, outages
+from splitbrain.harness.judging._impact.survivors import recorded_rivals, rivals_seen_by_clients
 from splitbrain.harness.judging._impact.trials import only_tried
 from splitbrain.harness.judging._impact.writes import Write, why_writes_are_unknown, writes_of
 
@@ -74,6 +75,12 @@ class Facts:
         strict = [rung for rung in self.ladder.rungs if set(rung.checkers).intersection(_STRICT)]
         return Result(Verdict.PASS, CONVERGES) if any(_is_pass(self.ladder.checked(one)) for one in strict) else result
 
+    @cached_property
+    def rivals(self) -> Sequence[str]:
+        """The nodes that still act as the primary, if a replaced one is among them."""
+        has_diverged = self.agreement.verdict is Verdict.FAIL
+        return recorded_rivals(self.history) or (rivals_seen_by_clients(self.history) if has_diverged else [])
+
     def _is_between_clients(self, difference: Anomaly) -> bool:
         indices, processes = self.history.column("index"), self.history.column("process")
         return bool(difference.ops) and all(processes[bisect_left(indices, event)] >= 0 for event in difference.ops)
@@ -105,6 +112,7 @@ class Measurement:
             "lost_writes": self.figures.lost_writes,
             "is_loss_exact": self.figures.is_loss_exact,
             "replicas_agree": self.figures.replicas_agree,
+            "rival_primaries": list(self.figures.rival_primaries),
             "models": dict(self.figures.models),
             "proofs": {name: proof.to_json() for name, proof in self.proofs.items()},
             "doubts": dict(self.doubts),
@@ -132,6 +140,7 @@ def measured(facts: Facts, *, with_models: bool) -> Measurement:
         lost_writes=loss.count,
         is_loss_exact=loss.is_exact,
         replicas_agree=_HOLDS.get(facts.agreement.verdict),
+        rival_primaries=tuple(facts.rivals),
         models={name: _HOLDS.get(result.verdict) for name, result in models.items()},
     )
     results = {"replicas_agree": facts.agreement, **models}

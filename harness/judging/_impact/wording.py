@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from splitbrain.harness.judging._impact.impact import Impact, strongest_model
 
@@ -23,7 +23,9 @@ def line(impact: Impact, doubts: Mapping[str, str]) -> str:
         _outage(impact, doubts.get("outage", "")),
         _losses(impact, doubts.get("lost_writes", "")),
     ]
-    if impact.replicas_agree is False:
+    if impact.rival_primaries:
+        parts.append(rivalry(impact.rival_primaries))
+    elif impact.replicas_agree is False:
         parts.append("the replicas did not agree again")
     return "; ".join(filter(None, parts))
 
@@ -38,11 +40,18 @@ def rows(impact: Impact, doubts: Mapping[str, str]) -> list[tuple[str, str, str]
         ("acknowledged writes lost", _lost_share(impact), doubts.get("lost_writes", "")),
         ("replicas agreed again", agreement, doubts.get("replicas_agree", "")),
     ]
+    if impact.rival_primaries:
+        found.append(("primaries in the end", ", ".join(impact.rival_primaries), "a replaced one has not stepped down"))
     if impact.models:
         undecided = [f"{name} is undecided: {doubts[name]}" for name in impact.models if name in doubts]
         strongest = strongest_model([impact]) or ("undecided" if undecided else "none")
         found.append(("strongest model not refuted", strongest, next(iter(undecided), "")))
     return found
+
+
+def rivalry(primaries: Sequence[str]) -> str:
+    *others, last = primaries
+    return f"{', '.join(others)} and {last} {'both' if len(others) == 1 else 'all'} still act as the primary"
 
 
 def _failovers(impact: Impact) -> str:

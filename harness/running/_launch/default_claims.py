@@ -53,7 +53,7 @@ from splitbrain.harness.judging._failures.start_errors import failed_starts
 from splitbrain.harness.judging._pass_rule import extra_reads
 from splitbrain.harness.judging._replies.verdicts import with_replies
 from splitbrain.harness.judging.judge import ClaimVerdict
-from splitbrain.harness.running._launch import weakened_checks
+from splitbrain.harness.running._launch import promotions, weakened_checks
 from splitbrain.harness.running.execution._clients import guessed_client
 from splitbrain.harness.running.execution._probes import probes
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
@@ -84,8 +84,10 @@ def judge(experiment: Experiment, history: History, logs: Path) -> tuple[list[Cl
     caveats = target.caveats(experiment.plan.node_names) if isinstance(target, HasCaveats) else []
     caveats = [*caveats, *_unobserved_nodes(experiment, history), *own_faults.leftovers(history)]
     caveats += _unclaimed_replicas(experiment, history)
+    caveats += promotions.failed_rejoins(history)
     if not experiment.plan.expect:
-        return verdicts, caveats
+        verdicts, waived = promotions.without_unpromised(verdicts, experiment, history)
+        return verdicts, caveats + waived
     # A failed start that no expectation reports is a harness failure, whose message already quotes the log.
     quoted = {one.node for one in failed_starts(history, spans(history))} - crashed_nodes(verdicts[:own])
     notes = [

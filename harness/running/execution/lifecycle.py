@@ -12,7 +12,8 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Any, Protocol
+from functools import partial
+from typing import Any, Protocol, cast
 
 from splitbrain.harness._core import Recorder
 from splitbrain.harness.contracts import payloads
@@ -27,10 +28,12 @@ from splitbrain.harness.contracts.operation import PHASE, REPLICAS, Operation
 from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.quotas import EnforcesQuotas
 from splitbrain.harness.contracts.target import Replicated, WritesLogs
+from splitbrain.harness.judging._pass_rule.members import retired_nodes
 from splitbrain.harness.running.execution import interventions
 from splitbrain.harness.running.execution._clients import distant_clients, sent_statements
 from splitbrain.harness.running.execution._clients.effect_markers import MarkingEffects
 from splitbrain.harness.running.execution._clients.large_values import PayloadClient
+from splitbrain.harness.running.execution._clients.reconnecting import Fenced, Reconnecting
 from splitbrain.harness.running.execution._faults.active_faults import InForce
 from splitbrain.harness.running.execution._faults.after_load import AfterLoad, IfConnected
 from splitbrain.harness.running.execution._faults.injector import FaultInjector, healing
@@ -175,12 +178,14 @@ class _Lifecycle:
             return await self._mark(op)
 
         async with background() as spawn:
-            client = self._clients(in_force, spawn)
+            client = self._clients(in_force, primaries, spawn)
             journal = Journal(self.recorder, now, hide, -3 - len(injectors), on_event)  # after the nemeses below
             monitors = Monitors(self.experiment, self.cluster, journal, spawn, epoch, in_force)
             watchdog = Watchdog(self.cluster, in_force, now, restart=plan.watchdog, is_crash=monitors.exits.is_crash)
             primaries.begin(journal, spawn)
             takeovers = Takeovers(self.experiment, self.cluster, in_force, primaries, journal, spawn)
+            effect_of = effects_of(self.experiment.workload)
+            redacting = RedactingRecorder(self.recorder, hidden) if hidden.masks else self.recorder
             stage = Stage(
                 self.experiment,
                 self.cluster,
@@ -193,6 +198,7 @@ class _Lifecycle:
                 injectors,
                 to_heal,
                 takeovers,
+                MarkingEffects(redacting, journal, effect_of),
             )
             load = load_class(self.experiment.workload)(stage)
             faults = {injector.nemesis.family: takeovers.around(injector.perform) for injector in injectors}
@@ -204,11 +210,9 @@ class _Lifecycle:
                 spawn(interventions.branch(self.experiment, self.cluster, now))
             question = interventions.question_in(self.folder)
             asking = spawn(interventions.ask(question, self.cluster, self.folder, now)) if question else None
-            recorder = RedactingRecorder(self.recorder, hidden) if hidden.masks else self.recorder
-            effect_of = effects_of(self.experiment.workload)
             await interpret(
                 any(self._schedule(injectors, load), watchdog.operations()),
-                recorder=MarkingEffects(recorder, journal, effect_of),
+                recorder=stage.recorder,
                 nodes=self.experiment.system.serving,
                 concurrency=plan.concurrency,
                 clients=client,
@@ -247,14 +251,21 @@ class _Lifecycle:
         """Returns the time of the latest event. There is one, because the start of the load is recorded."""
         return History(self.recorder.tail(len(self.recorder) - 1))[0].time
 
-    def _clients(self, in_force: InForce, spawn: Spawn) -> Callable[[str], Any]:
+    def _clients(self, in_force: InForce, primaries: PrimaryWatch, spawn: Spawn) -> Callable[[str], Any]:
         """Returns a function that creates a client for a node, in that node's region."""
         experiment, plan = self.experiment, self.experiment.plan
-        views = distant_clients.views(self.cluster, experiment.layout, experiment.system.serving, in_force, spawn)
+        may_retire = plan.failover_waits and OfTarget(experiment.target).promotion
+        cluster = cast("Cluster", Fenced(self.cluster, in_force)) if may_retire else self.cluster
+        views = distant_clients.views(cluster, experiment.layout, experiment.system.serving, in_force, spawn)
+
+        def bound_to(home: str, node: str) -> Any:
+            client = experiment.target.client(plan.workload.name, views[node], home)
+            return PayloadClient(client, home) if plan.value_size else client
 
         def make(node: str) -> Any:
-            client = experiment.target.client(plan.workload.name, views[node], node)
-            return PayloadClient(client, node) if plan.value_size else client
+            if not plan.failover_waits:
+                return bound_to(node, node)
+            return Reconnecting(partial(bound_to, node=node), node, in_force, primaries)
 
         return make
 
@@ -276,7 +287,8 @@ class _Lifecycle:
             return await compare_copies(self.experiment, copies, history)
         target, system = self.experiment.target, self.experiment.system
         assert isinstance(target, Replicated), "only scheduled for replicated targets"
-        nodes = system.select(OfTarget(target).replica_nodes) or system.serving
+        holders = system.select(OfTarget(target).replica_nodes) or system.serving
+        nodes = [node for node in holders if node not in retired_nodes(history)]
         may_extend = self.experiment.plan.extend > 0
         left_s = time_for_replicas_s(self.experiment, history)
         return await compare_replicas(target, self.cluster, may_extend=may_extend, nodes=nodes, patience_s=left_s)

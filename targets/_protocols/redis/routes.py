@@ -26,7 +26,7 @@ _SENTINELS_S_MAX = 1.0
 _CHAIN_MAX = 4
 """The most servers on the way to a primary: a sentinel or a replica, replicas of replicas, and the primary itself."""
 
-Address = TypeVar("Address", Endpoint, str)
+Address = TypeVar("Address", bound=Endpoint | str)
 Answer = TypeVar("Answer")
 
 

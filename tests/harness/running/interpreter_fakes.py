@@ -38,6 +38,7 @@ class Notebook:
         assert index == len(self.events)
         self._open.remove(invocation)
         begun = self.events[invocation]
+        begun = begun._replace(node=server[0]) if server else begun
         self.events.append(begun._replace(type=Type(type), time=time, value=value, error=error, index=index))
         return index
 

@@ -8,7 +8,6 @@ all nodes with clients in the client's region, the data waits, as it would in TC
 from __future__ import annotations
 
 import asyncio
-import inspect
 import socket
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
@@ -17,6 +16,7 @@ from typing import Any, cast
 
 from splitbrain.harness.contracts._layout import Layout
 from splitbrain.harness.contracts.cluster import Cluster, Connection
+from splitbrain.harness.running.execution._clients.cluster_view import ClusterView
 from splitbrain.harness.running.execution._faults.active_faults import InForce
 from splitbrain.harness.running.execution.background import Spawn
 
@@ -56,23 +56,16 @@ class _Direction:
             await self.in_force.next_heal()
 
 
-class _View:
+class _View(ClusterView):
     """A cluster as the clients of the nodes `near` see it: connections to other regions are slow, and can be cut."""
 
     def __init__(self, cluster: Cluster, layout: Layout, near: Sequence[str], in_force: InForce, spawn: Spawn) -> None:
-        self._cluster = cluster
+        super().__init__(cluster)
         self._layout = layout
         self._near = near
         self._region = layout.region_of(near[0])
         self._in_force = in_force
         self._spawn = spawn
-        for name in dir(cluster):  # `isinstance` finds an optional protocol only among real attributes
-            is_own = name.startswith("_") or hasattr(type(self), name)
-            if not is_own and inspect.isroutine(inspect.getattr_static(cluster, name, None)):
-                setattr(self, name, getattr(cluster, name))
-
-    def __getattr__(self, name: str) -> Any:
-        return getattr(self._cluster, name)
 
     async def dial(self, node: str, port: int) -> socket.socket:
         if not self._is_distant(node):

@@ -37,6 +37,8 @@ class InForce:
         self.changes = 0
         """The number of times a fault has started or ended. Callers compare two readings to detect a change."""
         self.changed = Signal()
+        self.retired: dict[str, str] = {}
+        """The successor of each primary that a promotion has replaced, and that has not rejoined. It stays down."""
         self._impacts: dict[str, FaultImpact] = {}
         self._healed: dict[str, tuple[FaultImpact, int]] = {}
         self._next_heal = asyncio.Event()
@@ -84,6 +86,22 @@ class InForce:
             self._next_heal.set()
             self._next_heal = asyncio.Event()
 
+    def retire(self, node: str, successor: str) -> None:
+        self.retired[node] = successor
+        self.changes += 1
+        self.changed.fire()
+
+    def reinstate(self, node: str) -> None:
+        del self.retired[node]
+        self.changes += 1
+        self.changed.fire()
+
+    def stand_in_for(self, node: str) -> str:
+        """Returns the node itself, or the last of its successors if it is retired."""
+        for _ in self.retired:
+            node = self.retired.get(node, node)
+        return node
+
     async def next_heal(self) -> None:
         """Waits until a fault is confirmed to be healed."""
         await self._next_heal.wait()
@@ -107,8 +125,17 @@ class InForce:
         return self._refusal(FaultImpact(), self.changes) is None
 
     def held(self, node: str) -> bool:
-        """Returns whether an active fault keeps the node down."""
-        return any(node in toll.held for toll in self._impacts.values())
+        """Returns whether an active fault, or its retirement, keeps the node down."""
+        return node in self.retired or any(node in toll.held for toll in self._impacts.values())
+
+    def running(self, nodes: Iterable[str]) -> list[str]:
+        """Returns the nodes that no fault has stopped or paused, and that are not retired."""
+        down = set(self.retired).union(*(toll.down for toll in self._impacts.values()))
+        return [node for node in nodes if node not in down]
+
+    def connected(self, nodes: Iterable[str]) -> list[str]:
+        """Returns the nodes that are cut off from fewer than half of all nodes."""
+        return [node for node in nodes if 2 * sum(self.is_cut(other, node) for other in self.nodes) < len(self.nodes)]
 
     def is_cut(self, sender: str, receiver: str) -> bool:
         """Returns whether an active fault drops the packets from `sender` to `receiver`."""
@@ -139,7 +166,7 @@ class InForce:
         late = {fault: struck for fault, (struck, when) in self._healed.items() if when > since}
         beside = {fault: one for fault, one in {**late, **self._impacts}.items() if one.nodes}
         impacts = [*beside.values(), toll]
-        down = self._crashed.union(*(one.down for one in impacts))
+        down = self._crashed.union(self.retired, *(one.down for one in impacts))
         cut = {(node, sender) for one in impacts for node, senders in one.drops.items() for sender in senders}
         seen = sides(self.nodes, down, cut, list(self._roles.values()))
         others = ", ".join([*beside, *(f"the crash of {node}" for node in sorted(self._crashed))])

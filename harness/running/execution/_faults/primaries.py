@@ -1,7 +1,7 @@
 """Follows the primary of a run, and records each change in the history (see `harness.judging._impact.failovers`).
 
 Only the target's own reports count, never a guess from the traffic. They come from the faults that are aimed by the
-leader, and from questions at the start of the load, at each heal and at the end of the run.
+leader, and from questions at the start of the load, at each heal, beside the final reads and at the end of the run.
 """
 
 from __future__ import annotations
@@ -69,7 +69,7 @@ class Succession:
 
 
 class PrimaryWatch:
-    """Records the primaries that the target reports. `takeovers` counts their changes."""
+    """Records the primaries that the target reports."""
 
     def __init__(self, experiment: Experiment, cluster: Cluster, in_force: InForce) -> None:
         plan = experiment.plan
@@ -82,12 +82,31 @@ class PrimaryWatch:
         self._asking: asyncio.Task[None] | None = None
         self._journal: Journal
         self._spawn: Spawn
-        self.takeovers = 0
+        self._in_force = in_force
+        self._claimants: Sequence[str] = ()
+        self._asking_finally: asyncio.Task[None] | None = None
+        self.replaced: list[str] = []
+        """The former primary of each takeover."""
+
+    @property
+    def takeovers(self) -> int:
+        return len(self.replaced)
+
+    @property
+    def rivals(self) -> list[str]:
+        """The nodes of the latest report, if it has a replaced primary beside a current one. Otherwise it is empty."""
+        deposed = set(self._claimants).intersection(self.replaced).difference(self.primaries)
+        return sorted(self._claimants) if deposed and set(self._claimants) - deposed else []
 
     @property
     def primaries(self) -> Sequence[str]:
         """The nodes that took the role last. It is empty until the target has reported one."""
         return self._succession.primaries
+
+    @property
+    def is_asking_finally(self) -> bool:
+        """Whether the question that accompanies the final reads is still open."""
+        return self._asking_finally is not None and not self._asking_finally.done()
 
     def begin(self, journal: Journal, spawn: Spawn) -> None:
         self._journal, self._spawn = journal, spawn
@@ -95,6 +114,8 @@ class PrimaryWatch:
     async def follow_phase(self, phase: object) -> None:
         if phase == "load" and not _first_fault_asks(self._experiment):
             self.ask_aside()
+        elif phase == "final" and self.primaries and self._in_force.changes and not self._asking_finally:
+            self._asking_finally = self._spawn(self.ask())  # the primary's final reads decide which writes were lost
         elif phase == "end":
             if self.primaries:  # a first report would say nothing about the run
                 await self.ask()
@@ -102,13 +123,19 @@ class PrimaryWatch:
 
     def note(self, claimants: Sequence[str]) -> None:
         """Receives a report of the target."""
+        claimants = [node for node in claimants if node not in self._in_force.retired]
         if not (self._is_on and claimants):
             return
+        self._claimants = claimants
         if not self.primaries:
             self._journal.mark(PRIMARY, {"primaries": list(claimants)})
         for former, successor in self._succession.follow(claimants):
-            self.takeovers += 1
+            self.replaced.append(former)
             self._journal.mark(PRIMARY, {"former": former, "successor": successor}, successor)
+
+    def record_rivals(self) -> None:
+        if self.rivals:
+            self._journal.mark(PRIMARY, {"rivals": self.rivals})
 
     async def ask(self) -> None:
         """Asks the target. A question that fails only leaves the primary unknown, so it does not end the run."""

@@ -7,22 +7,19 @@ meanwhile (`_loads.plan_clock`). If the target reports no primary, the clients' 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 from splitbrain.harness.contracts._data_effects import WRITE, EffectOf, effects_of
-from splitbrain.harness.contracts._draws.parameters import FOLLOWERS, PRIMARIES
-from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.contracts.cluster import Cluster
-from splitbrain.harness.contracts.errors import NodeError
 from splitbrain.harness.contracts.faults import Status
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.optional_attributes import OfTarget
-from splitbrain.harness.contracts.target import OperatorCommand
 from splitbrain.harness.judging._impact.failovers import WAIT, Ending
 from splitbrain.harness.judging.answers import refused
 from splitbrain.harness.running.execution._faults.active_faults import InForce
 from splitbrain.harness.running.execution._faults.primaries import PrimaryWatch
+from splitbrain.harness.running.execution._faults.promotion import Operator
 from splitbrain.harness.running.execution.background import Spawn
 from splitbrain.harness.running.execution.interpreter import Perform
 from splitbrain.harness.running.execution.journal import Journal
@@ -90,9 +87,9 @@ class Takeovers:
     ) -> None:
         plan = experiment.plan
         self._experiment = experiment
-        self._cluster = cluster
+        self._operator = Operator(experiment, cluster, in_force, journal)
         self._in_force = in_force
-        self._watch = watch
+        self.watch = watch
         self._journal = journal
         self._spawn = spawn
         self._script = by_id(plan.script)
@@ -124,15 +121,17 @@ class Takeovers:
             if step == "start" and fault in self._script and self._script[fault].until:
                 return await self._start_held(fault, op, perform)
             if step == "stop" and self._in_force.impact(fault).nodes:
-                self._watch.ask_aside()
+                self.watch.ask_aside()
             done = await perform(op)
+            if step == "stop":
+                await self._operator.after_heal(fault, self.watch.primaries)
             await self._hold_scheduled_fault()
             return done
 
         return performed
 
     async def _start_held(self, fault: str, op: Operation, perform: Perform) -> Any:
-        await self._watch.ask()
+        await self.watch.ask()
         done = await perform(op)
         if any(evidence["status"] == Status.APPLIED.value for evidence in done["nodes"].values()):
             self._begin_wait(fault)
@@ -142,8 +141,10 @@ class Takeovers:
         """Begins a wait if one is due, and the active faults call for a failover."""
         if not self._scheduled_left or self.is_waiting or self._journal.now() < self._next_wait_ns:
             return
+        if self._in_force.retired:  # the remaining standbys may still follow that node, and lack every later write
+            return
         if self._deposing_fault():
-            await self._watch.ask()  # the last report may be outdated
+            await self.watch.ask()  # the last report may be outdated
         if self._scheduled_left and not self.is_waiting and (fault := self._deposing_fault()):
             self._scheduled_left -= 1
             self._begin_wait(fault)
@@ -153,28 +154,31 @@ class Takeovers:
         system = self._experiment.system
         for primary in self._primaries():
             peers = system.roles[system.node(primary).role]
-            can_replace = self._in_force.has_quorum or (len(peers) <= 2 and len(self._running(system.serving)) > 0)
-            if can_replace and not self._connected(self._running([primary])):
+            can_replace = self._in_force.has_quorum or (
+                len(peers) <= 2 and len(self._in_force.running(system.serving)) > 0
+            )
+            if can_replace and not self._in_force.connected(self._in_force.running([primary])):
                 faults = self._in_force.affecting(primary) - self._waits.keys() - self._script.keys()
                 return min(faults, default=None)
         return None
 
     def _begin_wait(self, fault: str) -> None:
         self.writes.restart()
-        self._waits[fault] = self._spawn(self._wait(fault, self._journal.now(), self._watch.takeovers))
+        self._waits[fault] = self._spawn(self._wait(fault, self._journal.now(), self.watch.takeovers))
 
     async def _wait(self, fault: str, began_ns: int, takeovers: int) -> None:
-        is_reported, promotion = bool(self._watch.primaries), OfTarget(self._experiment.target).promotion
+        is_reported, promotion = bool(self.watch.primaries), OfTarget(self._experiment.target).promotion
         limit_s = failover_wait_s(self._experiment.plan, self._experiment.target)
+        primaries = list(self._primaries())  # their writes are about to fail
         details: dict[str, str] = {}
         ending = Ending.TIME_UP
         while (waited_s := (self._journal.now() - began_ns) / 1e9) < limit_s:
             if promotion and not details and waited_s >= _OPERATOR_S:
-                details = await self._promote(promotion, limit_s - waited_s)
+                details = await self._operator.promote(fault, primaries, limit_s - waited_s)
             await asyncio.sleep(min(max(_PAUSE_SHARE * waited_s, _PAUSE_S_MIN), _PAUSE_S_MAX, limit_s - waited_s))
             if is_reported:
-                await self._watch.ask()
-            if self._watch.takeovers > takeovers:
+                await self.watch.ask()
+            if self.watch.takeovers > takeovers:
                 ending = Ending.FAILOVER
                 break
             if not is_reported and self._is_served_again():
@@ -187,46 +191,11 @@ class Takeovers:
 
     def _is_served_again(self) -> bool:
         """Returns whether a node has begun to serve writes, or the nodes that ought to serve them do."""
-        running = self._running(self._experiment.system.serving)
-        if self.writes.resumed or self.writes.served.intersection(self._connected(running)):
+        running = self._in_force.running(self._experiment.system.serving)
+        if self.writes.resumed or self.writes.served.intersection(self._in_force.connected(running)):
             return True
         return self.writes.served.issuperset(running)
 
     def _primaries(self) -> Sequence[str]:
         """Returns the reported primaries, or else the nodes through which the clients can write."""
-        return self._watch.primaries or [node for node, accepts in self.writes.accepting.items() if accepts]
-
-    def _running(self, nodes: Collection[str]) -> list[str]:
-        down = {node for fault in self._in_force.faults for node in self._in_force.impact(fault).down}
-        return [node for node in nodes if node not in down]
-
-    def _connected(self, nodes: Collection[str]) -> list[str]:
-        """Returns the nodes that are cut off from fewer than half of all nodes."""
-        everyone, is_cut = self._cluster.nodes, self._in_force.is_cut
-        return [node for node in nodes if 2 * sum(is_cut(other, node) for other in everyone) < len(everyone)]
-
-    async def _promote(self, command: OperatorCommand, limit_s: float) -> dict[str, str]:
-        """Runs the command that promotes a standby, and returns what the history records about it."""
-        nodes = self._promoters(command)
-        if not nodes:
-            return {"problem": "no node that could run the promotion was up"}
-        try:
-            async with asyncio.timeout(limit_s):
-                await command.run(self._cluster, nodes[0])
-        except (Failed, Indeterminate, NodeError, TimeoutError) as problem:
-            error = getattr(problem, "error", None)
-            text = error.get("text", error) if isinstance(error, dict) else str(problem) or "it did not end in time"
-            return {"problem": f"the promotion on {nodes[0]} failed: {text}"}
-        return {"promoted_on": nodes[0]}
-
-    def _promoters(self, command: OperatorCommand) -> Sequence[str]:
-        """Returns the nodes that may run the command, with a standby that the faults have spared first."""
-        system, primaries = self._experiment.system, self._primaries()
-        if command.on not in ("", PRIMARIES, FOLLOWERS):
-            nodes = system.select([command.on])
-        else:
-            peers = [peer for node in primaries for peer in system.roles[system.node(node).role]]
-            nodes = [*peers, *system.serving]
-        running = self._running(nodes)
-        connected = self._connected(running)
-        return sorted(running, key=lambda node: (node not in connected, node in primaries))
+        return self.watch.primaries or [node for node, accepts in self.writes.accepting.items() if accepts]

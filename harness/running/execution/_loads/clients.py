@@ -19,6 +19,7 @@ from splitbrain.harness.running.execution._loads.load_phase import after_first_s
 from splitbrain.harness.running.execution._probes.opening import after_opening
 from splitbrain.harness.running.execution._probes.probes import Probes
 from splitbrain.harness.running.execution._settling.final_rounds import FinalRounds
+from splitbrain.harness.running.execution._settling.surviving_primary import SurvivingPrimary
 
 _FINAL_READERS_PER_NODE = 2
 """The clients of each node that make the final reads of a fixed load: as many as in a plan with the usual defaults."""
@@ -46,6 +47,7 @@ class ClientLoad(Load):
         api = FaultApi(stage)
         self._checks = SuiteRun(experiment, stage.cluster, stage.journal, stage.monitors, is_load=False, api=api)
         self._probes = Probes(experiment, stage.journal, stage.spawn, stage.client)
+        self._survivor = SurvivingPrimary(stage)
         self._unless_rejected = partial(unless_rejected, experiment.target, self._recorder)
         if experiment.plan.arrivals in ("sustained", "racing") and _accepts_stand_ins(OfWorkload(experiment.workload)):
             self.stand_ins = StandIns(
@@ -75,12 +77,14 @@ class ClientLoad(Load):
         return [
             self._unless_rejected(self._final_rounds()),
             *self.replica_comparison(),
+            self._survivor.phase(),
             *self._checks.final(HARNESS),
             *map(self._unless_rejected, self._probes.final(HARNESS)),
         ]
 
     def follow(self, op: Operation) -> None:
         self._checks.follow(op)
+        self._survivor.follow(op)
         self._probes.follow(op)
 
     def _final_rounds(self) -> Generator:

@@ -20,6 +20,7 @@ from splitbrain.harness.running.execution._loads.load_phase import load_of
 from splitbrain.harness.running.execution._observing.copies import copies_of
 from splitbrain.harness.running.execution._observing.monitors import Monitors
 from splitbrain.harness.running.execution.background import Spawn
+from splitbrain.harness.running.execution.interpreter import OperationRecorder
 from splitbrain.harness.running.execution.journal import Journal
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning.plan import Plan
@@ -61,6 +62,8 @@ class Stage:
     to_heal: list[FaultInjector]
     """The injectors that are healed when the run ends. A load adds those of its own faults."""
     takeovers: Takeovers
+    recorder: OperationRecorder
+    """Records the operations of clients."""
 
 
 class Load(LoadTraits):

@@ -21,7 +21,7 @@ from splitbrain.harness.contracts.observations import PROBE_TIMEOUT_S
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.target import Replicated
 from splitbrain.harness.judging._pass_rule.attempts import TXN
-from splitbrain.harness.judging._pass_rule.members import removed_nodes
+from splitbrain.harness.judging._pass_rule.members import removed_nodes, retired_nodes
 from splitbrain.harness.running.execution._clients.large_values import PayloadClient
 from splitbrain.harness.running.execution._observing.replicas import PAUSE_S, comparison, differing
 from splitbrain.harness.running.execution._settling.awaited import stated_bound_s
@@ -48,24 +48,30 @@ def copies_of(experiment: Experiment, cluster: Cluster) -> Copies | None:
     return copies if has_others else None
 
 
-async def compare_copies(experiment: Experiment, copies: Copies, history: History) -> dict[str, Any]:
-    """Reads the copies until they agree or their time is over, and returns the comparison for the history."""
-    plan, removed = experiment.plan, removed_nodes(history)
-    readers = {
-        server: _with_payloads(make, server) if plan.value_size else make
+def readers_of(experiment: Experiment, copies: Copies, history: History) -> dict[str, Callable[[], Client]]:
+    """Returns the functions that create a reader for each server, except those that are no longer members."""
+    removed = removed_nodes(history)
+    return {
+        server: _with_payloads(make, server) if experiment.plan.value_size else make
         for server, make in copies.readers.items()
         if server.partition(":")[0] not in removed
     }
+
+
+async def compare_copies(experiment: Experiment, copies: Copies, history: History) -> dict[str, Any]:
+    """Reads the copies until they agree or their time is over, and returns the comparison for the history."""
+    plan = experiment.plan
     allowed_s = max([patience_s(experiment), *(stated_bound_s(claim.expect) or 0 for claim in experiment.claims)])
     waited_ns = history[len(history) - 1].time - phases(history)["settle"].time
     compared = await compare_by_reads(
-        readers,
+        readers_of(experiment, copies, history),
         dict(reads_of(history)),
         left_s=allowed_s - waited_ns / 1e9,
         overtime_s=allowed_s,
         timeout_s=max(plan.timeout, PROBE_TIMEOUT_S),
     )
-    compared["unread"] = {**copies.unread, **compared["unread"]}
+    retired = dict.fromkeys(retired_nodes(history), "it was retired when a standby was promoted")
+    compared["unread"] = {**copies.unread, **retired, **compared["unread"]}
     return {**compared, "serve_reads": True} if copies.serve_reads else compared
 
 
@@ -110,12 +116,17 @@ def reads_of(history: History) -> Iterator[tuple[str, Operation]]:
             continue
         if op.f == TXN:
             yield from ((f"key {key}", Operation(TXN, None, [["r", key, None]])) for _, key, _ in op.value)
-        elif op.key is not None:  # a history stores a workload's numbered keys as text
-            yield f"key {op.key}", Operation("read", int(op.key) if str(op.key).isdecimal() else op.key)
+        elif op.key is not None:
+            yield f"key {op.key}", Operation("read", stored_key(op.key))
         elif op.f == "send":
             yield from ((f"key {key}", Operation("read", key)) for _, key, _ in op.value)
         elif effect_by_name(op) is READ and isinstance(op.value, Sequence):  # it lists its keys, as those of accounts
             yield from ((f"key {key}", Operation(op.f, None, [key])) for key in op.value)
+
+
+def stored_key(key: str | int | None) -> str | int | None:
+    """Returns a key as the workload had it. A history stores numbered keys as text."""
+    return int(key) if key is not None and str(key).isdecimal() else key
 
 
 def _with_payloads(make: Callable[[], Client], server: str) -> Callable[[], Client]:

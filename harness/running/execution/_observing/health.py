@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import shlex
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
 from splitbrain.harness.contracts._abilities.containers import as_running
@@ -71,9 +71,11 @@ class HealthObserver:
                     self._listened.add(node)
             await asyncio.sleep(max(_PAUSE_S, (now() - began_s) * _PORT_PAUSE_SHARE))
 
-    async def check(self) -> None:
-        """Waits until each node is healthy or its time is up, and records the results."""
-        await asyncio.gather(*map(self._await, self.nodes), *map(self._watch, self._restarting))
+    async def check(self, retired: Collection[str] = ()) -> None:
+        """Waits until each node that is not `retired` is healthy or its time is up, and records the results."""
+        awaited = (self._await(node) for node in self.nodes if node.name not in retired)
+        watched = (self._watch(node) for node in self._restarting if node.name not in retired)
+        await asyncio.gather(*awaited, *watched)
 
     async def _watch(self, node: SystemNode) -> None:
         """Waits until a node runs steadily, or has exited often enough to show a crash loop."""

@@ -47,6 +47,7 @@ class Monitors:
         self._plan = plan = experiment.plan
         self._patience_s = patience_s(experiment)
         self._cluster = cluster
+        self._in_force = in_force
         self._changes = changes_of(cluster)
         self.poll_ns = IDLE_NS if self._changes else POLL_NS
         self._spawn_silently = spawn
@@ -142,7 +143,7 @@ class Monitors:
         return self._finishing is not None and self._finishing.done()
 
     async def _finish(self) -> None:
-        health = self.spawn(self._health.check()) if self._health.has_work else None
+        health = self.spawn(self._health.check(self._in_force.retired)) if self._health.has_work else None
         if health is not None and self._patience_s:  # the final commands wait until the services have settled
             await asyncio.wait([health], timeout=max(self._patience_s - self._plan.settle, 0))
         if self._last_checks is not None:
@@ -150,7 +151,7 @@ class Monitors:
         if health is not None:
             await asyncio.wait([health])
         elif self._health.has_work:  # a test command has injected the run's first fault meanwhile
-            await self._health.check()
+            await self._health.check(self._in_force.retired)
 
     async def _watch_exits(self) -> None:
         pacer = state_pacer(self._cluster)

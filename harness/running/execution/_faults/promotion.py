@@ -1,0 +1,140 @@
+"""What an operator does in a manual failover: promote a standby, retire the old primary, and let it rejoin.
+
+A retired node is stopped, and no heal, watchdog or restart policy starts it again. The history has the marker
+`retirement` (see `harness.judging._pass_rule.members`).
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from contextlib import suppress
+
+from splitbrain.harness.contracts._draws.parameters import LED
+from splitbrain.harness.contracts._held_nodes import RETIRED, holders
+from splitbrain.harness.contracts.client import Failed, Indeterminate
+from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.errors import NodeError
+from splitbrain.harness.contracts.optional_attributes import OfTarget
+from splitbrain.harness.contracts.target import OperatorCommand, Rejoin
+from splitbrain.harness.judging._pass_rule.members import RETIREMENT
+from splitbrain.harness.running.execution._faults.active_faults import InForce
+from splitbrain.harness.running.execution.journal import Journal
+from splitbrain.harness.running.planning._resolving.experiment import Experiment
+
+_REJOIN_S_MAX = 60.0
+"""The time in which `rejoin` must succeed. It is part of a heal, which may take two minutes."""
+
+_RETRY_S = 0.5
+
+
+class Operator:
+    def __init__(self, experiment: Experiment, cluster: Cluster, in_force: InForce, journal: Journal) -> None:
+        self._system = experiment.system
+        self._target = OfTarget(experiment.target)
+        self._cluster = cluster
+        self._in_force = in_force
+        self._journal = journal
+        self._retired_during: dict[str, list[str]] = {}
+        """The nodes that were retired during each fault that is still active."""
+
+    async def promote(self, fault: str, primaries: Sequence[str], limit_s: float) -> dict[str, str]:
+        """Replaces those of `primaries` that a fault has hit, and returns what the history records about that."""
+        command = self._target.promotion
+        assert command is not None, "only called for a target that has the command"
+        standby = next(iter(self._promoters(command, primaries)), None)
+        if standby is None:
+            return {"problem": "no node that could run the promotion was up"}
+        try:
+            async with asyncio.timeout(limit_s):
+                await command.run(self._cluster, standby)
+        except (Failed, Indeterminate, NodeError, TimeoutError) as problem:
+            return {"problem": f"the promotion on {standby} failed: {_text(problem)}"}
+        for node in self._replaced(primaries, standby):
+            self._retired_during.setdefault(fault, []).append(node)
+            await self._retire(node, standby)
+        return {"promoted_on": standby}
+
+    async def after_heal(self, fault: str, reported: Sequence[str]) -> None:
+        """Lets the nodes rejoin that were retired during a fault, if the target has a command for that.
+
+        They follow the `reported` primary, because a promotion may have chosen another node than the one that ran it.
+        """
+        for node in self._retired_during.pop(fault, ()):
+            if self._target.rejoin:
+                is_reported = len(reported) == 1 and node not in reported
+                await self._rejoin(
+                    node, reported[0] if is_reported else self._in_force.retired[node], self._target.rejoin
+                )
+
+    def _promoters(self, command: OperatorCommand, primaries: Sequence[str]) -> Sequence[str]:
+        """Returns the nodes that may run the command, with a standby that the faults have spared first."""
+        system = self._system
+        if command.on not in ("", *LED):
+            nodes = system.select([command.on])
+        else:
+            peers = [peer for node in primaries for peer in system.roles[system.node(node).role]]
+            nodes = [*peers, *system.serving]
+        running = self._in_force.running(nodes)
+        connected = self._in_force.connected(running)
+        return sorted(running, key=lambda node: (node not in connected, node in primaries))
+
+    def _replaced(self, primaries: Sequence[str], successor: str) -> list[str]:
+        """Of several primaries, only those were replaced that the faults have stopped or cut off."""
+        if successor in primaries and len(primaries) == 1:
+            return []
+        spared = self._in_force.connected(self._in_force.running(primaries)) if len(primaries) > 1 else ()
+        return [node for node in primaries if node != successor and node not in spared]
+
+    async def _retire(self, node: str, successor: str) -> None:
+        self._in_force.retire(node, successor)
+        holders(self._cluster).setdefault(RETIRED, []).append(node)
+        self._journal.mark(RETIREMENT, {"successor": successor}, node)
+        await self._stop(node)
+
+    async def _rejoin(self, node: str, primary: str, rejoin: Rejoin) -> None:
+        if problem := await self._start_as_standby(node, primary, rejoin):
+            self._journal.mark(RETIREMENT, {"problem": problem}, node)
+            await self._stop(node)
+            return
+        holders(self._cluster)[RETIRED].remove(node)
+        self._in_force.reinstate(node)
+        self._journal.mark(RETIREMENT, {"rejoined": True}, node)
+
+    async def _start_as_standby(self, node: str, primary: str, rejoin: Rejoin) -> str:
+        """Starts a node, which the clients cannot reach yet, and repeats the command. Returns its last error."""
+        holding = holders(self._cluster)
+        if any(node in holding[holder] for holder in holding.keys() - {RETIRED}):
+            return "another fault still kept it down"
+        problem = _text(TimeoutError())
+        try:
+            async with asyncio.timeout(_REJOIN_S_MAX):
+                if self._cluster.processes is not None:
+                    await self._cluster.processes.start([node])
+                while problem := await _attempt(rejoin, self._cluster, node, primary):  # noqa: ASYNC110 - it is a retry
+                    await asyncio.sleep(_RETRY_S)
+        except NodeError as failed_start:
+            return _text(failed_start)
+        except TimeoutError:
+            return problem
+        return ""
+
+    async def _stop(self, node: str) -> None:
+        if self._cluster.processes is not None:
+            async with self._in_force.restarting(node):
+                with suppress(NodeError):  # the clients cannot reach the node anyway
+                    await self._cluster.processes.kill([node])
+
+
+async def _attempt(rejoin: Rejoin, cluster: Cluster, node: str, primary: str) -> str:
+    """Returns the error of the command, or "" if it has succeeded."""
+    try:
+        await rejoin(cluster, node, primary)
+    except (Failed, Indeterminate, NodeError, OSError) as problem:
+        return _text(problem)
+    return ""
+
+
+def _text(problem: Exception) -> str:
+    error = getattr(problem, "error", None)
+    return str(error.get("text", error)) if isinstance(error, dict) else str(problem) or "it did not end in time"

@@ -1,0 +1,80 @@
+"""A promotion retires the old primary, and the primary that took over decides which writes were lost."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+from test_waits import CUT, PROMOTION, pair, run, server
+
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.faults import phases
+from splitbrain.harness.contracts.operation import Type
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._impact.failovers import waits
+from splitbrain.harness.judging._pass_rule.members import retired_nodes, retirements
+from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.planning.plan import Plan
+from tests.supervised import needs_supervisor
+
+FAULTS = ["partition", "kill", "pause"]
+
+
+def held(family: str) -> dict[str, Any]:
+    return {"at": "1s", "until": "failover", "lasts": "2s", family: {"targets": ["n1"]}}
+
+
+def servers_after(history, time_ns: int) -> set[str]:
+    return {op.node for op in history if op.time > time_ns and op.type is Type.OK and op.process >= 0}
+
+
+@pytest.mark.parametrize("reports", [True, False], ids=["reported", "unreported"])
+@pytest.mark.parametrize("family", FAULTS)
+def test_the_old_primary_stays_retired_and_nothing_waits_for_it(tmp_path: Path, family: str, reports: bool) -> None:
+    store = pair(manual=True, waits=True, reports=reports)
+    outcome, history = run(tmp_path, **store, script=[held(family)], expect=["lost-writes", "works-again"])
+    assert outcome.verdict is Verdict.PASS, [claim.why for claim in outcome.claims]
+    [retirement] = retirements(history)
+    assert (retirement.former, retirement.successor) == ("n1", "n2") and retired_nodes(history) == {"n1": ""}
+    assert servers_after(history, retirement.time_ns + 10**8) == {"n2"}
+    marks = phases(history)
+    assert marks["end"].time - marks["settle"].time < 10e9
+    figures = outcome.impact.figures
+    assert (figures.lost_writes, figures.is_loss_exact, figures.replicas_agree) == (0, True, None)
+
+
+@pytest.mark.parametrize("reports", [True, False], ids=["reported", "unreported"])
+def test_the_writes_that_only_the_retired_primary_has_are_lost(tmp_path: Path, reports: bool) -> None:
+    outcome, history = run(
+        tmp_path, **pair(manual=True, reports=reports), script=[held("partition")], expect=["lost-writes"]
+    )
+    adds = [op for op in history if op.f == "add" and op.type is Type.OK]
+    final = phases(history)["final"].index
+    kept = {element for op in history if op.index > final and op.type is Type.OK for element in op.value}
+    lost = [op for op in adds if op.value not in kept]
+    assert lost and {op.node for op in lost} == {"n1"}
+    assert outcome.verdict is Verdict.FAIL and outcome.impact.figures.lost_writes == len(lost)
+
+
+@pytest.mark.parametrize("family", FAULTS)
+def test_the_old_primary_rejoins_if_the_target_can_make_it_a_standby(tmp_path: Path, family: str) -> None:
+    store = pair(manual=True, waits=True, rejoins=True)
+    outcome, history = run(tmp_path, **store, script=[held(family)], expect=["set-full"])
+    assert outcome.verdict is Verdict.PASS, [claim.why for claim in outcome.claims]
+    assert retirements(history) and not retired_nodes(history)
+    assert servers_after(history, phases(history)["final"].time) == {"n1", "n2"}
+    assert outcome.impact.figures.replicas_agree and not outcome.impact.figures.rival_primaries
+
+
+@needs_supervisor
+def test_the_command_rejoin_gets_the_new_primary_and_a_failure_keeps_the_node_retired(tmp_path: Path) -> None:
+    target = server(tmp_path, 3600, **PROMOTION, rejoin="sh -c 'echo no way to {primary}; exit 1'")
+    outcome, history = run(tmp_path, target=target, workload={"name": "read-write", "rate": 20}, script=[CUT])
+    assert waits(history) and "no way to n2" in retired_nodes(history)["n1"]
+    assert any(note.startswith("n1 stayed retired, because `rejoin` failed") for note in outcome.notes)
+
+
+def test_rejoin_needs_a_promotion(tmp_path: Path) -> None:
+    with pytest.raises(UsageError, match="set `promote` too"):
+        resolve(Plan.build({"target": server(tmp_path, 1, rejoin="true")}))
