@@ -96,7 +96,7 @@ def is_extra(run: RunFigures) -> bool:
 
 def is_quick(run: RunFigures) -> bool:
     """Returns whether the faults followed each other so quickly that the run can only refute consistency."""
-    return is_extra(run) and not run["cuts_each_node"]
+    return is_extra(run) and not run["cuts_each_node"] and "situation" not in run
 
 
 def conditions(runs: Sequence[RunFigures]) -> str:

@@ -229,7 +229,7 @@ def _extra_result(run: ExtraRun) -> str:
         facts.append("outage")
     elif not run["violation"] and run["undecided"]:
         facts.append(f"undecided: {run['undecided']}")
-    elif not run["violation"] and run["gap"] and run["cuts_each_node"]:
+    elif not run["violation"] and run["gap"] and (run["cuts_each_node"] or "situation" in run):
         facts.append(f"not a test: {run['gap']}")
     return "; ".join(facts)
 

@@ -39,6 +39,7 @@ class Gap(StrEnum):
     """The reason why a run was no test."""
 
     LEADER = "the leader may never have been cut off while both sides got requests"
+    FOLLOWERS = "only the primary was cut off"
     FAILOVER = "the partitions ended before another node took over the writes"
     CONTENTION = f"the requests were spread over more than {CONTENDED_KEYS} keys"
 
@@ -49,18 +50,17 @@ class _Cut:
 
     nodes: frozenset[str]
     allowed_failover: bool
-    was_held: bool
-    """Whether it hit the reported primary, and was held until another node took over, or for the time to recover."""
 
 
 def gap(experiment: Experiment, history: History) -> Gap | None:
     """Returns what keeps a run from being a test, or None if it is one."""
     wait_s = failover_wait_s(experiment.plan, experiment.target)
-    cuts = [cut for fault in spans(history) if fault.applied for cut in _cuts(fault, history, wait_s)]
+    applied = [fault for fault in spans(history) if fault.applied and fault.has(Effect.CUTS)]
+    cuts = [cut for fault in applied for cut in _cuts(fault, history, wait_s)]
+    was_held = any(_was_held(fault, history) for fault in applied)
     if not _hit_every_node(cuts, experiment.system):
-        return Gap.LEADER
-    long_cuts = [cut for cut in cuts if cut.allowed_failover]
-    if not (any(cut.was_held for cut in long_cuts) or _hit_every_node(long_cuts, experiment.system)):
+        return Gap.FOLLOWERS if was_held else Gap.LEADER
+    if not (was_held or _hit_every_node([cut for cut in cuts if cut.allowed_failover], experiment.system)):
         return Gap.FAILOVER
     if any(_key_count(experiment.workload, option) > CONTENDED_KEYS for option in KEY_OPTIONS):
         return Gap.CONTENTION
@@ -122,11 +122,14 @@ def _cuts(fault: FaultSpan, history: History, wait_s: float) -> Iterator[_Cut]:
         if 2 * len(side) > len(drops) or not (_meet(inside, outside) and _meet(outside, inside)):
             continue
         is_long = end_ns - fault.start_ns >= wait_s * 1e9
-        yield _Cut(side, is_long or _took_over(outside, end_ns), _was_held(fault, history))
+        yield _Cut(side, is_long or _took_over(outside, end_ns))
 
 
 def _was_held(fault: FaultSpan, history: History) -> bool:
-    """One of several primaries, as in a sharded store, does not speak for the others."""
+    """Returns whether a fault hit the reported primary, and lasted until a failover or for the time to recover.
+
+    One of several primaries, as in a sharded store, does not speak for the others.
+    """
     first_report = next(iter(markers(history, PRIMARY)), None)
     has_one_primary = first_report is not None and len(first_report.value.get("primaries", ())) == 1
     is_aimed = PRIMARIES in fault.draw.values() or ONE_PRIMARY in fault.draw.values()

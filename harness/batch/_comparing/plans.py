@@ -1,4 +1,7 @@
-"""The plans that a comparison makes itself: the default one, and those of the extra runs."""
+"""The plans that a comparison makes itself: the default one, and those of the extra runs.
+
+How and when the primary is cut off comes from the campaign's situation `PRIMARY_CUT_OFF`.
+"""
 
 from __future__ import annotations
 
@@ -17,12 +20,16 @@ from splitbrain.harness.batch._gate.stated import Stated
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._schedules.groups import OF_A_GROUP
 from splitbrain.harness.batch.campaign._search.drafting import drafts
+from splitbrain.harness.batch.campaign._search.failover_waits import warm_up_s
 from splitbrain.harness.batch.campaign._search.loads import CLIENTS
 from splitbrain.harness.batch.campaign._search.plans import RECOVERY_S, plan_of
 from splitbrain.harness.batch.campaign._search.schedule import fault
+from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
+from splitbrain.harness.batch.campaign._situations.catalogue import PRIMARY_CUT_OFF
+from splitbrain.harness.batch.campaign._situations.survey import Tour
 from splitbrain.harness.contracts._data_effects import READ, effect_in_mix
 from splitbrain.harness.contracts._documents.comparison import RunFigures
-from splitbrain.harness.contracts._draws.parameters import PRIMARIES
+from splitbrain.harness.contracts._documents.fields import JsonObject
 from splitbrain.harness.contracts._no_claim import NO_CLAIM
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
@@ -54,12 +61,6 @@ _SET_RATE_SHARE = 5 / 8
 _RECOVERIES_PER_CUT = 3
 """The length of a partition in recovery times: one to notice it, one to fail over, and one with two leaders."""
 
-_LONG_CUT_FACTOR = 5
-"""The cuts of a long run last so many times longer, at a lower rate, so that waits for a failover are cheap."""
-
-_FORMING_S = 15.0
-"""A cluster may serve before it can fail over: Sentinel and Patroni notice their standbys only every 10 s."""
-
 _CALM_SHARE_MAX = 0.25
 """A short load spends at most this share of its time before the first cut, so that the cuts still get over half."""
 
@@ -87,8 +88,8 @@ _OF_OWN_FAULTS = ("nemeses", "script", "faults", "fault_times", "branch", "stop_
 _OF_THE_SYSTEM = frozenset({"nodes", "first_node", "names", "packages", "budget", "watchdog", "reuse_disks", "regions"})
 """The fields that the search for failovers takes from the contender, besides the target and the cluster."""
 
-_Victims = Sequence[str | list[str]]
-"""The nodes that each partition cuts off, in turn."""
+_Victims = Sequence[JsonObject]
+"""The options that select the nodes of each partition, in turn."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,6 +103,10 @@ class _Pace:
     @classmethod
     def of(cls, recovery_s: float) -> _Pace:
         return cls(_RECOVERIES_PER_CUT * recovery_s, recovery_s)
+
+    def starting_at(self, first_cut_s: float) -> _Pace:
+        """Returns the pace with a first cut that is not earlier than the given time."""
+        return replace(self, lead_s=max(first_cut_s - self.pause_s, self.lead_s))
 
     def time_s(self, cuts: int) -> float:
         return round(self.lead_s + self.pause_s + cuts * (self.cut_s + self.pause_s), 3)
@@ -127,8 +132,7 @@ def by_default(plans: Sequence[Plan], stated: Collection[str]) -> list[Plan]:
         return list(plans)
     recovery_s = max(map(usual_recovery_s, cuttable))
     pace, cuts = _Pace.of(recovery_s), max(len(_victims(contender, with_followers=True)) for contender in cuttable)
-    if not all(map(has_known_timers, cuttable)):
-        pace = replace(pace, lead_s=_FORMING_S)
+    pace = pace.starting_at(max(map(_forming_s, cuttable)))
     rate = max(_rate(contender, pace) for contender in cuttable)
     capacities = [limit for contender in contenders for limit in capacity.of_nodes(contender.system).values()]
     rate = min([rate, *(_CAPACITY_SHARE * limit for limit in capacities)])
@@ -141,7 +145,7 @@ def by_default(plans: Sequence[Plan], stated: Collection[str]) -> list[Plan]:
         fields: dict[str, Any] = {}
         if not obstacle(contender):
             victims = _repeated(_victims(contender, with_followers=True), cuts)
-            fields = _cutting(contender, pace, victims, held=int(not has_known_timers(contender)))
+            fields = _cutting(contender, pace, victims, is_held=not has_known_timers(contender))
         fields |= {name: getattr(plan, name) if name in stated else value for name, value in timing.items()}
         load = _contended(contender.workload, rate)
         unstated = {option: value for option, value in load.items() if option not in plan.workload.options}
@@ -186,26 +190,47 @@ def fails_over_quickly(contender: Experiment, runs: Sequence[RunFigures]) -> boo
     return all((run["outage_s"] or 0) < _Pace.of(usual_recovery_s(contender)).cut_s for run in runs)
 
 
-def each_node_cut(
-    contender: Experiment, workload: PluginSpec, *, is_long: bool, with_followers: bool = False, is_led: bool = False
-) -> Plan:
+def primary_cut_off(contender: Experiment, workload: PluginSpec) -> Plan:
+    """Returns the campaign's plan for a primary that is cut off, with the contender's system. Raises `UsageError`."""
+    plan = _extra_plan(contender, workload, rate=1)
+    regions = contender.plan.regions if conditions.has_own_regions(contender) else {}
+    tour = Tour(_space(plan.model_copy(update={"regions": regions})), workload.name, families=None)
+    of_campaign = tour.plan(PRIMARY_CUT_OFF, Profile(), turn=0)
+    taken = {*tour.fields(PRIMARY_CUT_OFF, Profile()), "regions", "arrivals"} - {"cluster", "nodes"}
+    script = [
+        Entry.of(
+            cut.family, {**cut.options, **_spared(contender.plan)}, at_s=cut.at, lasts_s=cut.lasts, until=cut.until
+        )
+        for cut in of_campaign.script
+    ]
+    return plan.model_copy(update={name: getattr(of_campaign, name) for name in taken} | {"script": script})
+
+
+def contended_failover(contender: Experiment) -> Plan:
+    """Returns the cut of `primary_cut_off` under the contender's own workload, with clients on both sides."""
+    workload = contender.plan.workload
+    plan = _extra_plan(contender, workload, _rate(contender, _Pace(PRIMARY_CUT_OFF.lasts_s, 0)))
+    situation = primary_cut_off(contender, workload)
+    return plan.model_copy(update={name: getattr(situation, name) for name in ("script", "time", "infer_leader")})
+
+
+def each_node_cut(contender: Experiment, workload: PluginSpec, *, is_long: bool, with_followers: bool = False) -> Plan:
     """Returns the plan that cuts off the leader, and then each node. Raises `UsageError` if there can be none.
 
-    The leader's cut waits for a failover, unless the timers are known. If the plan `is_long`, it always waits in a
-    store that `is_led` by a known primary. In any other store, every cut then lasts for the time to recover.
+    If the plan `is_long`, every cut lasts for the time to recover. Otherwise, the leader's cut waits for a failover,
+    unless the timers are known.
     """
     pace = _Pace.of(usual_recovery_s(contender))
     if is_long:
-        full_s = pace.cut_s + failover_wait_s(contender.plan, contender.target)
-        pace = replace(pace, cut_s=_LONG_CUT_FACTOR * pace.cut_s if is_led else full_s)
+        cut_s = pace.cut_s + failover_wait_s(contender.plan, contender.target)
+        pace = _Pace(cut_s, pace.pause_s, lead_s=cut_s / 2)  # at so low a rate, the pauses may lack a kind of request
     rate = _rate(contender, pace) * (_SET_RATE_SHARE if workload.name == "set" else 1)
     plan = _extra_plan(contender, workload, round(rate, 1))
-    calm_s = pace.cut_s / 2 if is_long else 0  # at so low a rate, the pauses alone may lack some kind of request
-    if not has_known_timers(contender):
-        calm_s = max(calm_s, _FORMING_S)
     victims = _victims(contender, with_followers=with_followers)
-    held = int(is_led if is_long else not has_known_timers(contender))
-    return plan.model_copy(update=_cutting(contender, replace(pace, lead_s=calm_s), victims, held=held))
+    is_held = not (is_long or has_known_timers(contender))
+    return plan.model_copy(
+        update=_cutting(contender, pace.starting_at(_forming_s(contender)), victims, is_held=is_held)
+    )
 
 
 def brief_cuts(contender: Experiment) -> Plan | None:
@@ -243,6 +268,17 @@ def failovers(contender: Experiment) -> Plan:
     return stated.imposed_on(chosen).model_copy(update={"workload": plan.workload})
 
 
+def _space(plan: Plan) -> SearchSpace:
+    """Returns the search space of a plan's system and workload, whatever its target claims."""
+    partitioned = _without_own_faults(plan).model_copy(update={"nemeses": [fault("partition")]})
+    return search.space_of(Stated(partitioned, _OF_THE_SYSTEM, Expectation.parse(NO_CLAIM)))
+
+
+def _forming_s(contender: Experiment) -> float:
+    """Returns the time that a cluster needs before it can fail over. It may serve requests earlier."""
+    return 0 if has_known_timers(contender) else warm_up_s(_space(contender.plan))
+
+
 def _extra_plan(contender: Experiment, workload: PluginSpec, rate: float) -> Plan:
     """Returns the contender with a contended load, and without faults. Raises `UsageError`."""
     if reason := obstacle(contender):
@@ -273,21 +309,21 @@ def _without_own_faults(plan: Plan) -> Plan:
     return plan.model_copy(update={name: Plan.model_fields[name].default for name in _OF_OWN_FAULTS})
 
 
-def _cutting(contender: Experiment, pace: _Pace, victims: _Victims, *, held: int = 0) -> dict[str, Any]:
+def _cutting(contender: Experiment, pace: _Pace, victims: _Victims, *, is_held: bool = False) -> dict[str, Any]:
     """Returns the fields of a plan that cuts off one group of nodes after the other.
 
-    The first `held` cuts wait for a failover.
+    If the first cut `is_held`, it waits for a failover.
     """
     plan = contender.plan
     script = [
         Entry.of(
             "partition",
-            {"targets": nodes, **_spared(plan)},
+            {**options, **_spared(plan)},
             at_s=pace.time_s(earlier),
             lasts_s=round(pace.cut_s, 3),
-            until=FAILOVER if earlier < held else None,
+            until=FAILOVER if is_held and not earlier else None,
         )
-        for earlier, nodes in enumerate(victims)
+        for earlier, options in enumerate(victims)
     ]
     return {
         "script": script,
@@ -315,8 +351,8 @@ def _victims(contender: Experiment, *, with_followers: bool = False) -> _Victims
         regions = contender.layout.regions.values() if has_regions else [nodes]
         places = [[node for node in nodes if node in region] for region in regions]
         of_roles.append([place[first : first + size] for place in places for first in range(0, len(place), size)])
-    groups = [[node for nodes in turn for node in nodes or ()] for turn in zip_longest(*of_roles)]
-    return [PRIMARIES, *(groups[:1] if with_followers else ()), *groups]
+    groups = [{"targets": [node for nodes in turn for node in nodes or ()]} for turn in zip_longest(*of_roles)]
+    return [PRIMARY_CUT_OFF.forms[0], *(groups[:1] if with_followers else ()), *groups]
 
 
 def _spared(plan: Plan) -> dict[str, list[str]]:

@@ -117,6 +117,7 @@ _OF_EXTRA_RUNS = (
     *_RESULTS,
     "experiment",
     "cuts_each_node",
+    "situation",
     "undecided",
     "workload",
     "run",
@@ -329,7 +330,7 @@ def _unmeasured(sources: Sources, figures: RunFigures) -> dict[str, str]:
 
 
 def _selected(fields: JsonObject, names: Iterable[str]) -> JsonObject:
-    return {name: fields[name] for name in names}
+    return {name: fields[name] for name in names if name in fields}
 
 
 def _figure(run: RunFigures, field: str) -> Json:

@@ -154,6 +154,8 @@ class _Experiment(TypedDict, total=False):
     experiment: str
     """Only an extra run has this field and `cuts_each_node`."""
     cuts_each_node: bool
+    situation: str
+    """The situation of a campaign whose fault an extra run had, if any."""
 
 
 class ExtraRun(_Results, _Experiment):

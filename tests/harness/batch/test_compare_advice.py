@@ -167,7 +167,7 @@ def default_plans(*targets: str, **fields: Any) -> list[Plan]:
 def test_by_default_all_contenders_meet_the_same_cuts_and_a_contended_load() -> None:
     raft, cache = default_plans("raft", "cache", workload="catalog")
     victims = [entry.options["targets"] for entry in raft.script]
-    assert victims == ["primaries", ["n1", "n2"], ["n1", "n2"], ["n3", "n4"], ["n5"]]
+    assert victims == ["one_primary", ["n1", "n2"], ["n1", "n2"], ["n3", "n4"], ["n5"]]
     assert (raft.script, raft.time, raft.workload) == (cache.script, cache.time, cache.workload)
     assert raft.workload.options == {"rate": 30, "products": 2, "mix": {"read": 1, "write": 1}}
 

@@ -10,6 +10,7 @@ from dataclasses import replace
 from itertools import product
 from typing import NamedTuple
 
+from splitbrain.harness.batch._experiments import conduct
 from splitbrain.harness.batch._judged_runs.judged_run import Observe
 from splitbrain.harness.batch.campaign._costs.sizing import MEASURING_MAX, cost_s
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
@@ -56,16 +57,12 @@ class Batch(NamedTuple):
 
 def measure(menu: SearchSpace, first_seed: int, execute: Execute, try_out: Execute | None = None) -> Profile:
     """Executes the measuring runs, and returns what they showed. Without `try_out`, the trials are omitted."""
-    batches = measuring_runs(menu, first_seed)
-    batch = next(batches)
-    while True:
+
+    def readings_of(batch: Batch) -> Sequence[Readings | None]:
         run = try_out if batch.is_trial else execute
-        seen = run(batch.plans, Instruments) if run else [None] * len(batch.plans)
-        try:
-            batch = batches.send(seen)
-        except StopIteration as end:
-            profile: Profile = end.value
-            return profile
+        return run(batch.plans, Instruments) if run else [None] * len(batch.plans)
+
+    return conduct(measuring_runs(menu, first_seed), readings_of)
 
 
 def measuring_runs(space: SearchSpace, first_seed: int) -> Generator[Batch, Sequence[Readings | None], Profile]:
