@@ -8,10 +8,17 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.harness.batch._comparing import comparison, conditions, plans
+from splitbrain.harness.batch._comparing import comparison, conditions, extra_runs, plans
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
+from splitbrain.harness.batch.campaign._search.search_space import Bounds, menu
+from splitbrain.harness.batch.campaign._situations.catalogue import PRIMARY_CUT_OFF
+from splitbrain.harness.batch.campaign._situations.survey import Tour
 from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.planning._resolving.time_to_recover import time_to_recover_s
 from splitbrain.harness.running.planning._targets import target_files
-from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.planning.plan import Plan, PluginSpec
+from tests.targets.installed import NEEDS
 
 
 @pytest.mark.parametrize("waits", [False, True])
@@ -23,6 +30,34 @@ def test_the_default_cuts_outlast_a_slow_failover(waits: bool, tmp_path: Path) -
     assert (run["failovers"], run["converged"], run["gap"]) == (1, True, None)
     assert run["outage_s"] == pytest.approx(50, abs=3)
     assert bool(run["lost_writes"]) != waits
+
+
+@pytest.mark.parametrize("target", ["raft", "multi-leader", pytest.param("redis", marks=NEEDS["redis"])])
+def test_a_comparison_cuts_off_the_primary_with_the_plan_of_a_campaign(target: str) -> None:
+    written = Plan.build({"target": target, "nodes": 3, "workload": "read-write", "seed": 1})
+    [default] = plans.by_default([conditions.for_measuring(written)], ())
+    compared = plans.primary_cut_off(resolve(comparison.judged_on_something(default)), PluginSpec(name="set"))
+    space = menu(written.target, Bounds(workloads=("set",), nodes=3))
+    surveyed = Tour(space, "set", None).plan(PRIMARY_CUT_OFF, Profile(), 0)
+
+    differing = {name for name in Plan.model_fields if getattr(compared, name) != getattr(surveyed, name)}
+    assert differing <= {"expect", "skip", "recovery", "patience"}, "only the claims and their deadlines may differ"
+    assert time_to_recover_s(compared, resolve(compared).target) == surveyed.recovery
+    assert default.script[0].options == surveyed.script[0].options
+    if default.failover_waits:
+        assert default.script[0].at == surveyed.script[0].at == 12
+
+
+def test_the_losses_of_a_comparison_are_those_of_the_situation(tmp_path: Path) -> None:
+    written = Plan.build({"target": "multi-leader", "nodes": 3, "workload": "read-write", "time": 2, "seed": 1})
+    plan = comparison.judged_on_something(conditions.for_measuring(written))
+    planned = comparison.measured_again(plan, tmp_path, lambda progress: None)
+    extra = extra_runs.execute(plan, [planned], tmp_path, lambda progress: None)
+    [run] = [run for run in extra.runs if run.get("situation") == PRIMARY_CUT_OFF.name]
+    impact = json.loads((Path(run["run"]) / "verdict.json").read_text())["impact"]
+    figures = ("lost_writes", "acknowledged_writes", "outage_s", "failovers")
+    assert [run[name] for name in figures] == [impact[name] for name in figures]
+    assert run["lost_writes"]
 
 
 def test_a_target_file_takes_the_values_of_its_variables_as_an_option(tmp_path: Path) -> None:

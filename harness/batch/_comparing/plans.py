@@ -24,14 +24,14 @@ from splitbrain.harness.batch.campaign._search.failover_waits import warm_up_s
 from splitbrain.harness.batch.campaign._search.loads import CLIENTS
 from splitbrain.harness.batch.campaign._search.plans import RECOVERY_S, plan_of
 from splitbrain.harness.batch.campaign._search.schedule import fault
-from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
+from splitbrain.harness.batch.campaign._search.search_space import Bounds, SearchSpace, menu
 from splitbrain.harness.batch.campaign._situations.catalogue import PRIMARY_CUT_OFF
 from splitbrain.harness.batch.campaign._situations.survey import Tour
 from splitbrain.harness.contracts._data_effects import READ, effect_in_mix
 from splitbrain.harness.contracts._documents.comparison import RunFigures
 from splitbrain.harness.contracts._documents.fields import JsonObject
 from splitbrain.harness.contracts._no_claim import NO_CLAIM
-from splitbrain.harness.contracts.claims import Expectation
+from splitbrain.harness.contracts.claims import Claim, Expectation
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.optional_attributes import OfWorkload
 from splitbrain.harness.contracts.randomness import Streams
@@ -193,10 +193,11 @@ def fails_over_quickly(contender: Experiment, runs: Sequence[RunFigures]) -> boo
 def primary_cut_off(contender: Experiment, workload: PluginSpec) -> Plan:
     """Returns the campaign's plan for a primary that is cut off, with the contender's system. Raises `UsageError`."""
     plan = _extra_plan(contender, workload, rate=1)
-    regions = contender.plan.regions if conditions.has_own_regions(contender) else {}
-    tour = Tour(_space(plan.model_copy(update={"regions": regions})), workload.name, families=None)
+    tour = Tour(_space(contender, workload), workload.name, families=None)
     of_campaign = tour.plan(PRIMARY_CUT_OFF, Profile(), turn=0)
     taken = {*tour.fields(PRIMARY_CUT_OFF, Profile()), "regions", "arrivals"} - {"cluster", "nodes"}
+    if usual_recovery_s(contender) > RECOVERY_S:  # the user or the distances call for more patient clients
+        taken -= {"timeout", "settle"}
     script = [
         Entry.of(
             cut.family, {**cut.options, **_spared(contender.plan)}, at_s=cut.at, lasts_s=cut.lasts, until=cut.until
@@ -268,15 +269,18 @@ def failovers(contender: Experiment) -> Plan:
     return stated.imposed_on(chosen).model_copy(update={"workload": plan.workload})
 
 
-def _space(plan: Plan) -> SearchSpace:
-    """Returns the search space of a plan's system and workload, whatever its target claims."""
-    partitioned = _without_own_faults(plan).model_copy(update={"nemeses": [fault("partition")]})
-    return search.space_of(Stated(partitioned, _OF_THE_SYSTEM, Expectation.parse(NO_CLAIM)))
+def _space(contender: Experiment, workload: PluginSpec) -> SearchSpace:
+    """Returns the search space that a campaign would have for a contender under partitions, whatever it claims."""
+    plan = contender.plan
+    regions = plan.regions if conditions.has_own_regions(contender) else {}
+    bounds = Bounds(plan.cluster.name, (workload.name,), nodes=len(plan.node_names), regions=regions)
+    claim = Claim("measured", Expectation.parse(NO_CLAIM), workload.name, frozenset({PRIMARY_CUT_OFF.family}))
+    return replace(menu(plan.target, bounds, only=claim, cluster=plan.cluster), trials=offer_of(plan.target).trials)
 
 
 def _forming_s(contender: Experiment) -> float:
     """Returns the time that a cluster needs before it can fail over. It may serve requests earlier."""
-    return 0 if has_known_timers(contender) else warm_up_s(_space(contender.plan))
+    return 0 if has_known_timers(contender) else warm_up_s(_space(contender, contender.plan.workload))
 
 
 def _extra_plan(contender: Experiment, workload: PluginSpec, rate: float) -> Plan:

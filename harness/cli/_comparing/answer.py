@@ -40,7 +40,13 @@ class _Row:
     gist: Callable[[TargetFigures], str] | None = None
 
     def conditions(self, targets: Targets) -> str:
-        return _CALM if self.field == _CALM else cells.common_conditions(targets.values(), self.field)
+        if self.field == _CALM:
+            return _CALM
+        columns = list(targets.values())
+        if all(cells.is_from_extra_run(column, self.field) for column in columns):
+            sources = {cells.conditions(column, self.field) for column in columns}
+            return sources.pop() if len(sources) == 1 else "in extra runs"
+        return cells.common_conditions(columns, self.field)
 
     def texts(self, targets: Targets, footnotes: cells.Footnotes) -> list[str]:
         """Returns the cells. One names its source, if that differs from the conditions of the row."""
@@ -71,7 +77,7 @@ def across(targets: Targets, footnotes: cells.Footnotes | None = None) -> list[l
     # Each further workload adds its own advice, which leaves no room on the screen for the outage.
     shown = [row for row in _separating(targets) if len(workloads) == 1 or row.field != "outage_s"]
     for conditions, rows in _by_conditions(shown, targets).items():
-        table += [[line, *("" for _ in targets)] for line in wrap(f"{conditions}:", _HEADING_COLUMNS)]
+        table += [[line, *("" for _ in targets)] for line in _heading(conditions)]
         table += [[f"  {row.words}", *row.texts(targets, footnotes)] for row in rows]
     return table
 
@@ -99,6 +105,14 @@ def costs(choices: Sequence[Advice], targets: Targets) -> Iterator[list[str]]:
         lines = [prices.brief_price(label, targets[label]) for label in choice["priced"] if label not in priced]
         priced.update(choice["priced"])
         yield [*lines, *prices.ties({label: targets[label] for label in choice["targets"]})]
+
+
+def _heading(conditions: str) -> list[str]:
+    """Breaks the name of an extra run between its workload and its faults."""
+    text = f"{conditions}:"
+    if len(text) <= _HEADING_COLUMNS:
+        return [text]
+    return [line for part in text.replace(", ", ",\n", 1).splitlines() for line in wrap(part, _HEADING_COLUMNS)]
 
 
 def _by_conditions(rows: Sequence[_Row], targets: Targets) -> dict[str, list[_Row]]:
