@@ -37,7 +37,7 @@ def test_a_comparison_cuts_off_the_primary_with_the_plan_of_a_campaign(target: s
     written = Plan.build({"target": target, "nodes": 3, "workload": "read-write", "seed": 1})
     [default] = plans.by_default([conditions.for_measuring(written)], ())
     compared = plans.primary_cut_off(resolve(comparison.judged_on_something(default)), PluginSpec(name="set"))
-    space = menu(written.target, Bounds(workloads=("set",), nodes=3))
+    space = menu(written.target, Bounds(nodes=3))
     surveyed = Tour(space, "set", None).plan(PRIMARY_CUT_OFF, Profile(), 0)
 
     differing = {name for name in Plan.model_fields if getattr(compared, name) != getattr(surveyed, name)}
