@@ -48,5 +48,5 @@ class LossBound:
             return Result(Verdict.INCONCLUSIVE, LOST_WRITES, anomalies, stats, may_yet_be_lost(loss.partly_seen))
         if loss.count:
             return Result(Verdict.PASS, LOST_WRITES, anomalies, stats, f"{found}, {self.max:,} are allowed")
-        why = f"none of {writes} was lost" if loss.is_exact else f"no loss was seen among {writes}"
+        why = f"none of {writes} was lost" if loss.is_exact else f"no loss among {writes} is proven, but {loss.why}"
         return Result(Verdict.PASS, LOST_WRITES, (), stats, why)

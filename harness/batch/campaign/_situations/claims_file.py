@@ -29,7 +29,6 @@ from splitbrain.harness.batch.campaign._situations.table import Sample
 from splitbrain.harness.contracts import files
 from splitbrain.harness.contracts._documents.fields import Json, JsonObject
 from splitbrain.harness.contracts.units import format_duration
-from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.judging._impact.agreement import CONVERGES
 from splitbrain.harness.judging._impact.outage import OUTAGE
 from splitbrain.harness.judging._impact.wording import seconds
@@ -43,7 +42,6 @@ from splitbrain.harness.running.planning.plan import PluginSpec
 FILE = "claims.yaml"
 
 _LOSS = "lost-writes"
-_REGISTERS = ("register", "cas-register")
 
 _SEEDS = 1
 """Only a claim's own plan runs, which all claims of a situation share. Another load would have other figures."""
@@ -135,7 +133,7 @@ def _held(tour: Tour, situation: Situation, samples: Sequence[Sample]) -> Iterat
     if outage and has_ended and not outage["lasts_until_heal"]:
         bound_s = ceil(severity.tolerated("outage_s", outage["seconds"])) + _OUTAGE_SLACK_S
         yield _Claim(OUTAGE, {OUTAGE: format_duration(bound_s)}, seconds(outage["seconds"]))
-    yield from _bound_on_losses(workload, alike, related)
+    yield from _bound_on_losses(alike, related)
     # The light load of a fault's run seldom refutes a model. The contended run without a fault must have tried too.
     is_contended = any(_is_contended(sample.run) for sample in samples)
     model = table.model_of(tour.workload, alike, refuting=related) if is_contended else None
@@ -151,25 +149,20 @@ def _is_contended(run: Run) -> bool:
     return not run.nemeses and run.schedule in (survey.SCHEDULE, isolation_table.SCHEDULE)
 
 
-def _bound_on_losses(workload: Workload, alike: Sequence[Sample], related: Sequence[Sample]) -> Iterator[_Claim]:
+def _bound_on_losses(alike: Sequence[Sample], related: Sequence[Sample]) -> Iterator[_Claim]:
     """A failover may lose nothing by chance. It then gets the bound of a related situation that has lost writes."""
     own = table.losses_of(alike)
     if own is None:
         return
     if not any(sample.impact.lost_writes for sample in related):
-        yield _Claim(_LOSS, _at_most(0, workload))
+        yield _Claim(_LOSS, {_LOSS: 0})
         return
     worst = own if own["count"] else table.losses_of([sample for sample in related if sample.run.is_controlled])
     if worst and 0 < worst["count"] <= _LOST_SHARE_MAX * own["acknowledged"]:
         halfway_to_all = (worst["count"] + own["acknowledged"]) // 2
         bound = min(_LOSS_FACTOR * worst["count"] + _LOSS_SLACK, halfway_to_all)
         figure = f"{worst['count']:,} of {worst['acknowledged']:,}" + " under a related fault" * (worst is not own)
-        yield _Claim(_LOSS, _at_most(bound, workload), figure)
-
-
-def _at_most(writes: int, workload: Workload) -> Json:
-    """The table also counts the lost writes of a register that later ones have hidden, so the claim must too."""
-    return {_LOSS: {"max": writes, "discarded": True} if workload.model in _REGISTERS else writes}
+        yield _Claim(_LOSS, {_LOSS: bound}, figure)
 
 
 def _is_related(sample: Sample, situation: Situation, own: Sequence[Sample]) -> bool:
