@@ -21,6 +21,9 @@ if TYPE_CHECKING:
 ANOMALIES_MAX = 8
 """The story that opens the output is one of this many first violations."""
 
+_CALLED_LOST = " That write was lost."
+"""What `linearizable` says of a write that a compare-and-set has passed over, even an unacknowledged one."""
+
 _PROCESS = re.compile(r"(?<![\w(])([Pp])rocess (\d{1,10})\b")
 """Matches a process, unless it labels a transaction in parentheses."""
 
@@ -29,8 +32,8 @@ def with_headline(claim: ClaimVerdict, history: History, loss: Loss) -> ClaimVer
     """Notes whether the values of the first violations were lost. The first lost one leads, and the reason names it."""
     if not claim.anomalies:
         return claim
-    why = _naming_stand_ins(claim.why, claim.anomalies[0], history)
-    anomalies = [replace(each, message=_naming_stand_ins(each.message, each, history)) for each in claim.anomalies]
+    why = _reworded(claim.why, claim.anomalies[0], history, loss)
+    anomalies = [replace(each, message=_reworded(each.message, each, history, loss)) for each in claim.anomalies]
     first, lost = anomalies[0], []
     for place, anomaly in enumerate(anomalies[:ANOMALIES_MAX]):
         if (value := missed_value(history, anomaly)) is None:
@@ -77,6 +80,11 @@ def _sentence(value: MissedValue) -> str:
         f"{subject}{key} was acknowledged at {write.end_ns / 1e9:.3f} s, and then lost: "
         f"{read.node} {reply} at {read.end_ns / 1e9:.3f} s"
     )
+
+
+def _reworded(text: str, anomaly: Anomaly, history: History, loss: Loss) -> str:
+    counted = text.replace(_CALLED_LOST, "") if loss.events.isdisjoint(anomaly.ops) else text
+    return _naming_stand_ins(counted, anomaly, history)
 
 
 def _naming_stand_ins(text: str, anomaly: Anomaly, history: History) -> str:

@@ -85,7 +85,7 @@ def _read(read: Access, value: MissedValue) -> Step:
     if read.has(written):
         return Step(read.end_ns, CLIENT, read.node, request(read), f"{reply} (the last read that has it)")
     missing = f"{'the deletion' if written is None else written} is missing"
-    trouble = f"{missing}: a stale read, which proves no loss" if value.is_lost is False else missing
+    trouble = f"{missing}: a stale read; a loss is not proven" if value.is_lost is False else missing
     return Step(read.end_ns, CLIENT, read.node, request(read), reply, trouble)
 
 
