@@ -6,7 +6,8 @@ that too, so one such read proves nothing. Three observations tell a discarded w
 - Every node overlooked the write, and no read returned it afterwards. The observation is ignored in a history in which
   such a write did reappear, because all the nodes of that store can lag at once.
 - The writes that were overlooked for the longest time were never read. A late write is read about as often as any
-  other, so a long series of unread ones has another cause.
+  other, so a long series of unread ones has another cause. The node that acknowledged one of them must have overlooked
+  it too, because the writes of a node that is cut off are read less often.
 - The store overlooks writes only across restarts, none of them reappears, and after one restart, every node that can
   have a copy overlooks one of them. A node that answered no read while the others were down has no copy of its own.
 
@@ -101,7 +102,8 @@ def _missing_everywhere(overlooked: Sequence[Overlooked], nodes: int) -> list[Ov
 def _never_read(overlooked: Sequence[Overlooked], unread_share: float) -> list[Overlooked]:
     longest_first = sorted(overlooked, key=lambda missed: missed.write.end_ns - missed.latest.start_ns)
     series = list(takewhile(lambda missed: not missed.was_read, longest_first))
-    return series if unread_share ** len(series) <= CHANCE_MAX else []
+    is_missed_at_source = any(read.node == missed.write.node for missed in series for read in missed.reads)
+    return series if is_missed_at_source and unread_share ** len(series) <= CHANCE_MAX else []
 
 
 def _dropped_by_restarts(

@@ -174,3 +174,14 @@ def test_a_restart_counts_as_a_loss_only_if_no_other_node_had_a_copy(seed: int) 
     script, dropped = power_cut(seed, forwards=True)
     is_stale = Linearizable().check(script.history(), budget=Budget()).verdict is Verdict.FAIL
     assert is_stale <= checked(script).stats["lost"] <= dropped
+
+
+def test_the_unread_writes_of_a_node_that_was_cut_off_are_not_lost() -> None:
+    """Nearly every write is read, except those of n3, whose own clients happen not to read during the partition."""
+    script = Script()
+    for step in range(100):
+        script.op(step / 10, "n3", f="write", value=step).op(step / 10 + 0.05, "n1", value=step)
+    for step in range(100, 110):
+        script.op(step / 10, "n3", f="write", value=step).op(step / 10 + 0.05, "n1", value=99)
+    script.op(12, "n3", f="write", value=110).phase("final", 13).op(14, "n1", value=110)
+    assert checked(script).verdict is Verdict.PASS
