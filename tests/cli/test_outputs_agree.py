@@ -1,0 +1,160 @@
+"""All outputs of a generated run agree about its lost writes, its outage, and whether its faults were applied."""
+
+from __future__ import annotations
+
+import html
+import json
+import re
+from collections import Counter
+from pathlib import Path
+from random import Random
+from typing import Any
+
+import pytest
+
+from splitbrain.harness.judging._impact.wording import seconds
+from tests.cli.conftest import Splitbrain
+from tests.supervised import needs_supervisor
+from tests.tiers import examples
+
+REGISTERS = ("read-write", "register")
+
+STORES = {
+    "async-replica": (("register", "set", "append", "counter", "bank", "queue"), ("keeps-its-tail",)),
+    "multi-leader": (("read-write", "register", "set", "append"), ("acknowledges-unsynced", "reads-anywhere")),
+    "primary-backup": (("read-write", "register", "set", "counter"), ("acknowledges-alone", "any-backup-takes-over")),
+    "quorum": (("read-write",), ("flushes-later", "quorums-that-miss", "acknowledges-before-w")),
+    "raft": (("read-write", "append", "lock"), ("unsynced-promises", "stale-leader-reads")),
+    "sloppy-quorum": (("read-write",), ("hints-in-memory",)),
+}
+"""The workloads and the planted bugs of each store."""
+
+EXPECTATIONS = {
+    "read-write": ("linearizable", "lost-writes"),
+    "register": ("linearizable", "lost-writes"),
+    "set": ("set-full", "lost-writes"),
+    "append": ("strict-serializable", "lost-writes"),
+    "counter": ("counter-final", "lost-writes"),
+    "queue": ("total-queue", "lost-writes"),
+    "bank": ("bank",),
+    "lock": ("linearizable",),
+}
+"""The strictest claims, so that many runs fail. Half of the runs check only the first."""
+
+
+def generated(seed: int) -> list[str]:
+    """Returns the arguments of a short run."""
+    random = Random(seed)
+    store = random.choice(list(STORES))
+    workloads, bugs = STORES[store]
+    workload, bug = random.choice(workloads), random.choice([None, *bugs])
+    faults = random.choice(["partition", "kill", "power", "pause", "partition,power"])
+    claims = EXPECTATIONS[workload][: random.choice([1, 2])]
+    words = [store, "--workload", workload, "--nemesis", faults, "--seed", str(seed), *(["--bug", bug] if bug else [])]
+    words += [word for claim in claims for word in ("--expect", claim)]
+    return [*words, "--nodes", "3", "--rate", "40", "--interval", "1500ms", "--time", "6s"]
+
+
+def assert_outputs_agree(splitbrain: Splitbrain, words: list[str]) -> tuple[str, dict[str, Any]]:
+    """Returns what the run has printed, and its verdict.json."""
+    printed = splitbrain("run", *words).stdout
+    [file] = splitbrain.folder.glob("runs/*/2*/verdict.json")
+    verdict = json.loads(file.read_text())
+    page = file.with_name("report.html").read_text()
+    assert_terminal_agrees(printed, verdict)
+    assert_page_agrees(page, verdict)
+    assert_claims_agree(verdict)
+    assert_story_agrees(printed, text_of(page), verdict)
+    assert facts(splitbrain.json("check", str(file.parent))) == facts(verdict)
+    if verdict["workload"] in REGISTERS and verdict["impact"]["lost_writes"] is not None:
+        checked = splitbrain.json("check", str(file.with_name("history.arrow")), "--model", "lost-writes")
+        assert checked["stats"]["lost"] == verdict["impact"]["lost_writes"]
+    return printed, verdict
+
+
+def facts(verdict: dict[str, Any]) -> object:
+    claims = [(claim["id"], claim["verdict"], claim["why"]) for claim in verdict["claims"]]
+    return verdict["impact"], verdict["faults"], claims
+
+
+def text_of(markup: str) -> str:
+    return html.unescape(re.sub(r"<[^>]*>", "", markup))
+
+
+def assert_figures_agree(losses: str, outage: str, impact: dict[str, Any]) -> None:
+    lost, acknowledged = impact["lost_writes"], f"{impact['acknowledged_writes']:,}"
+    if lost:
+        assert f"{'' if impact['is_loss_exact'] else 'at least '}{lost:,} of {acknowledged}" in losses
+    elif impact["is_loss_exact"]:
+        assert re.search(rf"\b(none|0) of {acknowledged}\b", losses)
+    else:
+        assert re.search("not measured|could not be counted|no write was", losses)
+        assert not re.search("none|no loss", losses.partition("(")[0])
+    assert impact["outage_s"] is None or seconds(impact["outage_s"]) in outage
+
+
+def assert_terminal_agrees(printed: str, verdict: dict[str, Any]) -> None:
+    [line] = re.findall(r"(?m)^  impact: .*", printed)
+    assert_figures_agree(line, line, verdict["impact"])
+    tally = Counter[str]()
+    for number, status in re.findall(r"(\d+) (\w+)", "".join(re.findall(r"(?m)^  faults: .*", printed))):
+        tally[status] += int(number)
+    assert tally == Counter(fault["status"] for fault in verdict["faults"])
+
+
+def assert_page_agrees(page: str, verdict: dict[str, Any]) -> None:
+    figures = {label: text_of(text) for label, text in re.findall(r"<dt>([^<]*)</dt><dd>(.*?)</dd>", page)}
+    assert_figures_agree(figures["Acknowledged writes lost"], figures["Longest outage of writes"], verdict["impact"])
+    rows = re.findall(r'(?s)data-label="Fault"[^>]*>(.*?)</th>.*?data-label="Status"[^>]*>(.*?)</td>', page)
+    statuses = {text_of(fault): text_of(status) for fault, status in rows}
+    assert all(fault["status"] in statuses[fault["id"]] for fault in verdict["faults"])
+
+
+def assert_claims_agree(verdict: dict[str, Any]) -> None:
+    lost = verdict["impact"]["lost_writes"]
+    applied = Counter(fault["family"] for fault in verdict["faults"] if fault["status"] == "applied")
+    for claim in verdict["claims"]:
+        assert all(each["applied"] == applied[name] for name, each in claim["coverage"].get("families", {}).items())
+        if claim["id"] in ("lost-writes", "lost_writes"):
+            assert claim["stats"]["lost"] == (lost or 0)
+            assert (claim["verdict"] == "fail") == bool(lost)
+        if claim["verdict"] == "fail" and any(map(calls_a_write_lost, claim["anomalies"])):
+            assert lost, claim["why"]
+
+
+def calls_a_write_lost(anomaly: dict[str, Any]) -> bool:
+    is_named = anomaly["type"] in ("lost", "lost-write") or "was lost" in anomaly["message"]
+    return is_named or bool(anomaly["details"].get("is_lost"))
+
+
+def assert_story_agrees(printed: str, page: str, verdict: dict[str, Any]) -> None:
+    """A value that the story does not call merely stale is counted as lost, and a failed claim names it."""
+    applied = {fault["id"] for fault in verdict["faults"] if fault["status"] == "applied"}
+    assert set(re.findall(r"✗ ([a-z]+-\d+):", printed)) <= applied
+    for step, value, doubt in re.findall(r"(?m)(✗ (\d+) is missing(.*))$", printed):
+        assert step in page
+        if not doubt:
+            assert verdict["impact"]["lost_writes"]
+            reasons = [claim["why"] for claim in verdict["claims"] if claim["verdict"] == "fail"]
+            assert any(re.search(rf"(?<![\d.,]){value}\b(?![.,]\d)", why) for why in reasons), reasons
+
+
+@pytest.mark.parametrize("seed", range(examples(8, 120)))
+def test_the_outputs_of_a_generated_run_agree(splitbrain: Splitbrain, tmp_path: Path, seed: int) -> None:
+    words = generated(seed)
+    _, verdict = assert_outputs_agree(splitbrain, words)
+    assert facts(splitbrain.json("run", *words, "--runs", str(tmp_path / "again"))) == facts(verdict)
+
+
+@needs_supervisor
+def test_a_write_that_a_power_loss_dropped_is_counted_named_and_told(splitbrain: Splitbrain) -> None:
+    """The failing run of the README. Later writes replace the lost ones before the final reads."""
+    splitbrain("new", "target", "kv")
+    server = splitbrain.folder / "kv" / "server.py"
+    server.write_text(re.sub(r".*os\.fsync.*\n", "", server.read_text()))
+    words = ["kv/kv.yaml", "--nodes", "3", "--nemesis", "power", "--interval", "1s", "--time", "4s", "--seed", "1"]
+    printed, verdict = assert_outputs_agree(splitbrain, words)
+    [subject] = re.findall(r"What happened to (the value \d+ of key \d+)", printed)
+    assert re.search(rf"{subject} was acknowledged at [\d.]+ s, and then lost", printed.splitlines()[1])
+    assert verdict["impact"]["lost_writes"] > 0
+    assert not re.search(r"rocess 9\d{8}", printed)
