@@ -161,8 +161,10 @@ def record(events: Sequence[tuple[Operation, Operation | None]]) -> History:
     for time, _, number, op in sorted(rows, key=lambda row: row[:2]):
         if op.type is Type.INVOKE:
             indices[number] = recorder.invoke(time, op.process or 0, op.f, op.key, op.value, op.node)
-        else:
-            recorder.complete(indices[number], time, op.type, op.value, op.error)
+        elif number in indices:
+            recorder.complete(indices[number], time, op.type, op.value, op.error, op.node)
+        else:  # a marker
+            recorder.event(time, op.process or 0, op.type, op.f, op.key, op.value, op.node)
     recorder.close()
     history = History(recorder.history())
     assert not history.problems()
