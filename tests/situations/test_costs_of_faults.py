@@ -116,3 +116,29 @@ def test_the_probes_reach_a_new_primary_that_has_served_no_write(splitbrain, tmp
     plan |= {"time": 40, "recovery": 90, "script": [{"at": 3, "lasts": 37, "partition": {"targets": "primaries"}}]}
     (tmp_path / "plan.yaml").write_text(json.dumps(plan))
     assert "pass  works-again" in splitbrain("run", "--plan", "plan.yaml").stdout
+
+
+def test_a_campaign_cuts_off_one_of_three_primaries(splitbrain, tmp_path: Path) -> None:
+    """Cut off together, the primaries would stay connected, and lose nothing."""
+    shutil.copy(Path(__file__).parents[1] / "failovers" / "shard_store.py", tmp_path)
+    options = "--nodes", "6", "--nemesis", "partition", "--seeds", "1", "--jobs", "1", "--json"
+    answer = json.loads(splitbrain("campaign", "shard_store:shards", *options).stdout)
+    [row] = [row for row in answer["situations"] if row["situation"] == "primary-cut-off"]
+    assert row["label"] == "1 of 3 primaries cut off" and row["failovers"]["count"] and row["lost_writes"]["count"]
+    assert not answer["profiles"]["shard_store:shards"]["no_failover"]
+    assert "{lost-writes: 0}" not in (tmp_path / answer["claims_file"]).read_text()
+
+
+def test_without_a_failover_a_campaign_passes_and_a_claim_about_one_does_not(splitbrain, tmp_path: Path) -> None:
+    options = "--nodes", "3", "--nemesis", "kill", "--workload", "set", "--seeds", "1", "--jobs", "1"
+    done = splitbrain("campaign", "sync-replicas", *options)
+    assert done.returncode == 0 and "primary killed: no failover within 90 s" in done.stdout
+
+    script = [{"at": "1s", "until": "failover", "lasts": "1s", "kill": {"targets": "one_primary"}}]
+    plan = {"target": "sync-replicas", "nodes": 3, "workload": {"name": "set", "rate": 20}, "script": script}
+    plan |= {"time": "4s", "patience": "5s"}
+    (tmp_path / "plan.yaml").write_text(json.dumps(plan | {"expect": [{"lost-writes": 0}]}))
+    claim = plan | {"id": "keeps-writes", "seeds": 1, "expect": {"lost-writes": 0}}
+    (tmp_path / "claims.yaml").write_text(json.dumps({"claims": [claim]}))
+    for done in (splitbrain("run", "--plan", "plan.yaml"), splitbrain("gate", "claims.yaml", "--jobs", "1")):
+        assert done.returncode == 3 and "no failover happened within 5 s of kill-1" in " ".join(done.stdout.split())

@@ -50,9 +50,8 @@ def only_tried(results: Mapping[str, Result], checks: Checks, loss: Loss) -> dic
     doubts = {}
     if loss.count == 0 and not loss.is_exact and not any(rung.keeps_writes and not rung.needs_losses for rung in kept):
         # A hidden loss would leave these models undecided (see `Ladder.result`). Isolation levels ignore losses.
-        doubted = (
-            rung for rung in kept if rung.needs_losses or not (rung.allows_losses or has_levels(checks.workload))
-        )
+        has_isolation = has_levels(checks.workload)
+        doubted = (rung for rung in kept if rung.needs_losses or not (rung.allows_losses or has_isolation))
         doubts = {rung.name: loss.why for rung in doubted}
     keeps_order = any(CONVERGES not in rung.checkers and rung.name not in doubts for rung in kept)
     if keeps_order and (why := why_untried(checks.history)):

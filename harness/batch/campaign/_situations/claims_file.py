@@ -154,7 +154,7 @@ def _bound_on_losses(alike: Sequence[Sample], related: Sequence[Sample]) -> Iter
     own = table.losses_of(alike)
     if own is None:
         return
-    if not any(sample.impact.lost_writes for sample in related):
+    if not any(sample.shows_loss for sample in related):
         yield _Claim(_LOSS, {_LOSS: 0})
         return
     worst = own if own["count"] else table.losses_of([sample for sample in related if sample.run.is_controlled])

@@ -33,6 +33,8 @@ class Observation(NamedTuple):
     def of(cls, outcome: Outcome) -> Observation:
         applied = [fault for fault in outcome.faults if fault["status"] == Status.APPLIED.value]
         situation = situation_of(outcome.experiment.plan.families, applied)
+        if not situation and outcome.impact and outcome.impact.figures.lost_writes:
+            situation = OTHER.name  # no fault is known to have taken effect, but the table must not hide the loss
         is_controlled = outcome.experiment.measures_models and _has_only_its_fault(outcome, situation)
         is_down_at_heal = is_controlled and _is_down_at_heal(outcome, applied)
         circumstances = _circumstances(outcome, situation, applied)

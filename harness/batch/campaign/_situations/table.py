@@ -50,6 +50,12 @@ class Sample(NamedTuple):
         return self.run.circumstances.vain_wait_s is not None or (has_waited and self.impact.failovers == 0)
 
     @property
+    def shows_loss(self) -> bool:
+        """Whether the run lost writes, or violated a claim with a loss that it could not count."""
+        anomalies = {failure.anomaly for failure in self.run.failures} - {"lost-update"}  # that is about isolation
+        return bool(self.impact.lost_writes) or any(name.startswith("lost") for name in anomalies)
+
+    @property
     def may_have_failed_over(self) -> bool:
         failovers = self.impact.failovers
         return BY_NAME[self.run.situation].awaits_failover if failovers is None else failovers > 0
@@ -83,7 +89,7 @@ def _row(target: str, tour: TourEntry, situation: Situation, runs: Sequence[Run]
     # A failover loses only the writes that it happens to meet, so one that lost none says little after one that did.
     lossy = [sample for sample in samples_of(runs, *FAILOVERS) if sample.impact.lost_writes]
     related = [sample for sample in lossy if sample.may_have_failed_over and has_failover(samples)]
-    losses = losses_of([sample for sample in samples if sample.impact.lost_writes] or failed_over)
+    losses = losses_of([sample for sample in samples if sample.shows_loss] or failed_over)
     is_lucky = bool(related and losses and not losses["count"])
     return {
         "target": target,
@@ -175,9 +181,11 @@ def losses_of(samples: Sequence[Sample]) -> LossCell | None:
     """Prefers the loss of a single fault. That of a search's run grows with the number of its faults, and its load."""
     measured = [sample for sample in samples if sample.impact.lost_writes is not None]
     measured = [sample for sample in measured if sample.impact.acknowledged_writes or sample.impact.lost_writes]
+    if not any(sample.impact.lost_writes for sample in measured) and any(sample.shows_loss for sample in samples):
+        return None  # a zero would contradict the violation
     if not measured:
         return None
-    is_violation = any(sample.run.failures for sample in measured if sample.impact.lost_writes)
+    is_violation = any(sample.run.failures for sample in samples if sample.shows_loss)
     measured = [sample for sample in measured if sample.run.is_controlled and sample.impact.lost_writes] or measured
     worst = _worst(measured, weight_of_loss)
     return {
