@@ -84,6 +84,13 @@ def test_a_loss_in_one_failover_counts_against_the_model_of_another() -> None:
     assert shown(*runs).notes[0].startswith("primary killed: it may be chance that no write was lost")
 
 
+def test_two_primaries_are_shown_and_leave_only_the_claim_about_the_outage(tmp_path: Path, tour: Tour) -> None:
+    runs = measured(1), measured(2, rival_primaries=("n1", "n2"))
+    assert cells(*runs)[3:] == ["not measured", "no: 2 primaries"]
+    assert [(proof.run, "n1 and n2" in proof.text) for proof in shown(*runs).damage] == [("raft/2", True)]
+    assert list(claims_of(tmp_path, tour, *runs)) == ["primary-cut-off-outage"]
+
+
 @pytest.mark.parametrize("failovers", [0, 1])
 def test_only_a_system_that_never_failed_over_is_advised_to_promote(failovers: int) -> None:
     rows = table(Record((CALL,), (measured(failovers=failovers),)))

@@ -49,6 +49,8 @@ class AgreementCell(ProvingRun):
     """Whether the replicas agreed at the end of every run that compared them."""
 
     agreed: bool
+    rival_primaries: NotRequired[list[str]]
+    """The nodes that all still acted as the primary at the end of `run`. `agreed` is then false."""
 
 
 class Remark(ProvingRun):

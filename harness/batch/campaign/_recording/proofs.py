@@ -48,6 +48,7 @@ def _of_situation(target: str, workload: str, observed: Observation) -> Facts:
         "outage": impact.outage_s if is_controlled else None,
         "lost writes": loss,
         "lost writes under one fault": loss if is_controlled else None,
+        "rival primaries": len(impact.rival_primaries) or None,
         "replicas differ": None if impact.replicas_agree is None else not impact.replicas_agree,
         **{f"{model} in {workload}": not is_kept for model, is_kept in impact.models.items() if is_kept is not None},
     }

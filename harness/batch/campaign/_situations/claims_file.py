@@ -133,6 +133,8 @@ def _held(tour: Tour, situation: Situation, samples: Sequence[Sample]) -> Iterat
     if outage and has_ended and not outage["lasts_until_heal"]:
         bound_s = ceil(severity.tolerated("outage_s", outage["seconds"])) + _OUTAGE_SLACK_S
         yield _Claim(OUTAGE, {OUTAGE: format_duration(bound_s)}, seconds(outage["seconds"]))
+    if any(sample.impact.rival_primaries for sample in own):
+        return  # every write that the former primary still accepts is lost, and no model holds
     yield from _bound_on_losses(alike, related)
     # The light load of a fault's run seldom refutes a model. The contended run without a fault must have tried too.
     is_contended = any(_is_contended(sample.run) for sample in samples)

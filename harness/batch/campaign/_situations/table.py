@@ -90,7 +90,7 @@ def _row(target: str, tour: TourEntry, situation: Situation, runs: Sequence[Run]
     lossy = [sample for sample in samples_of(runs, *FAILOVERS) if sample.impact.lost_writes]
     related = [sample for sample in lossy if sample.may_have_failed_over and has_failover(samples)]
     losses = losses_of([sample for sample in samples if sample.shows_loss] or failed_over)
-    is_lucky = bool(related and losses and not losses["count"])
+    is_lucky = bool(related and losses and not losses["count"]) and situation is not OTHER
     return {
         "target": target,
         "situation": situation.name,
@@ -206,7 +206,7 @@ def model_of(workload: str, samples: Sequence[Sample], refuting: Sequence[Sample
     """Only runs of `workload` support a model, because data types are not comparable. Any run refutes one."""
     testing = [sample for sample in samples if sample.run.workload == workload and _has_checked_all_models(sample)]
     testing = [sample for sample in testing if not (sample.has_waited_in_vain or sample.lacks_failover)]
-    if not testing:
+    if not testing or any(sample.impact.rival_primaries for sample in samples):  # two primaries go on diverging
         return None
     refutations = [_without_support(sample.impact) for sample in refuting]
     model = strongest_model([*(sample.impact for sample in testing), *refutations])
@@ -241,6 +241,9 @@ def _refutes(impact: Impact, rung: Rung) -> bool:
 
 
 def agreement_of(samples: Sequence[Sample]) -> AgreementCell | None:
+    if split := [sample for sample in samples if sample.impact.rival_primaries]:
+        last = _worst(split, lambda _: 0)
+        return {"agreed": False, "rival_primaries": list(last.impact.rival_primaries), **_address(last)}
     compared = [sample for sample in samples if sample.impact.replicas_agree is not None]
     if not compared:
         return None

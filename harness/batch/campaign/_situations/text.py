@@ -17,7 +17,7 @@ from splitbrain.harness.contracts._documents.situation_table import (
     SituationRow,
     StrongestModelCell,
 )
-from splitbrain.harness.judging._impact.wording import seconds
+from splitbrain.harness.judging._impact.wording import rivalry, seconds
 
 HEADINGS = ("situation", "failovers seen", "longest outage", "writes lost", "strongest model", "replicas agreed")
 
@@ -124,6 +124,8 @@ def _model(cell: StrongestModelCell | None) -> Cell:
 def _agreement(cell: AgreementCell | None) -> Cell:
     if cell is None:
         return NOT_MEASURED
+    if rivals := cell.get("rival_primaries"):
+        return _shown(f"no: {len(rivals)} primaries", cell, ", ".join(rivals), is_damage=True)
     return _shown("yes" if cell["agreed"] else "no", cell, is_damage=not cell["agreed"])
 
 
@@ -139,7 +141,9 @@ def _damage(rows: Sequence[SituationRow], labels: dict[str, str]) -> Iterator[Pr
             sentence = f"{_share(loss)} acknowledged writes were lost, which no claim forbids"
             yield Proof(f"{labels[row['situation']]}: {sentence}", loss["run"])
     for row in rows:
-        if row["replicas"] and not row["replicas"]["agreed"]:
-            yield Proof(f"{labels[row['situation']]}: the replicas did not agree again", row["replicas"]["run"])
+        if (replicas := row["replicas"]) and not replicas["agreed"]:
+            rivals = replicas.get("rival_primaries")
+            sentence = rivalry(rivals) if rivals else "the replicas did not agree again"
+            yield Proof(f"{labels[row['situation']]}: {sentence}", replicas["run"])
     for row in rows:
         yield from (Proof(f"{labels[row['situation']]}: {remark['text']}", remark["run"]) for remark in row["remarks"])
