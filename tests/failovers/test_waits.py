@@ -152,6 +152,8 @@ def test_a_replaced_primary_that_claims_its_role_again_has_not_taken_over() -> N
         assert [succession.follow(report) for report in ([], ["n2"], ["n1"])] == [[], [("n1", "n2")], []]
         in_force.leave("pause-1")
         assert [succession.follow(report) for report in (["n1", "n2"], ["n2"])] == [[], []]
+        assert succession.follow(["n1", "n2"]) == [], "it may only have been starting"
+        await in_force.enter("pause-2", FaultImpact.holding(["n2"]))
         assert succession.follow(["n1", "n2"]) == [("n2", "n1")], "it had stepped down"
 
     in_virtual_time(main())

@@ -33,12 +33,14 @@ class Succession:
     """Decides which reports of the primaries show that another node has taken over.
 
     A replaced primary may go on claiming its role. It takes over again only once the faults that it suffered have
-    ended, and only if it has stepped down meanwhile or its successor no longer claims the role.
+    ended, and only if it has stepped down meanwhile or its successor no longer claims the role. Beside a successor
+    that claims the role and suffers no fault, it is only a rival, as a primary is that restarts after its replacement.
     """
 
     def __init__(self, in_force: InForce) -> None:
         self.primaries: list[str] = []
         self._in_force = in_force
+        self._formers: set[str] = set()
         self._replaced: dict[str, set[str]] = {}
         """The faults that affected each former primary when it was replaced, until it is seen to have stepped down."""
 
@@ -51,10 +53,12 @@ class Succession:
         for node in claimants:
             silent = [primary for primary in self.primaries if primary not in claimants]
             is_stale = node in self._replaced and not (node in released and silent)
-            if node in self.primaries or is_stale:
+            is_rival = node in self._formers and not silent and not any(map(self._in_force.affecting, self.primaries))
+            if node in self.primaries or is_stale or is_rival:
                 continue
             former = max(silent or self.primaries, key=self._isolation)
             self.primaries[self.primaries.index(former)] = node
+            self._formers.add(former)
             self._replaced.pop(node, None)
             self._replaced[former] = self._in_force.affecting(former)
             takeovers.append((former, node))
@@ -138,16 +142,17 @@ class PrimaryWatch:
             self._journal.mark(PRIMARY, {"rivals": self.rivals})
 
     async def ask(self) -> None:
+        if self._is_on:
+            self.note(await self.report())
+
+    async def report(self) -> Sequence[str]:
         """Asks the target. A question that fails only leaves the primary unknown, so it does not end the run."""
-        if not self._is_on:
-            return
         try:
             async with asyncio.timeout(_ANSWER_S_MAX):
                 with probing():
-                    claimants = await self._experiment.target.primaries(self._cluster)
+                    return await self._experiment.target.primaries(self._cluster)
         except Exception:
-            return
-        self.note(claimants)
+            return ()
 
     def ask_aside(self) -> None:
         """Asks in the background, so that no fault is delayed."""

@@ -19,6 +19,7 @@ from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.target import OperatorCommand, Rejoin
 from splitbrain.harness.judging._pass_rule.members import RETIREMENT
 from splitbrain.harness.running.execution._faults.active_faults import InForce
+from splitbrain.harness.running.execution._faults.primaries import PrimaryWatch
 from splitbrain.harness.running.execution.journal import Journal
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 
@@ -29,9 +30,12 @@ _RETRY_S = 0.5
 
 
 class Operator:
-    def __init__(self, experiment: Experiment, cluster: Cluster, in_force: InForce, journal: Journal) -> None:
+    def __init__(
+        self, experiment: Experiment, cluster: Cluster, in_force: InForce, watch: PrimaryWatch, journal: Journal
+    ) -> None:
         self._system = experiment.system
         self._target = OfTarget(experiment.target)
+        self._watch = watch
         self._cluster = cluster
         self._in_force = in_force
         self._journal = journal
@@ -55,17 +59,11 @@ class Operator:
             await self._retire(node, standby)
         return {"promoted_on": standby}
 
-    async def after_heal(self, fault: str, reported: Sequence[str]) -> None:
-        """Lets the nodes rejoin that were retired during a fault, if the target has a command for that.
-
-        They follow the `reported` primary, because a promotion may have chosen another node than the one that ran it.
-        """
+    async def after_heal(self, fault: str) -> None:
+        """Lets the nodes rejoin that were retired during a fault, if the target has a command for that."""
         for node in self._retired_during.pop(fault, ()):
             if self._target.rejoin:
-                is_reported = len(reported) == 1 and node not in reported
-                await self._rejoin(
-                    node, reported[0] if is_reported else self._in_force.retired[node], self._target.rejoin
-                )
+                await self._rejoin(node, self._target.rejoin)
 
     def _promoters(self, command: OperatorCommand, primaries: Sequence[str]) -> Sequence[str]:
         """Returns the nodes that may run the command, with a standby that the faults have spared first."""
@@ -92,8 +90,8 @@ class Operator:
         self._journal.mark(RETIREMENT, {"successor": successor}, node)
         await self._stop(node)
 
-    async def _rejoin(self, node: str, primary: str, rejoin: Rejoin) -> None:
-        if problem := await self._start_as_standby(node, primary, rejoin):
+    async def _rejoin(self, node: str, rejoin: Rejoin) -> None:
+        if problem := await self._start_as_standby(node, rejoin):
             self._journal.mark(RETIREMENT, {"problem": problem}, node)
             await self._stop(node)
             return
@@ -101,7 +99,7 @@ class Operator:
         self._in_force.reinstate(node)
         self._journal.mark(RETIREMENT, {"rejoined": True}, node)
 
-    async def _start_as_standby(self, node: str, primary: str, rejoin: Rejoin) -> str:
+    async def _start_as_standby(self, node: str, rejoin: Rejoin) -> str:
         """Starts a node, which the clients cannot reach yet, and repeats the command. Returns its last error."""
         holding = holders(self._cluster)
         if any(node in holding[holder] for holder in holding.keys() - {RETIRED}):
@@ -111,7 +109,7 @@ class Operator:
             async with asyncio.timeout(_REJOIN_S_MAX):
                 if self._cluster.processes is not None:
                     await self._cluster.processes.start([node])
-                while problem := await _attempt(rejoin, self._cluster, node, primary):  # noqa: ASYNC110 - it is a retry
+                while problem := await self._attempt(node, rejoin):  # noqa: ASYNC110 - it is a retry
                     await asyncio.sleep(_RETRY_S)
         except NodeError as failed_start:
             return _text(failed_start)
@@ -119,20 +117,25 @@ class Operator:
             return problem
         return ""
 
+    async def _attempt(self, node: str, rejoin: Rejoin) -> str:
+        """Returns the error of the command, or "" if it has worked. Some programs exit with 0 after an error.
+
+        The node follows the reported primary, because a promotion may choose another node than the one that ran it.
+        """
+        reported = self._watch.primaries
+        is_reported = len(reported) == 1 and node not in reported
+        try:
+            await rejoin(self._cluster, node, reported[0] if is_reported else self._in_force.retired[node])
+        except (Failed, Indeterminate, NodeError, OSError) as problem:
+            return _text(problem)
+        is_primary = is_reported and node in await self._watch.report()
+        return "the command ended, but the node still acts as the primary" if is_primary else ""
+
     async def _stop(self, node: str) -> None:
         if self._cluster.processes is not None:
             async with self._in_force.restarting(node):
                 with suppress(NodeError):  # the clients cannot reach the node anyway
                     await self._cluster.processes.kill([node])
-
-
-async def _attempt(rejoin: Rejoin, cluster: Cluster, node: str, primary: str) -> str:
-    """Returns the error of the command, or "" if it has succeeded."""
-    try:
-        await rejoin(cluster, node, primary)
-    except (Failed, Indeterminate, NodeError, OSError) as problem:
-        return _text(problem)
-    return ""
 
 
 def _text(problem: Exception) -> str:

@@ -87,7 +87,7 @@ class Takeovers:
     ) -> None:
         plan = experiment.plan
         self._experiment = experiment
-        self._operator = Operator(experiment, cluster, in_force, journal)
+        self._operator = Operator(experiment, cluster, in_force, watch, journal)
         self._in_force = in_force
         self.watch = watch
         self._journal = journal
@@ -124,7 +124,7 @@ class Takeovers:
                 self.watch.ask_aside()
             done = await perform(op)
             if step == "stop":
-                await self._operator.after_heal(fault, self.watch.primaries)
+                await self._operator.after_heal(fault)
             await self._hold_scheduled_fault()
             return done
 
