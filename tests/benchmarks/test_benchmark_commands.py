@@ -60,6 +60,11 @@ SMOKE = [
     smoke("gate", "pass multi-leader-loses", "claims: 1, runs: #, wall time: # s"),
     smoke("interpreter", "One repeated read 100 # #", "with four nemeses 1,024 # #"),
     smoke("killed", "runs: 1, nothing left behind", marks=(pytest.mark.alone,)),  # it examines all of /dev/shm
+    smoke(
+        "losses",
+        r"primary-cut-off table: ([1-9]\d*) of # lost; .*: \1 of # missing; agree",
+        marks=(needs("redis-server", "redis-cli"),),
+    ),
     smoke("maelstrom", r"5 nodes, grid: # s; [23]\.\d\d messages per operation", marks=(needs("go"),)),
     smoke(
         "many_machines",

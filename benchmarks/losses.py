@@ -1,0 +1,147 @@
+"""Checks a campaign's table of situations against the data of real databases.
+
+The part `table` runs a campaign in which the primary is killed, paused and cut off. At the end of each run, the
+vendor's own client reads every server. The acknowledged writes that the surviving primary lacks must equal the
+table's cell. The part `gate` runs a campaign on a synchronous deployment, which must pass, and then checks the
+generated claims with other seeds.
+
+A DEPLOYMENT is a name, or the path of any target file whose client is a protocol. By default, all named deployments
+get the part `table`, and the synchronous ones also the part `gate`. The exit code is 1 if any check fails.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+from collections.abc import Mapping
+from contextlib import ExitStack
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from benchmarks.common import SPLITBRAIN, Parser, one_of, positive
+from benchmarks.gate import children_cpu_s
+from benchmarks.losing.deployments import DEPLOYMENTS, installed
+from benchmarks.losing.reading import with_reader
+from benchmarks.losing.recount import recount
+
+SITUATIONS = {"partition": "primary-cut-off", "kill": "primary-killed", "pause": "primary-paused"}
+"""The row of the table for each fault."""
+
+
+def parser() -> Parser:
+    parser = Parser(__doc__, deployments=["redis-cluster"], part="table", nemesis="partition")
+    named = f"{', '.join(DEPLOYMENTS)}, or a target file"
+    parser.add_argument("deployments", nargs="*", metavar="DEPLOYMENT", type=name_or_file, help=named)
+    parser.add_argument("--part", choices=("table", "gate"), help="run only this part, whatever the deployment")
+    parser.add_argument("--nemesis", type=one_of(*SITUATIONS), help="check only the row of this fault")
+    parser.add_argument("--seed", type=positive, default=1, help="the first seed of the campaigns")
+    parser.add_argument("--gate-seed", type=positive, default=1000, help="the first seed of the gate")
+    parser.add_argument("--cpu-budget", default="10m", help="the budget of the campaign in the part `gate`")
+    parser.add_argument("--jobs", type=positive, default=1, help="the number of parallel runs")
+    parser.add_argument("--work", type=Path, help="keep the installed programs and the runs in this directory")
+    parser.add_argument("--reader", type=Path, help="the script that reads a server; see benchmarks/losing/reading.py")
+    parser.add_argument("--servers", nargs="+", default=[], help="the roles or nodes to read, if clients use a proxy")
+    return parser
+
+
+def name_or_file(text: str) -> str:
+    return text if Path(text).is_file() else one_of(*DEPLOYMENTS)(text)
+
+
+@dataclass(frozen=True)
+class Subject:
+    """A deployment that is ready to run, and an empty folder for its results."""
+
+    target_file: Path
+    variables: Mapping[str, str]
+    folder: Path
+
+    def answer(self, *words: object) -> dict[str, Any]:
+        """Runs a command of splitbrain, and returns its JSON answer."""
+        command = [*SPLITBRAIN, *map(str, words), "--runs", str(self.folder / "runs"), "--json"]
+        done = subprocess.run(command, env=os.environ | self.variables, capture_output=True, text=True, check=False)
+        (self.folder / f"{words[0]}.json").write_text(done.stdout)
+        answer = json.loads(done.stdout or "{}")
+        if "verdict" not in answer:
+            raise SystemExit(f"splitbrain {words[0]} exited with {done.returncode}:\n{done.stdout}{done.stderr}")
+        return answer
+
+
+def check_table(subject: Subject, given: argparse.Namespace) -> bool:
+    target_file = with_reader(subject.target_file, subject.folder, reader=given.reader, servers=given.servers)
+    faults = [given.nemesis] if given.nemesis else list(SITUATIONS)
+    options = ["--nemesis", ",".join(faults), "--seeds", 1, "--from-seed", given.seed, "--keep", "all"]
+    answer = subject.answer("campaign", target_file, *options, "--jobs", given.jobs)
+    wanted = [SITUATIONS[fault] for fault in faults]
+    rows = [row for row in answer["situations"] if row["situation"] in wanted]
+    agreeing = sum(check_row(row, subject.folder / "runs") for row in rows)
+    print(f"  {agreeing} of {len(wanted)} cells agree with the servers' data")
+    return agreeing == len(rows) >= len(wanted)
+
+
+def check_row(row: Mapping[str, Any], runs: Path) -> bool:
+    heading, cell = f"  {row['situation']:16}", row["lost_writes"]
+    if not cell:
+        print(f"{heading} the table has no figure")
+        return False
+    heading += f" table: {'at least ' * cell['is_lower_bound']}{cell['count']} of {cell['acknowledged']} lost;"
+    counted = recount(runs / cell["run"])
+    if not counted:
+        print(f"{heading} the vendor's client found no primary; see {runs / cell['run'] / 'logs'}")
+        return False
+    agrees = (counted.lost, counted.acknowledged) == (cell["count"], cell["acknowledged"])
+    deposed = "".join(f"; the deposed {server} is still a primary" for server in counted.deposed)
+    figures = f"{', '.join(counted.survivors)}: {counted.lost} of {counted.acknowledged} missing{deposed}"
+    print(f"{heading} {figures}; {'agree' if agrees else 'DIFFER in ' + cell['run']}")
+    return agrees
+
+
+def check_gate(subject: Subject, given: argparse.Namespace) -> bool:
+    options = ["--cpu-budget", given.cpu_budget, "--from-seed", given.seed, "--jobs", given.jobs]
+    campaign = subject.answer("campaign", subject.target_file, *options)
+    print(f"  campaign: {campaign['verdict']} after {campaign['runs']} runs")
+    if not campaign.get("claims_file"):
+        print("  the campaign has generated no claims")
+        return False
+    gate = subject.answer("gate", campaign["claims_file"], "--seed", given.gate_seed, "--jobs", given.jobs)
+    for case in gate["cases"]:
+        print(f"    {case['verdict']:12}  {case['name']:36}  {case['why'][:90]}")
+    print(f"  gate: {gate['verdict']} for {len(gate['cases'])} claims after {gate['runs']} runs")
+    return campaign["verdict"] == gate["verdict"] == "pass"
+
+
+def check(name: str, work: Path, given: argparse.Namespace) -> bool:
+    deployment = DEPLOYMENTS.get(name)
+    target_file = installed(deployment, work) if deployment else Path(name).absolute()
+    usual = ["table", "gate"] if deployment and deployment.is_synchronous else ["table"]
+    has_passed = True
+    for part in [given.part] if given.part else usual:
+        print(f"{name}: {part}", flush=True)
+        folder = work / part / Path(name).stem
+        shutil.rmtree(folder, ignore_errors=True)  # a campaign would continue the earlier one
+        folder.mkdir(parents=True)
+        subject, began_s = Subject(target_file, deployment.variables if deployment else {}, folder), children_cpu_s()
+        has_passed &= check_table(subject, given) if part == "table" else check_gate(subject, given)
+        print(f"  CPU time: {children_cpu_s() - began_s:.0f} s", flush=True)
+    return has_passed
+
+
+def main() -> int:
+    given = parser().parse()
+    with ExitStack() as stack:
+        work = given.work
+        if not work:
+            work = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="splitbrain-losses-")))
+            work.chmod(0o755)  # the servers run as another user
+        results = [check(name, work.absolute(), given) for name in given.deployments or DEPLOYMENTS]
+    return 0 if all(results) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())
