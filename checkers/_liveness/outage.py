@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Self
 
 from splitbrain.harness.contracts._data_effects import WRITE
 from splitbrain.harness.contracts.checker import Budget, Result
+from splitbrain.harness.contracts.faults import load_end_ns
 from splitbrain.harness.contracts.observations import PROBE, markers
 from splitbrain.harness.contracts.option_signatures import DURATION, Takes, declared
 from splitbrain.harness.contracts.units import duration_s, format_duration
@@ -15,7 +16,7 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._impact.checks import Checks
 from splitbrain.harness.judging._impact.losses import Loss, loss_of
 from splitbrain.harness.judging._impact.outage import OUTAGE, Outage, longest, outages
-from splitbrain.harness.judging._impact.wording import seconds
+from splitbrain.harness.judging._impact.wording import affected, seconds
 from splitbrain.harness.judging._impact.writes import Write, why_writes_are_unknown, writes_of
 from splitbrain.harness.judging._pass_rule.attempts import TXN, Attempt, Reply, is_unconditional, of_probe
 
@@ -25,7 +26,7 @@ if TYPE_CHECKING:
 
 
 class OutageBound:
-    """An outage of writes: the system never goes longer than a given time without acknowledging a write that it keeps.
+    """An outage of writes: no shard or group of keys goes longer than a given time without a write that is kept.
 
     A write that is lost afterwards does not end an outage. Time in which no write is requested does not begin one.
 
@@ -49,7 +50,8 @@ class OutageBound:
     def check(self, history: History, *, budget: Budget) -> Result:
         """Measures the longest outage. Without a workload, as for a history file, no write is known to be lost.
 
-        `stats` has `outage_s`, `is_open`, `lost`, and `unsettled`: the writes that a wait may show to be kept or lost.
+        `stats` has `outage_s`, its `share` of the keys (None for all), `is_open`, `lost`, and `unsettled`: the writes
+        that a wait may show to be kept or lost.
         """
         if why := why_writes_are_unknown(history):
             return Result(Verdict.INCONCLUSIVE, OUTAGE, why=f"the outage was not measured, because {why}")
@@ -60,23 +62,36 @@ class OutageBound:
         if worst is None:
             return Result(Verdict.INCONCLUSIVE, OUTAGE, why="no write was requested during the load")
         unsettled = loss.partly_seen + (len(loss.events) if loss.may_be_late else 0)
-        stats = {"outage_s": worst.seconds, "is_open": worst.is_open, "lost": loss.count, "unsettled": unsettled}
+        stats = {
+            "outage_s": worst.seconds,
+            "share": worst.share,
+            "is_open": worst.is_open,
+            "lost": loss.count,
+            "unsettled": unsettled,
+        }
         allowed = f"allowed: {format_duration(self._max_s)}"
         if worst.seconds > self._max_s:
             proof = worst.proof(history)
             return Result(Verdict.FAIL, OUTAGE, [proof], stats, f"{proof.message}; {allowed}")
-        if found[-1].is_open and not self._has_ended_in_time(found[-1], history, writes):
-            why = f"an outage had lasted {seconds(found[-1].seconds)} when the load ended, and was not seen to end"
-            return Result(Verdict.INCONCLUSIVE, OUTAGE, (), stats, f"{why} in time; {allowed}")
-        why = f"the longest outage of writes lasted {seconds(worst.seconds)}; {allowed}"
+        unended = longest([last for last in found if last.is_open and not self._has_ended(last, history, writes)])
+        if unended:
+            why = f"an outage had lasted {_extent(unended)} when the load ended, and was not seen to end in time"
+            return Result(Verdict.INCONCLUSIVE, OUTAGE, (), stats, f"{why}; {allowed}")
+        why = f"the longest outage of writes lasted {_extent(worst)}; {allowed}"
         return Result(Verdict.PASS, OUTAGE, (), stats, why)
 
-    def _has_ended_in_time(self, outage: Outage, history: History, writes: Sequence[Write]) -> bool:
-        """Looks for a write that succeeded after the load, such as one that was in flight, or a probe."""
+    def _has_ended(self, outage: Outage, history: History, writes: Sequence[Write]) -> bool:
+        """Looks for a write to the affected keys that succeeded in time, such as one in flight, or a probe."""
         probes = list(filter(_has_succeeded, map(of_probe, markers(history, PROBE))))
-        times_ns = [probe.completed_ns for probe in probes if probe.effect is WRITE]
-        times_ns += [write.completed_ns or 0 for write in writes if write.is_acknowledged]
-        return any(outage.end_ns < time_ns <= outage.start_ns + self._max_s * 1e9 for time_ns in times_ns)
+        times_ns = [probe.completed_ns for probe in probes if probe.effect is WRITE and outage.concerns(probe.keys)]
+        acknowledged = (write for write in writes if write.is_acknowledged and outage.concerns(write.keys))
+        times_ns += [write.completed_ns or 0 for write in acknowledged]
+        end_ns = load_end_ns(history)
+        return any(end_ns < time_ns <= outage.start_ns + self._max_s * 1e9 for time_ns in times_ns)
+
+
+def _extent(outage: Outage) -> str:
+    return seconds(outage.seconds) + affected(outage.share)
 
 
 def _has_succeeded(probe: Attempt) -> bool:

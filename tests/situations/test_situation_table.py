@@ -79,6 +79,11 @@ def test_an_outage_that_only_the_heal_ends_has_no_length_of_its_own() -> None:
     assert cells(measured(is_outage_open=True))[1] == "at least 11.0 s"
 
 
+def test_the_outage_of_one_shard_comes_with_its_share() -> None:
+    assert cells(measured(outage_share=0.3))[1] == "11.0 s for 30 % of the keys"
+    assert cells(replace(measured(outage_share=0.3), is_down_at_heal=True))[1] == "until the heal for 30 % of the keys"
+
+
 def test_a_register_shows_only_a_lower_bound() -> None:
     assert cells(measured(is_loss_exact=False))[2] == "none seen"
     assert cells(measured(lost_writes=3, is_loss_exact=False))[2] == "at least 3 of 646"

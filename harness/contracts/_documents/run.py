@@ -241,9 +241,11 @@ class ImpactFigures(TypedDict):
     failovers: int | None
     """The number of times that another node took over as the primary."""
     outage_s: float | None
-    """The longest time in which writes were requested, and none was acknowledged and kept."""
+    """The longest time in which writes to some keys were requested, and none was acknowledged and kept."""
     is_outage_open: bool
     """Whether that outage lasted until the end of the load, so that `outage_s` is a lower bound."""
+    outage_share: NotRequired[float | None]
+    """The share of the keys that the outage affected. Null unless other keys were served meanwhile."""
     acknowledged_writes: int | None
     lost_writes: int | None
     is_loss_exact: bool

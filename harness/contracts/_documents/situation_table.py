@@ -22,6 +22,8 @@ class OutageCell(ProvingRun):
     is_lower_bound: bool
     lasts_until_heal: bool
     """Whether writes resumed only after the fault, so that the figure merely says how long that was held."""
+    share: NotRequired[float]
+    """The share of the keys that the outage affected, if other keys were served meanwhile."""
 
 
 class LossCell(ProvingRun):

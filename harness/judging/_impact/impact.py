@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 _Count = Annotated[int, Field(ge=0, lt=1 << 63)]
 _Node = Annotated[str, Field(pattern=r"^[A-Za-z0-9_.-]+$")]
 _Seconds = Annotated[float, Field(ge=0, lt=1 << 63, allow_inf_nan=False)]
+_Share = Annotated[float, Field(gt=0, le=1)]
 
 
 def _in_order(models: dict[str, bool | None]) -> dict[str, bool | None]:
@@ -30,6 +31,7 @@ class Impact(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's base cla
         failovers: The number of times that another node took over as the primary.
         outage_s: The longest outage of writes (see `harness.judging._impact.outage`).
         is_outage_open: Whether that outage lasted until the end of the load.
+        outage_share: The share of the keys that it affected. None unless other keys were served meanwhile.
         acknowledged_writes: The writes that the system acknowledged. None if it is unknown which operations write,
             unless `lost_writes` was counted among those that are known to.
         lost_writes: The acknowledged writes that were lost.
@@ -45,6 +47,7 @@ class Impact(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's base cla
     failovers: _Count | None = None
     outage_s: _Seconds | None = None
     is_outage_open: bool = False
+    outage_share: _Share | None = None
     acknowledged_writes: _Count | None = 0
     lost_writes: _Count | None = None
     is_loss_exact: bool = False

@@ -16,6 +16,11 @@ def seconds(value: float) -> str:
     return f"{value:,.1f} s"
 
 
+def affected(share: float | None) -> str:
+    """Returns the words that follow the length of an outage. They are empty if it hit all keys."""
+    return "" if share is None else f" for {min(max(round(share * 100), 1), 99)} % of the keys"
+
+
 def line(impact: Impact, doubts: Mapping[str, str]) -> str:
     """States the failovers, the longest outage and the losses, and a disagreement of the replicas."""
     parts = [
@@ -63,7 +68,8 @@ def _failovers(impact: Impact) -> str:
 def _duration(impact: Impact) -> str:
     if impact.outage_s is None:
         return NOT_MEASURED
-    return seconds(impact.outage_s) if impact.is_outage_exact else f"at least {seconds(impact.outage_s)}"
+    duration = seconds(impact.outage_s) + affected(impact.outage_share)
+    return duration if impact.is_outage_exact else f"at least {duration}"
 
 
 def _outage(impact: Impact, doubt: str) -> str:

@@ -27,6 +27,7 @@ class Write(NamedTuple):
     completed_ns: int | None
     is_acknowledged: bool
     steps: int
+    keys: tuple[str, ...]
 
 
 def writes_of(history: History) -> list[Write]:
@@ -34,24 +35,34 @@ def writes_of(history: History) -> list[Write]:
 
     A write that was refused with the current value, such as a compare-and-set, was served as a read, and is left out.
     """
+    return _writes(history, are_rejected=False)
+
+
+def rejected_writes(history: History) -> list[Write]:
+    """Returns the writes that were refused with the current value."""
+    return _writes(history, are_rejected=True)
+
+
+def _writes(history: History, *, are_rejected: bool) -> list[Write]:
     answers, indices = client_answers(history), history.column("index")
     has_steps: dict[int, bool] = {}  # it saves parsing the values of the other kinds of write
     writes = []
     for place, f in enumerate(answers.f):
         is_acknowledged = answers.outcome[place] == Type.OK
-        if answers.effect[place] is not WRITE or (answers.served[place] and not is_acknowledged):
+        if answers.effect[place] is not WRITE or (bool(answers.served[place]) and not is_acknowledged) != are_rejected:
             continue
-        event, completed_ns = answers.index[place], answers.completed_ns[place]
+        event, completed_ns, key = answers.index[place], answers.completed_ns[place], answers.key[place]
         row = bisect_left(indices, event)
-        steps = _count_steps(history[row].value) if has_steps.get(f, True) else 0
-        has_steps.setdefault(f, steps > 0)
-        ended_ns = None if completed_ns == OPEN else completed_ns
-        writes.append(Write(row, event, answers.invoked_ns[place], ended_ns, is_acknowledged, steps or 1))
+        step_keys = _keys_of_steps(history[row].value) if has_steps.get(f, True) else []
+        has_steps.setdefault(f, bool(step_keys))
+        keys = (answers.keys[key],) if key >= 0 else tuple(dict.fromkeys(step_keys))
+        times_ns = answers.invoked_ns[place], None if completed_ns == OPEN else completed_ns
+        writes.append(Write(row, event, *times_ns, is_acknowledged, len(step_keys) or 1, keys))
     return writes
 
 
-def _count_steps(value: object) -> int:
-    return len(writing_steps(value)) if isinstance(value, list) and are_steps(value) else 0
+def _keys_of_steps(value: object) -> list[str]:
+    return [str(key) for _, key, _ in writing_steps(value)] if isinstance(value, list) and are_steps(value) else []
 
 
 def why_writes_are_unknown(history: History) -> str:

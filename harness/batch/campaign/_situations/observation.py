@@ -74,7 +74,7 @@ def _is_down_at_heal(outcome: Outcome, applied: Sequence[FaultDocument]) -> bool
     """Returns whether the longest outage had not ended when the fault did."""
     facts = outcome.impact.facts if outcome.impact else None
     outage = facts.outage if facts else None
-    return outage is not None and any(outage.start_ns < fault["end_ns"] <= outage.end_ns for fault in applied)
+    return outage is not None and any(outage.is_unresolved_at(fault["end_ns"]) for fault in applied)
 
 
 def _impact(outcome: Outcome) -> Impact | None:

@@ -169,12 +169,15 @@ def outage_of(situation: Situation, samples: Sequence[Sample]) -> OutageCell | N
     if not measured:
         return None
     worst = _worst(measured, lambda impact: impact.outage_s)
-    return {
+    cell: OutageCell = {
         "seconds": worst.impact.outage_s or 0,
         "is_lower_bound": not worst.impact.is_outage_exact,
         "lasts_until_heal": situation.awaits_failover and worst.run.is_down_at_heal,
         **_address(worst),
     }
+    if worst.impact.outage_share is not None:
+        cell["share"] = worst.impact.outage_share
+    return cell
 
 
 def losses_of(samples: Sequence[Sample]) -> LossCell | None:

@@ -17,7 +17,7 @@ from splitbrain.harness.contracts._documents.situation_table import (
     SituationRow,
     StrongestModelCell,
 )
-from splitbrain.harness.judging._impact.wording import rivalry, seconds
+from splitbrain.harness.judging._impact.wording import affected, rivalry, seconds
 
 HEADINGS = ("situation", "failovers seen", "longest outage", "writes lost", "strongest model", "replicas agreed")
 
@@ -94,10 +94,10 @@ def _failovers(cell: FailoverCell | None, row: SituationRow) -> Cell:
 def _outage(cell: OutageCell | None) -> Cell:
     if cell is None:
         return NOT_MEASURED
-    duration = seconds(cell["seconds"])
+    duration, part = seconds(cell["seconds"]), affected(cell.get("share"))
     if cell["lasts_until_heal"]:
-        return _shown("until the heal", cell, f"for {duration}", is_damage=True)
-    return _shown(f"at least {duration}" if cell["is_lower_bound"] else duration, cell)
+        return _shown(f"until the heal{part}", cell, f"for {duration}", is_damage=True)
+    return _shown(f"at least {duration}{part}" if cell["is_lower_bound"] else duration + part, cell)
 
 
 def _losses(cell: LossCell | None) -> Cell:

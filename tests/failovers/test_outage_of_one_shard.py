@@ -1,0 +1,28 @@
+"""A run and its claim state the outage of one shard, although the other shards serve all the time."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from splitbrain.harness.contracts.verdict import Verdict
+from tests.failovers.test_waits import run
+
+
+@pytest.mark.parametrize("workload", ["set", "append"])
+def test_one_owner_of_shards_is_killed(tmp_path: Path, workload: str) -> None:
+    outcome, _ = run(
+        tmp_path,
+        target="sharded",
+        nodes=5,
+        workload={"name": workload, "rate": 20},
+        time="18s",
+        script=[{"at": "2s", "lasts": "12s", "kill": {"targets": ["n2"]}}],
+        expect=[{"outage": "5s"}],
+    )
+    figures, proof = outcome.impact.figures, outcome.impact.proofs["outage"]
+    assert 10 < figures.outage_s < 12.5
+    assert 0.1 <= figures.outage_share <= 0.4
+    [claim] = [claim for claim in outcome.claims if claim.verdict is Verdict.FAIL]
+    assert proof.message in claim.why
