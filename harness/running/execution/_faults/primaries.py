@@ -40,7 +40,8 @@ class Succession:
     def __init__(self, in_force: InForce) -> None:
         self.primaries: list[str] = []
         self._in_force = in_force
-        self._formers: set[str] = set()
+        self._formers: dict[str, int] = {}
+        """The place in `primaries` that each former primary had. Each shard has its own place."""
         self._replaced: dict[str, set[str]] = {}
         """The faults that affected each former primary when it was replaced, until it is seen to have stepped down."""
 
@@ -57,8 +58,8 @@ class Succession:
             if node in self.primaries or is_stale or is_rival:
                 continue
             former = max(silent or self.primaries, key=self._isolation)
-            self.primaries[self.primaries.index(former)] = node
-            self._formers.add(former)
+            self._formers[former] = self.primaries.index(former)
+            self.primaries[self._formers[former]] = node
             self._replaced.pop(node, None)
             self._replaced[former] = self._in_force.affecting(former)
             takeovers.append((former, node))
@@ -66,6 +67,12 @@ class Succession:
             if claimants and node not in claimants:
                 del self._replaced[node]
         return takeovers
+
+    def rivals(self, claimants: Sequence[str]) -> list[str]:
+        """Returns each replaced primary that claims the role beside the current one of its shard, and that one."""
+        deposed = (node for node in claimants if node in self._formers and node not in self.primaries)
+        pairs = ((node, self.primaries[self._formers[node]]) for node in deposed)
+        return sorted({node for former, current in pairs if current in claimants for node in (former, current)})
 
     def _isolation(self, node: str) -> int:
         """Counts the nodes that cannot reach a node. Of several primaries, the most isolated one was replaced."""
@@ -98,9 +105,8 @@ class PrimaryWatch:
 
     @property
     def rivals(self) -> list[str]:
-        """The nodes of the latest report, if it has a replaced primary beside a current one. Otherwise it is empty."""
-        deposed = set(self._claimants).intersection(self.replaced).difference(self.primaries)
-        return sorted(self._claimants) if deposed and set(self._claimants) - deposed else []
+        """The nodes that contend for one role in the latest report."""
+        return self._succession.rivals(self._claimants)
 
     @property
     def primaries(self) -> Sequence[str]:
