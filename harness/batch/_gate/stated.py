@@ -164,7 +164,7 @@ def _allows_trigger(stated: Mapping[str, Any]) -> bool:
 
 def _with_sole_aim(options: Mapping[str, Any]) -> dict[str, Any]:
     """Turns `[primaries]` into `primaries`. In a search's plan, only that form needs a known leader for a pass."""
-    sole = [name for name in ("targets", "grudges") if options.get(name) in ([group] for group in LED)]
+    sole = [name for name in ("targets", "grudges") if options.get(name) in [[group] for group in LED]]
     return {**options, **{name: options[name][0] for name in sole}}
 
 

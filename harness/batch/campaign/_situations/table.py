@@ -246,7 +246,8 @@ def _refutes(impact: Impact, rung: Rung) -> bool:
 def agreement_of(samples: Sequence[Sample]) -> AgreementCell | None:
     if split := [sample for sample in samples if sample.impact.rival_primaries]:
         last = _worst(split, lambda _: 0)
-        return {"agreed": False, "rival_primaries": list(last.impact.rival_primaries), **_address(last)}
+        rivals = list(last.impact.rival_primaries)
+        return {"agreed": False, "rival_primaries": rivals, "seed": last.run.seed, "run": last.run.folder}
     compared = [sample for sample in samples if sample.impact.replicas_agree is not None]
     if not compared:
         return None
