@@ -3,11 +3,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
+from typing import TypeVar, cast
 
 from splitbrain.harness.batch._comparing import comparison, extra_runs, tipping
 from splitbrain.harness.batch._comparing.all_runs import ExtraRuns
@@ -18,9 +18,6 @@ from splitbrain.harness.cli.live import Live, Overview
 from splitbrain.harness.contracts._documents.comparison import RunFigures
 from splitbrain.harness.running._launch.run import execute
 from splitbrain.harness.running.planning.plan import Plan
-
-Run = tuple[str, Plan]
-"""A contender's label, and its plan with one seed."""
 
 _Result = TypeVar("_Result")
 _Tell = Callable[[tuple[str, float]], None]
@@ -44,16 +41,26 @@ class Runner:
 
         A budget ends the comparison only between seeds, and never before the first, so all targets have the same seeds.
         """
-        runs = _runs(self._plans, seeds, self._spending)
-        if self._is_simulated and (len(seeds) > 1 or (self._jobs > 1 and len(self._plans) > 1)):
-            results = _in_workers(runs, list(self._plans), seeds, self._runs_root, self._jobs)
-        else:
-            results = ((label, _measured_here(plan, self._runs_root)) for label, plan in runs)
-        found: dict[str, list[RunFigures]] = {label: [] for label in self._plans}
-        with closing(results):
-            for label, figures in results:
-                found[label].append(figures)
-        return {label: sorted(own, key=lambda run: seeds.index(run["seed"])) for label, own in found.items()}
+        measured: dict[str, list[RunFigures]] = {label: [] for label in self._plans}
+        if not self._is_simulated or (len(seeds) == 1 and not self._is_parallel(len(self._plans))):
+            for label, plan in self._turns(seeds):
+                with Live(plan) as live:
+                    outcome = execute(comparison.with_models(plan), self._runs_root, live)
+                    measured[label].append(comparison.columns(outcome))
+            return measured
+
+        def name(label: str, seed: int) -> str:
+            return label if len(seeds) == 1 else f"{label}, seed {seed}"
+
+        def task(label: str, plan: Plan) -> parallel.Task:
+            function = comparison.measured if plan.seed == seeds[0] else comparison.measured_again
+            return parallel.Task(name(label, plan.seed), function, (plan, self._runs_root))
+
+        label_of = {name(label, seed): label for seed in seeds for label in self._plans}
+        tasks = (task(label, plan) for label, plan in self._turns(seeds))
+        for task_name, figures in self._perform(list(label_of), tasks, in_workers=True).items():
+            measured[label_of[task_name]].append(cast("RunFigures", figures))
+        return measured
 
     def add_extra_runs(self, runs: Mapping[str, Sequence[RunFigures]], *, omitted: str) -> dict[str, ExtraRuns]:
         """Returns the extra runs of each target, unless there is a reason why they are `omitted`.
@@ -65,14 +72,11 @@ class Runner:
             return dict.fromkeys(needs, ExtraRuns(omitted=omitted))
         if not self._spending.within():
             return dict.fromkeys(needs, ExtraRuns(omitted="the budget ended before the extra runs"))
-        return self._execute_extra_runs(runs)
-
-    def _execute_extra_runs(self, runs: Mapping[str, Sequence[RunFigures]]) -> dict[str, ExtraRuns]:
         work = {
             label: partial(extra_runs.execute, self._plans[label], planned, self._runs_root)
             for label, planned in runs.items()
         }
-        return self._perform("extra runs", work)
+        return self._for_each("extra runs", work)
 
     def tipping_points(self, plans: Mapping[str, Plan], *, is_wanted: bool) -> dict[str, TippingPoint]:
         """Returns the highest loads of each target with a capacity. A budget omits them for all targets or for none."""
@@ -81,50 +85,32 @@ class Runner:
             return dict.fromkeys(limited, TippingPoint(gap="--no-extra-runs omitted the search"))
         if not (limited and self._spending.within()):
             return dict.fromkeys(limited, TippingPoint(gap="the budget ended before the search"))
-        return self._perform("loads", {label: partial(tipping.search, plan) for label, plan in limited.items()})
+        return self._for_each("loads", {label: partial(tipping.search, plan) for label, plan in limited.items()})
 
-    def _perform(self, purpose: str, work: Mapping[str, Callable[[_Tell], _Result]]) -> dict[str, _Result]:
-        tasks = {label: parallel.Task(f"{label}, {purpose}", function) for label, function in work.items()}
-        with Overview([task.name for task in tasks.values()]) as overview:
-            if self._is_simulated and self._jobs > 1 and len(tasks) > 1:
-                by_name = parallel.spread(tasks.values(), self._jobs, overview.hear, overview.done)
-                return {label: by_name[task.name] for label, task in tasks.items()}
-            found = {}
-            for label, task in tasks.items():
-                found[label] = work[label](partial(overview.hear, task.name))
-                overview.done(task.name)
-            return found
+    def _turns(self, seeds: Sequence[int]) -> Iterator[tuple[str, Plan]]:
+        for seed in seeds:
+            yield from ((label, plan.model_copy(update={"seed": seed})) for label, plan in self._plans.items())
+            if not self._spending.within():
+                return
 
+    def _is_parallel(self, tasks: int) -> bool:
+        return self._is_simulated and self._jobs > 1 and tasks > 1
 
-def _runs(plans: Mapping[str, Plan], seeds: Sequence[int], spending: Spending) -> Iterator[Run]:
-    for seed in seeds:
-        yield from ((label, plan.model_copy(update={"seed": seed})) for label, plan in plans.items())
-        if not spending.within():
-            return
+    def _for_each(self, purpose: str, work: Mapping[str, Callable[[_Tell], _Result]]) -> dict[str, _Result]:
+        tasks = [parallel.Task(f"{label}, {purpose}", function) for label, function in work.items()]
+        results = self._perform([task.name for task in tasks], tasks, in_workers=self._is_parallel(len(tasks)))
+        return {label: cast("_Result", result) for label, result in zip(work, results.values(), strict=True)}
 
-
-def _in_workers(
-    runs: Iterable[Run], labels: Sequence[str], seeds: Sequence[int], runs_root: Path, jobs: int
-) -> Generator[tuple[str, RunFigures], None, None]:
-    """Yields the label and the figures of each run as it ends."""
-
-    def name(label: str, seed: int) -> str:
-        return label if len(seeds) == 1 else f"{label}, seed {seed}"
-
-    def task(label: str, plan: Plan) -> parallel.Task:
-        function = comparison.measured if plan.seed == seeds[0] else comparison.measured_again
-        return parallel.Task(name(label, plan.seed), function, (plan, runs_root))
-
-    label_of = {name(label, seed): label for seed in seeds for label in labels}
-    with (
-        Overview(list(label_of)) as overview,
-        closing(parallel._spreading((task(*run) for run in runs), jobs, overview.hear)) as finished,
-    ):
-        for ended, figures in finished:
-            overview.done(ended)
-            yield label_of[ended], figures
-
-
-def _measured_here(plan: Plan, runs_root: Path) -> RunFigures:
-    with Live(plan) as live:
-        return comparison.columns(execute(comparison.with_models(plan), runs_root, live))
+    def _perform(self, names: Sequence[str], tasks: Iterable[parallel.Task], *, in_workers: bool) -> dict[str, object]:
+        """Returns the results in the order of the `names`. The tasks may end before all names have had their turn."""
+        results = {}
+        with Overview(list(names)) as overview:
+            if in_workers:
+                finished = parallel._spreading(tasks, self._jobs, overview.hear)
+            else:
+                finished = ((task.name, task.function(*task.args, partial(overview.hear, task.name))) for task in tasks)
+            with closing(finished):
+                for name, result in finished:
+                    results[name] = result
+                    overview.done(name)
+        return {name: results[name] for name in names if name in results}
