@@ -207,7 +207,7 @@ def columns(outcome: Outcome) -> RunFigures:
         "is_partitioned": (is_partitioned := any(fault.has(Effect.CUTS) for fault in applied)),
         "is_single_server": measured["is_single_server"] and not is_partitioned,
         "writes_became_visible": visibility.writes_became_visible(outcome.history),
-        "gap": evidence.gap(outcome.experiment, outcome.history),
+        "gap": evidence.gap(outcome.experiment, measure.facts),
         "unrestarted": evidence.unrestarted(outcome.experiment, outcome.history),
         "outage": outage,
         **_availability(outcome.experiment, measure, requests),

@@ -8,11 +8,12 @@ its time to recover is taken to have no failover.
 
 from __future__ import annotations
 
-from collections import Counter
+from bisect import bisect_left
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
 from itertools import islice
+from operator import attrgetter
 
 from splitbrain.harness.batch._comparing.regions import ASKED_MIN, Requests, is_write
 from splitbrain.harness.contracts._draws.parameters import ONE_PRIMARY, PRIMARIES
@@ -21,8 +22,10 @@ from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.observations import markers
 from splitbrain.harness.contracts.system import System
 from splitbrain.harness.judging._impact.failovers import PRIMARY, waits
+from splitbrain.harness.judging._impact.measuring import Facts
+from splitbrain.harness.judging._impact.outage import outages
 from splitbrain.harness.judging._pass_rule import attempts, measuring
-from splitbrain.harness.judging._pass_rule.attempts import Attempt, Reply, Scope
+from splitbrain.harness.judging._pass_rule.attempts import Attempt, Reply
 from splitbrain.harness.judging._pass_rule.planned import Planned
 from splitbrain.harness.judging.answers import client_answers
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
@@ -33,6 +36,8 @@ CONTENDED_KEYS = 2
 
 KEY_OPTIONS = ("keys", "products")
 """The options with which workloads set their number of keys."""
+
+_invoked_ns = attrgetter("invoked_ns")
 
 
 class Gap(StrEnum):
@@ -46,21 +51,26 @@ class Gap(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class _Cut:
-    """A partition into two sides that got requests for the same data. `nodes` is the smaller side."""
+    """A partition into two sides that got requests for the same data. `nodes` is the smaller side.
+
+    `served_outside` counts the writes that the other side served before the heal.
+    """
 
     nodes: frozenset[str]
-    allowed_failover: bool
+    start_ns: int
+    end_ns: int
+    served_outside: int
 
 
-def gap(experiment: Experiment, history: History) -> Gap | None:
+def gap(experiment: Experiment, facts: Facts) -> Gap | None:
     """Returns what keeps a run from being a test, or None if it is one."""
-    wait_s = failover_wait_s(experiment.plan, experiment.target)
+    history, wait_s = facts.history, failover_wait_s(experiment.plan, experiment.target)
     applied = [fault for fault in spans(history) if fault.applied and fault.has(Effect.CUTS)]
-    cuts = [cut for fault in applied for cut in _cuts(fault, history, wait_s)]
+    cuts = [cut for fault in applied for cut in _cuts(fault, history)]
     was_held = any(_was_held(fault, history) for fault in applied)
     if not _hit_every_node(cuts, experiment.system):
         return Gap.FOLLOWERS if was_held else Gap.LEADER
-    if not (was_held or _hit_every_node([cut for cut in cuts if cut.allowed_failover], experiment.system)):
+    if not (was_held or _hit_every_node(_allowing_failover(cuts, facts, wait_s), experiment.system)):
         return Gap.FAILOVER
     if any(_key_count(experiment.workload, option) > CONTENDED_KEYS for option in KEY_OPTIONS):
         return Gap.CONTENTION
@@ -108,7 +118,7 @@ def _hit_every_node(cuts: Sequence[_Cut], system: System) -> bool:
     return all(map(cut_off.issuperset, replicated(system)))
 
 
-def _cuts(fault: FaultSpan, history: History, wait_s: float) -> Iterator[_Cut]:
+def _cuts(fault: FaultSpan, history: History) -> Iterator[_Cut]:
     """Yields a cut for the smaller side of a complete partition, or for both sides if they are equally large."""
     drops = fault.resolved.get("drops", {})
     sides = {frozenset(senders) for senders in drops.values()}
@@ -121,8 +131,8 @@ def _cuts(fault: FaultSpan, history: History, wait_s: float) -> Iterator[_Cut]:
         outside = [request for request in sent if request.node in drops and request.node not in side]
         if 2 * len(side) > len(drops) or not (_meet(inside, outside) and _meet(outside, inside)):
             continue
-        is_long = end_ns - fault.start_ns >= wait_s * 1e9
-        yield _Cut(side, is_long or _took_over(outside, end_ns))
+        served = (request for request in outside if request.reply is Reply.SERVED and request.completed_ns <= end_ns)
+        yield _Cut(side, fault.start_ns, end_ns, sum(is_write(request.kind) for request in served))
 
 
 def _was_held(fault: FaultSpan, history: History) -> bool:
@@ -136,18 +146,24 @@ def _was_held(fault: FaultSpan, history: History) -> bool:
     return has_one_primary and is_aimed and any(wait.fault == fault.id for wait in waits(history))
 
 
-def _took_over(requests: Sequence[Attempt], end_ns: int) -> bool:
-    """Returns whether a side came to serve every kind of write and every busy key, since shards fail over singly."""
-    writes = [request for request in requests if is_write(request.kind)]
-    served = [write for write in writes if write.reply is Reply.SERVED and write.completed_ns <= end_ns]
-    working = {scope for write in served for scope in _scopes(write)}
-    late = Counter(scope for write in writes[len(writes) // 2 :] for scope in _scopes(write))
-    stuck = [scope for scope, asked in late.items() if 2 * asked >= ASKED_MIN and scope not in working]
-    return len(served) >= ASKED_MIN and not stuck
+def _allowing_failover(cuts: Sequence[_Cut], facts: Facts, wait_s: float) -> list[_Cut]:
+    """Returns one cut of each side, if any lasted for the time to recover, or until the other side worked again."""
+    allowing: dict[frozenset[str], _Cut] = {}
+    for cut in (cut for cut in cuts if cut.nodes not in allowing):
+        is_long = cut.end_ns - cut.start_ns >= wait_s * 1e9
+        if is_long or (cut.served_outside >= ASKED_MIN and not _is_down_at_heal(cut, facts)):
+            allowing[cut.nodes] = cut
+    return list(allowing.values())
 
 
-def _scopes(write: Attempt) -> list[Scope]:
-    return [Scope(write.kind), *(Scope(write.kind, key) for key in write.keys)]
+def _is_down_at_heal(cut: _Cut, facts: Facts) -> bool:
+    """Applies a campaign's test for "until the heal" to the larger side. An outage that began late is only latency."""
+    first, stop = (bisect_left(facts.writes, time_ns, key=_invoked_ns) for time_ns in (cut.start_ns, cut.end_ns))
+    outside = [write for write in facts.writes[first:stop] if facts.history[write.row].node not in cut.nodes]
+    return any(
+        outage.is_unresolved_at(cut.end_ns) and 2 * outage.start_ns < cut.start_ns + cut.end_ns
+        for outage in outages(facts.history, outside, lost=())
+    )
 
 
 def _meet(writers: Sequence[Attempt], others: Sequence[Attempt]) -> bool:
