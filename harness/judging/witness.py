@@ -10,6 +10,7 @@ import json
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
+from splitbrain.harness.contracts._data_effects import READ, usual_effect
 from splitbrain.harness.contracts._statements import STATEMENTS
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.foreign_text import printable
@@ -75,7 +76,7 @@ def _answer(invoked: Operation, completed: Operation | None) -> str:
         return f"indeterminate{why}: it may take effect at any time"
     if completed.type is Type.FAIL:
         return f"failed: {_error(completed)}"
-    changed = completed.value != invoked.value or invoked.f == "read"
+    changed = completed.value != invoked.value or usual_effect(invoked.f) is READ
     return f"ok {_plain(completed.value)}" if changed else "ok"
 
 

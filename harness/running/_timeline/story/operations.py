@@ -11,6 +11,7 @@ from dataclasses import replace
 from itertools import chain, pairwise, permutations
 from typing import NamedTuple
 
+from splitbrain.harness.contracts._data_effects import CONSUME, WRITE, effect_by_name
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.faults import FaultSpan
 from splitbrain.harness.contracts.history import History
@@ -128,7 +129,8 @@ def _restart(records: Records, operations: Sequence[_Operation]) -> Iterator[Cau
     ordered = sorted(operations, key=lambda op: op.end.time)
     apart = [pair for pair in pairwise(ordered) if records.stops(pair[0].node, pair[0].end.time, pair[1].start.time)]
     for first, second in apart if len(apart) == 1 else ():
-        if first.start.f != "read" and (cause := forgotten(records, first.as_access(), second.as_access())):
+        has_changed_data = effect_by_name(first.start) in (WRITE, CONSUME)
+        if has_changed_data and (cause := forgotten(records, first.as_access(), second.as_access())):
             text = f"After its restart, the system acted as if {first.label} had not happened. {cause.text}"
             yield replace(cause, text=text)
 

@@ -75,13 +75,20 @@ def objection(expect: Expectation, workload: Workload, target: Target, nodes: Se
         has_commands = isinstance(target, HasCommandSuite) and target.command_suite(nodes).commands
         return "" if has_commands or not has_clients else "the target has no test commands"
     if name == OUTAGE:
-        return "" if "availability" in getattr(workload, "expectations", ()) else "it has no clients that write"
+        return "" if _may_write(workload) else "it has no clients that write"
     if name == LOST_WRITES and loss_checkers(workload) and "model" not in expect.options:
         return ""
     if name == "replicas-agree":
         is_readable = isinstance(target, Replicated) or (has_clients and isinstance(target, HasCopies))
         return "" if is_readable else "the target cannot read the local copy of a node"
     return _objection_to_operations(expect, workload)
+
+
+def _may_write(workload: Workload) -> bool:
+    """The effects of a plugin's operations show only in a run, whose outage is inconclusive if none is a write."""
+    if is_bundled(type(workload)):
+        return "availability" in workload.expectations
+    return traits_of(workload).has_clients
 
 
 def _objection_to_commands(workload: Workload, target: Target, nodes: Sequence[str]) -> str:
