@@ -14,7 +14,8 @@ import pytest
 
 from splitbrain.harness._core import Recorder
 from splitbrain.harness.contracts import _data_effects, plugins
-from splitbrain.harness.contracts._data_effects import CONSUME, NONE, READ, UNKNOWN, WRITE, effects_of, usual_effect
+from splitbrain.harness.contracts._data_effects import CONSUME, NONE, READ, UNKNOWN, WRITE, usual_effect
+from splitbrain.harness.contracts._declared_effects import effects_of
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.generators import simulate
 from splitbrain.harness.contracts.history import History

@@ -27,7 +27,8 @@ from splitbrain.harness.batch.campaign._search.schedule import fault
 from splitbrain.harness.batch.campaign._search.search_space import Bounds, SearchSpace, menu
 from splitbrain.harness.batch.campaign._situations.catalogue import PRIMARY_CUT_OFF
 from splitbrain.harness.batch.campaign._situations.survey import Tour
-from splitbrain.harness.contracts._data_effects import READ, effect_in_mix
+from splitbrain.harness.contracts._data_effects import READ
+from splitbrain.harness.contracts._declared_effects import effect_in_mix
 from splitbrain.harness.contracts._documents.comparison import RunFigures
 from splitbrain.harness.contracts._documents.fields import JsonObject
 from splitbrain.harness.contracts._no_claim import NO_CLAIM

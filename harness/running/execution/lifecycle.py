@@ -19,7 +19,7 @@ from splitbrain.harness._core import Recorder
 from splitbrain.harness.contracts import payloads
 from splitbrain.harness.contracts._abilities.changes import Pacer, Signal, changes_of
 from splitbrain.harness.contracts._abilities.clocks import ImitatedClocks
-from splitbrain.harness.contracts._data_effects import effects_of
+from splitbrain.harness.contracts._declared_effects import effects_of
 from splitbrain.harness.contracts.cluster import Cluster, SupervisedCluster
 from splitbrain.harness.contracts.errors import HarnessError, HealError, NodeError, RecordingError
 from splitbrain.harness.contracts.generators import Generator, any, concat, phases

@@ -10,7 +10,8 @@ import asyncio
 from collections.abc import Sequence
 from typing import Any
 
-from splitbrain.harness.contracts._data_effects import WRITE, EffectOf, effects_of
+from splitbrain.harness.contracts._data_effects import WRITE, EffectOf
+from splitbrain.harness.contracts._declared_effects import effects_of
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.faults import Status
 from splitbrain.harness.contracts.operation import Operation, Type

@@ -12,7 +12,8 @@ from typing import Any, cast
 
 from splitbrain.harness.contracts._abilities.changes import IDLE_NS
 from splitbrain.harness.contracts._abilities.simulated_disks import AIMED_FAULTS
-from splitbrain.harness.contracts._data_effects import WRITE, effects_of
+from splitbrain.harness.contracts._data_effects import WRITE
+from splitbrain.harness.contracts._declared_effects import effects_of
 from splitbrain.harness.contracts._draws.points import TRIGGER, Trigger, TriggerHit, Triggers, triggers_of
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.faults import family_of

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 
-from splitbrain.harness.contracts._data_effects import effects_of
+from splitbrain.harness.contracts._declared_effects import effects_of
 from splitbrain.harness.contracts._load.demand import demand_on
 from splitbrain.harness.contracts._load.traits import traits_of
 from splitbrain.harness.contracts.generators import Generator, clients, on

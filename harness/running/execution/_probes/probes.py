@@ -20,7 +20,8 @@ from typing import Any
 
 from splitbrain.harness._core import Recorder
 from splitbrain.harness.contracts import generators
-from splitbrain.harness.contracts._data_effects import READ, effects_of
+from splitbrain.harness.contracts._data_effects import READ
+from splitbrain.harness.contracts._declared_effects import effects_of
 from splitbrain.harness.contracts.faults import Effect, Status, load_end_ns, phases, spans
 from splitbrain.harness.contracts.generators import Context, Generator, nemesis, sleep, time_limit
 from splitbrain.harness.contracts.generators.protocol import Liftable
