@@ -8,6 +8,7 @@ group, that group's own answered writes give the beginning and the end of the st
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import cache, partial
 from math import log
 from typing import NamedTuple
 
@@ -21,9 +22,6 @@ Random failures in 1,500 generated histories stayed below 2."""
 
 _PROLONGING = 5
 """The evidence for the time that one account adds to another. Chance reaches it less than once in a hundred times."""
-
-_SUGGESTIVE = 3
-"""A window holds only a part of a stretch, so it is followed up whatever the number of failures."""
 
 _WINDOW_MIN = 4
 """Fewer failures are never convincing."""
@@ -41,19 +39,48 @@ def inferred(demand: Demand, known_ns: int) -> list[Stretch]:
     """Returns the stretches that chance does not explain. It may omit closed ones that are shorter than `known_ns`."""
     if len(demand.unserved) < _WINDOW_MIN:
         return []
-    needed = _CONVINCING + log(len(demand.unserved))
-    findings: list[_Finding] = []
-    covering = [0] * len(demand.requests)  # for each place, the length of the longest finding around it
+    search = _Search(demand)
     for window in _windows(demand, known_ns):
-        if min(covering[window[0]], covering[window[-1]]) > _SCALE * len(window):
-            continue
-        for finding in _followed_up(demand, window):
-            if finding.evidence >= needed:
-                findings.append(finding)
-                for place in finding.stretch.span:
-                    covering[place] = max(covering[place], len(finding.stretch.span))
-    findings += [joined for span in _unions(findings) for joined in _followed_up(demand, span)]
-    return _best_fitting(demand, [finding for finding in findings if finding.evidence >= needed])
+        search.examine(window)
+    for union in _unions(search.findings):
+        search.examine(union)
+    return _best_fitting(demand, search.findings)
+
+
+class _Search:
+    """Collects the convincing `findings`. Many windows lead to the same span, which is weighed only once."""
+
+    def __init__(self, demand: Demand) -> None:
+        self.findings: list[_Finding] = []
+        self._demand = demand
+        self._needed = _CONVINCING + log(len(demand.unserved))
+        self._suspects = cache(partial(suspects, demand))
+        self._followed: set[range] = set()
+        self._covering = [0] * len(demand.requests)  # for each place, the length of the longest finding around it
+
+    def examine(self, window: range) -> None:
+        """A window may lack some of the group's keys, or include others. The whole stretch shows them better."""
+        if min(self._covering[window[0]], self._covering[window[-1]]) > _SCALE * len(window):
+            return
+        for rough in self._suggested(window):
+            if rough.span not in self._followed:
+                self._followed.add(rough.span)
+                for stretch in self._suggested(rough.span):
+                    self._weigh(stretch)
+
+    def _suggested(self, span: range) -> list[Stretch]:
+        group = self._suspects(span)
+        if group.evidence < _CONVINCING:
+            return []
+        found = stretches(self._demand, group.keys, self._demand.requests[span[0]].write.invoked_ns)
+        return [stretch for stretch in found if _overlap(stretch.span, span)]
+
+    def _weigh(self, stretch: Stretch) -> None:
+        evidence, length = self._suspects(stretch.span).evidence, len(stretch.span)
+        if evidence >= self._needed:
+            self.findings.append(_Finding(stretch, evidence))
+            for place in stretch.span:
+                self._covering[place] = max(self._covering[place], length)
 
 
 def _windows(demand: Demand, known_ns: int) -> Iterator[range]:
@@ -78,22 +105,6 @@ def _unions(findings: list[_Finding]) -> list[range]:
         else:
             unions.append(span)
     return unions
-
-
-def _followed_up(demand: Demand, window: range) -> Iterator[_Finding]:
-    """A window may lack some of the group's keys, or include others. The whole stretch shows them better."""
-    for rough in _suggested(demand, window):
-        for stretch in _suggested(demand, rough.span):
-            group = suspects(demand, stretch.span)
-            yield _Finding(stretch, group.evidence)
-
-
-def _suggested(demand: Demand, span: range) -> list[Stretch]:
-    group = suspects(demand, span)
-    if group.evidence < _SUGGESTIVE:
-        return []
-    found = stretches(demand, group.keys, demand.requests[span[0]].write.invoked_ns)
-    return [stretch for stretch in found if _overlap(stretch.span, span)]
 
 
 def _best_fitting(demand: Demand, findings: list[_Finding]) -> list[Stretch]:
