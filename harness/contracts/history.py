@@ -28,6 +28,7 @@ from splitbrain.harness.contracts.operation import Operation, Type
 
 if TYPE_CHECKING:
     import pandas
+    from typing_extensions import Buffer
 
 PROBLEMS_MAX = 100
 """The maximum number of problems reported for one history. Keeps the output short if every line is invalid."""
@@ -79,10 +80,11 @@ class History:
     reader made.
     """
 
-    __slots__ = ("__weakref__", "core")
+    __slots__ = ("__weakref__", "_indices", "core")
 
     def __init__(self, core: _core.History) -> None:
         self.core = core
+        self._indices: Buffer | None = None
 
     @classmethod
     def read(cls, path: str | os.PathLike[str], format: str | None = None, *, lenient: bool = False) -> History:
@@ -173,7 +175,11 @@ class History:
         or -1 for none. `type` is unsigned 8-bit, and the others are signed 64-bit. Raises ValueError for any other
         name.
         """
-        return cast("memoryview[int]", memoryview(self.core.column(name)))
+        if name != "index":
+            return cast("memoryview[int]", memoryview(self.core.column(name)))
+        if self._indices is None:  # the core builds this column anew, and each search for an event needs it
+            self._indices = self.core.column(name)
+        return cast("memoryview[int]", memoryview(self._indices))
 
     def keys(self) -> list[str]:
         """Returns the distinct keys in order of first appearance."""
