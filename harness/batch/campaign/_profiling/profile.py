@@ -17,7 +17,7 @@ from splitbrain.harness.judging._impact.failovers import Ending
 _ITEMS_MAX = 200
 _GUESSED_RESTART_S_MAX = 10
 
-_SERVED = "after the loss of a node, writes succeed within"
+_SERVED = "after the loss of a node, the first write succeeds within"
 
 _Seconds = Annotated[float, Field(gt=0, le=86_400)]
 _Name = Annotated[str, Field(max_length=200)]
