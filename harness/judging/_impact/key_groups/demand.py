@@ -8,20 +8,17 @@ from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from heapq import merge
 from operator import attrgetter
 from statistics import median
 from typing import TYPE_CHECKING, NamedTuple
 
-from splitbrain.harness.contracts._data_effects import are_steps
+from splitbrain.harness.judging._impact.key_groups.refusals import Refusals
 from splitbrain.harness.judging._impact.writes import Write, rejected_writes
-from splitbrain.harness.judging._pass_rule import attempts, contention
-from splitbrain.harness.judging.answers import client_answers
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
-    from splitbrain.harness.contracts.operation import Operation
 
 _STALLED = 10
 """A write that takes this many times the median latency was held up. An ordinary tail of latencies is shorter."""
@@ -101,38 +98,15 @@ def demand_of(history: History, writes: Sequence[Write], kept: Collection[int], 
     answered = {*kept, *(write.event for write in rejected)}
     codes, names = history.core.codes("node")
     nodes, node_of_row = [*names, None], memoryview(codes)  # the last entry is for -1 (no node)
-    requests = []
+    refusals, requests = Refusals(history), []
     for write in (write for write in merge(writes, rejected) if write.keys):
-        is_answered = write.event in answered or _is_conflict(history, write)
+        is_answered = write.event in answered or refusals.is_about_key(write)
         if is_answered is not None:
             ended_ns, completion = _end_ns(write, end_ns), history.completion(write.row)
             node, server = nodes[node_of_row[write.row]], nodes[node_of_row[completion or write.row]]
             is_served = is_answered and latencies_ns.get(write.event, 0) <= stalled_ns
             requests.append(Request(write, node, server, ended_ns, is_answered, is_served))
     return Demand(requests, end_ns)
-
-
-def _is_conflict(history: History, write: Write) -> bool | None:
-    """Returns whether a write was refused because of its key's state, as when the key is contended, or is sold out.
-
-    Returns None if that is unknown: the error may have that meaning, or concern another key of the transaction.
-    """
-    if write.is_acknowledged:
-        return False
-    place = bisect_left(client_answers(history).index, write.event)
-    attempt = next(attempts.of_rows(history, [place]), None)
-    if attempt is None or not attempt.is_definite:
-        return False
-    error = attempt.error
-    has_status = isinstance(error, Mapping) and error.get("status") in attempts.CONFLICTS
-    if has_status or contention.is_declared(error) or contention.is_described(error):
-        return None if _spans_keys(history[write.row]) else True
-    return None if attempt.reply is attempts.Reply.DECLINED else False
-
-
-def _spans_keys(invocation: Operation) -> bool:
-    steps = invocation.value if invocation.key is None and are_steps(invocation.value) else ()
-    return len({str(key) for _, key, _ in steps}) > 1
 
 
 def _end_ns(write: Write, end_ns: int) -> int:
