@@ -118,8 +118,10 @@ def assert_claims_agree(verdict: dict[str, Any]) -> None:
         if claim["id"] in ("lost-writes", "lost_writes"):
             assert claim["stats"]["lost"] == (lost or 0)
             assert (claim["verdict"] == "fail") == bool(lost)
-        if claim["verdict"] == "fail" and any(map(calls_a_write_lost, claim["anomalies"])):
-            assert lost, claim["why"]
+        tally = re.search(r"(\d+) lost(?:-message|-order)?[,;]", claim["why"])
+        assert not tally or int(tally[1]) <= (lost or 0), claim["why"]
+        if claim["verdict"] == "fail" and "missing on some node" not in claim["why"]:
+            assert lost or not any(map(calls_a_write_lost, claim["anomalies"])), claim["why"]
 
 
 def calls_a_write_lost(anomaly: dict[str, Any]) -> bool:
@@ -144,6 +146,13 @@ def test_the_outputs_of_a_generated_run_agree(splitbrain: Splitbrain, tmp_path: 
     words = generated(seed)
     _, verdict = assert_outputs_agree(splitbrain, words)
     assert facts(splitbrain.json("run", *words, "--runs", str(tmp_path / "again"))) == facts(verdict)
+
+
+def test_an_element_that_only_a_deposed_primary_lacks_is_not_called_lost(splitbrain: Splitbrain) -> None:
+    system = "async-replica --bug keeps-its-tail --nodes 3 --workload set --rate 30 --expect set-full"
+    faults = "--nemesis partition --interval 1500ms --time 6s --seed 49"
+    printed, verdict = assert_outputs_agree(splitbrain, f"{system} {faults}".split())
+    assert f"missing on some node (the surviving system has lost {verdict['impact']['lost_writes']})" in printed
 
 
 @needs_supervisor

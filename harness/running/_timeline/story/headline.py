@@ -24,6 +24,9 @@ ANOMALIES_MAX = 8
 _CALLED_LOST = " That write was lost."
 """What `linearizable` says of a write that a compare-and-set has passed over, even an unacknowledged one."""
 
+_TALLY = re.compile(r"(?:^|(?<=, ))(\d[\d,]*) lost(?!-update)(?:-[a-z]+)?(?=[,;])")
+"""Matches a checker's count of lost elements, in which any node's lack of an element counts."""
+
 _PROCESS = re.compile(r"(?<![\w(])([Pp])rocess (\d{1,10})\b")
 """Matches a process, unless it labels a transaction in parentheses."""
 
@@ -32,7 +35,9 @@ def with_headline(claim: ClaimVerdict, history: History, loss: Loss) -> ClaimVer
     """Notes whether the values of the first violations were lost. The first lost one leads, and the reason names it."""
     if not claim.anomalies:
         return claim
-    why = _reworded(claim.why, claim.anomalies[0], history, loss)
+    tallied = _TALLY.sub(lambda tally: _restated(tally, loss), claim.why, count=1)
+    has_holes = tallied != claim.why
+    why = _reworded(tallied, claim.anomalies[0], history, loss)
     anomalies = [replace(each, message=_reworded(each.message, each, history, loss)) for each in claim.anomalies]
     first, lost = anomalies[0], []
     for place, anomaly in enumerate(anomalies[:ANOMALIES_MAX]):
@@ -40,13 +45,20 @@ def with_headline(claim: ClaimVerdict, history: History, loss: Loss) -> ClaimVer
             continue
         if is_lost := _is_lost(value, history, loss):
             lost.append((place, value))
-        if is_lost or not _claims_loss(anomaly):
+        if is_lost or has_holes or not _claims_loss(anomaly):
             anomalies[place] = replace(anomaly, details={**anomaly.details, IS_LOST: is_lost})
     if lost:
         place, value = lost[0]
         anomalies.insert(0, anomalies.pop(place))
         why = _reason(why, first, anomalies[0], value)
     return replace(claim, why=why, anomalies=anomalies)
+
+
+def _restated(tally: re.Match[str], loss: Loss) -> str:
+    if loss.count is None or int(tally[1].replace(",", "")) <= loss.count:
+        return tally[0]
+    lost = f"the surviving system has lost {loss.count:,}" if loss.count else "none is proven lost"
+    return f"{tally[1]} missing on some node ({lost})"
 
 
 def _claims_loss(anomaly: Anomaly) -> bool:
