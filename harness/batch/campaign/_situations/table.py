@@ -173,7 +173,8 @@ def outage_of(situation: Situation, samples: Sequence[Sample]) -> OutageCell | N
         "seconds": worst.impact.outage_s or 0,
         "is_lower_bound": not worst.impact.is_outage_exact,
         "lasts_until_heal": situation.awaits_failover and worst.run.is_down_at_heal,
-        **_address(worst),
+        "seed": worst.run.seed,
+        "run": worst.run.folder,
     }
     if worst.impact.outage_share is not None:
         cell["share"] = worst.impact.outage_share
