@@ -253,7 +253,7 @@ def agreement_of(samples: Sequence[Sample]) -> AgreementCell | None:
     if not compared:
         return None
     worst = _worst(compared, lambda impact: not impact.replicas_agree)
-    return {"agreed": bool(worst.impact.replicas_agree), **_address(worst)}
+    return {"agreed": bool(worst.impact.replicas_agree), "seed": worst.run.seed, "run": worst.run.folder}
 
 
 def _remarks(runs: Sequence[Run]) -> list[Remark]:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from splitbrain.harness.batch.campaign._overview.sentences import describe
 from splitbrain.harness.cli._campaign.summary import show_summary
 from tests.harness.batch.campaign.accounts import STEPS, answer, kill, run_with, scope
 from tests.harness.batch.campaign.runs import ERROR, FAIL, UNSURE, ran
@@ -27,6 +29,15 @@ def test_a_pass_names_the_faults_that_it_has_not_tried(capsys: Capture) -> None:
         "next:     the same command continues the search",
     ]
     assert verdict.startswith("✓ pass  campaign nightly: 1 run")
+
+
+def test_a_fault_that_the_table_has_measured_is_not_called_untried(capsys: Capture) -> None:
+    searched = run_with([STEPS])
+    measuring = replace(searched, attempt=None, is_measuring=True, applied=("kill",), situation="all-killed")
+    found = answer([searched, measuring], scope([STEPS, kill("db")]))
+    assert printed(found, capsys)[0].endswith("tried; measured, but not searched: kill")
+    [account] = found["experiments"].values()
+    assert describe(account["gaps"][0], 5) == "kill, with any claim (measured, but not searched: kill)"
 
 
 @pytest.mark.parametrize("count", [1, 2, 5, 9, 10, 40])
