@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING
 
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.faults import load_end_ns
-from splitbrain.harness.judging._impact.key_groups.demand import Demand, demand_of
+from splitbrain.harness.judging._impact.key_groups.demand import Demand, demands_of
 from splitbrain.harness.judging._impact.key_groups.search import inferred
 from splitbrain.harness.judging._impact.key_groups.shards import of_shards
 from splitbrain.harness.judging._impact.key_groups.stretches import Stretch
@@ -104,10 +104,11 @@ def outages(history: History, writes: Sequence[Write], lost: Collection[int]) ->
         if write.is_acknowledged and write.event not in lost and write.completed_ns is not None
         if write.completed_ns <= end_ns
     )
-    total = list(_of_all_keys(of_load, kept, end_ns))
-    demand = demand_of(history, of_load, {write.event for _, write in kept}, end_ns)
-    stretches = [*of_shards(demand), *inferred(demand, max(map(_length_ns, total), default=0))]
-    return [*total, *filter(None, (_of_part(demand, stretch) for stretch in stretches))]
+    found = list(_of_all_keys(of_load, kept, end_ns))
+    for demand in demands_of(history, of_load, {write.event for _, write in kept}, end_ns):
+        stretches = [*of_shards(demand), *inferred(demand, max(map(_length_ns, found), default=0))]
+        found += filter(None, (_of_part(demand, stretch) for stretch in stretches))
+    return found
 
 
 def longest(found: Sequence[Outage]) -> Outage | None:

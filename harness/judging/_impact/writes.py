@@ -28,6 +28,8 @@ class Write(NamedTuple):
     is_acknowledged: bool
     steps: int
     keys: tuple[str, ...]
+    needed_keys: tuple[str, ...]
+    """The `keys` that it writes, and those that it only reads."""
 
 
 def writes_of(history: History) -> list[Write]:
@@ -53,16 +55,18 @@ def _writes(history: History, *, are_rejected: bool) -> list[Write]:
             continue
         event, completed_ns, key = answers.index[place], answers.completed_ns[place], answers.key[place]
         row = bisect_left(indices, event)
-        step_keys = _keys_of_steps(history[row].value) if has_steps.get(f, True) else []
+        steps = _steps(history[row].value) if has_steps.get(f, True) else []
+        step_keys = [str(step[1]) for step in writing_steps(steps)]
         has_steps.setdefault(f, bool(step_keys))
         keys = (answers.keys[key],) if key >= 0 else tuple(dict.fromkeys(step_keys))
+        needed = keys if key >= 0 or not keys else tuple(dict.fromkeys(str(step[1]) for step in steps))
         times_ns = answers.invoked_ns[place], None if completed_ns == OPEN else completed_ns
-        writes.append(Write(row, event, *times_ns, is_acknowledged, len(step_keys) or 1, keys))
+        writes.append(Write(row, event, *times_ns, is_acknowledged, len(step_keys) or 1, keys, needed))
     return writes
 
 
-def _keys_of_steps(value: object) -> list[str]:
-    return [str(key) for _, key, _ in writing_steps(value)] if isinstance(value, list) and are_steps(value) else []
+def _steps(value: object) -> list[list[object]]:
+    return value if isinstance(value, list) and are_steps(value) else []
 
 
 def why_writes_are_unknown(history: History) -> str:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from heapq import merge
 from operator import attrgetter
 from statistics import median
@@ -30,15 +30,12 @@ class Request(NamedTuple):
     """A write that a client of `node` sent to `server`. It `is_served` if it was answered without being held up."""
 
     write: Write
+    keys: tuple[str, ...]
     node: str | None
     server: str | None
     ended_ns: int
     is_answered: bool
     is_served: bool
-
-    @property
-    def keys(self) -> tuple[str, ...]:
-        return self.write.keys
 
 
 class Demand:
@@ -88,12 +85,16 @@ class Demand:
         return sorted(places)
 
 
-def demand_of(history: History, writes: Sequence[Write], kept: Collection[int], end_ns: int) -> Demand:
-    """`kept` holds the indices of the invocations of the kept writes. The demand is empty if no group can stand out."""
+def demands_of(history: History, writes: Sequence[Write], kept: Collection[int], end_ns: int) -> Iterator[Demand]:
+    """Yields the demand for the keys that were written, and that for the keys that were needed, if they differ.
+
+    A shard that is down also fails the transactions that only read it, but one that is read-only does not. `kept` holds
+    the indices of the invocations of the kept writes. Nothing is yielded if no group can stand out.
+    """
     latencies_ns = {write.event: _end_ns(write, end_ns) - write.invoked_ns for write in writes if write.event in kept}
     stalled_ns = _STALLED * median(latencies_ns.values()) if latencies_ns else 0
     if not kept or (len(kept) == len(writes) and max(latencies_ns.values()) <= stalled_ns):
-        return Demand([], end_ns)
+        return
     rejected = [write for write in rejected_writes(history) if _end_ns(write, end_ns) < end_ns]
     answered = {*kept, *(write.event for write in rejected)}
     codes, names = history.core.codes("node")
@@ -105,8 +106,10 @@ def demand_of(history: History, writes: Sequence[Write], kept: Collection[int], 
             ended_ns, completion = _end_ns(write, end_ns), history.completion(write.row)
             node, server = nodes[node_of_row[write.row]], nodes[node_of_row[completion or write.row]]
             is_served = is_answered and latencies_ns.get(write.event, 0) <= stalled_ns
-            requests.append(Request(write, node, server, ended_ns, is_answered, is_served))
-    return Demand(requests, end_ns)
+            requests.append(Request(write, write.keys, node, server, ended_ns, is_answered, is_served))
+    yield Demand(requests, end_ns)
+    if any(len(write.needed_keys) > len(write.keys) for write in writes):
+        yield Demand([request._replace(keys=request.write.needed_keys) for request in requests], end_ns)
 
 
 def _end_ns(write: Write, end_ns: int) -> int:

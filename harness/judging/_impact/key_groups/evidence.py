@@ -33,8 +33,8 @@ def suspects(demand: Demand, span: range) -> Suspects:
     Some group always fits by chance, so the evidence is divided among all groups of the same size.
     """
     requests = demand.requests[span.start : span.stop]
-    served = {key for request in requests if request.is_served for key in request.write.keys}
-    unserved = {key for request in requests if not request.is_served for key in request.write.keys} - served
+    served = {key for request in requests if request.is_served for key in request.keys}
+    unserved = {key for request in requests if not request.is_served for key in request.keys} - served
     since_ns, until_ns = requests[0].write.invoked_ns, requests[-1].write.invoked_ns
     refused = [key for key in sorted(unserved) if not demand.has_answer(key, since_ns, until_ns)]
     if not (served and refused):
@@ -88,7 +88,7 @@ class _Comparison:
         self._blamed: set[int] = set()
         self.failures: dict[str, list[int]] = defaultdict(list)
         for position in failed:
-            for key in compared[position].write.keys:
+            for key in compared[position].keys:
                 self.failures[key].append(position)
 
     @property

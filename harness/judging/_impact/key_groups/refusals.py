@@ -7,8 +7,7 @@ from bisect import bisect_left
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
-from splitbrain.harness.contracts._data_effects import are_steps
-from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.judging._impact.writes import Write
 from splitbrain.harness.judging._pass_rule import attempts, contention
 from splitbrain.harness.judging.answers import client_answers
@@ -37,7 +36,7 @@ class Refusals:
         kind = self._fs[completion], self._errors[completion]
         if kind not in self._meanings:
             self._meanings[kind] = self._meaning(write, self._history[completion].error)
-        return None if self._meanings[kind] and _spans_keys(self._history[write.row]) else self._meanings[kind]
+        return None if self._meanings[kind] and len(write.needed_keys) > 1 else self._meanings[kind]
 
     def _meaning(self, write: Write, error: object) -> bool | None:
         has_status = isinstance(error, Mapping) and error.get("status") in attempts.CONFLICTS
@@ -46,8 +45,3 @@ class Refusals:
         place = bisect_left(client_answers(self._history).index, write.event)
         replies = [attempt.reply for attempt in attempts.of_rows(self._history, [place])]
         return None if attempts.Reply.DECLINED in replies else False
-
-
-def _spans_keys(invocation: Operation) -> bool:
-    steps = invocation.value if invocation.key is None and are_steps(invocation.value) else ()
-    return len({str(key) for _, key, _ in steps}) > 1
