@@ -108,7 +108,7 @@ def test_a_cache_converges_once_it_has_expired(tmp_path: Path) -> None:
 def test_a_violation_says_how_long_the_run_waited(
     tmp_path: Path, fields: dict[str, Any], delay_s: float, waited_s: int
 ) -> None:
-    outcome = slow(tmp_path, delay_s, **fields)
+    outcome = slow(tmp_path, delay_s, "converges", **fields)
     assert outcome.verdict is Verdict.FAIL
     assert rounds_s(outcome)[-1] == waited_s
     assert outcome.claims[0].why.endswith(f"; splitbrain waited {waited_s} s for the system to settle")
@@ -137,8 +137,14 @@ def test_the_wait_for_one_claim_does_not_weaken_the_bound_of_another(tmp_path: P
 
 
 @pytest.mark.parametrize(("delay_s", "verdict"), [(25, Verdict.INCONCLUSIVE), (NEVER_S, Verdict.PASS)])
-def test_slowness_does_not_confirm_a_known_loss(tmp_path: Path, delay_s: float, verdict: Verdict) -> None:
-    assert slow(tmp_path, delay_s, {"not": {"lost_writes": 0}}).verdict is verdict
+def test_slowness_does_not_confirm_a_known_divergence(tmp_path: Path, delay_s: float, verdict: Verdict) -> None:
+    assert slow(tmp_path, delay_s, {"not": "converges"}).verdict is verdict
+
+
+def test_a_write_that_never_reaches_one_replica_is_neither_lost_nor_kept(tmp_path: Path) -> None:
+    outcome = slow(tmp_path, NEVER_S)
+    assert (outcome.verdict, rounds_s(outcome)[-1]) == (Verdict.INCONCLUSIVE, 90)
+    assert "reached only some of the copies" in outcome.claims[0].why
 
 
 def test_a_stated_patience_also_waits_for_the_checks_that_no_claim_names(tmp_path: Path) -> None:
