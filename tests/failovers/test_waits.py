@@ -17,6 +17,7 @@ from splitbrain.harness.contracts.nemesis import FaultImpact
 from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._impact.failovers import Ending, Wait, failovers, waits
+from splitbrain.harness.judging._impact.writes import writes_of
 from splitbrain.harness.judging._pass_rule import failover_waits
 from splitbrain.harness.judging.answers import client_answers
 from splitbrain.harness.running._launch.run import Outcome, execute
@@ -56,7 +57,8 @@ def test_the_wait_counts_neither_towards_the_time_nor_towards_later_entries(tmp_
     assert (cut.end_ns - cut.start_ns) / 1e9 == pytest.approx(wait.seconds + 2, abs=0.1)
     assert pause.start_ns / 1e9 == pytest.approx(wait.seconds + 4, abs=0.1)
     assert phases(history)["heal"].time / 1e9 == pytest.approx(wait.seconds + 5, abs=0.1)
-    assert 80 <= len(client_answers(history).between(5 * 10**9, 25 * 10**9)) <= 101, "the load is thin, but not silent"
+    writes = [write for write in writes_of(history) if 5e9 <= write.invoked_ns < 25e9]
+    assert 80 <= len(writes) <= 101, "the load is thin, but not silent"
     assert outcome.verdict is Verdict.FAIL
 
 

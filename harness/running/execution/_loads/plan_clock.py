@@ -5,13 +5,17 @@ The clients keep the real time, but send only a few requests during a long wait.
 
 from __future__ import annotations
 
+from splitbrain.harness.contracts._data_effects import READ
 from splitbrain.harness.contracts.generators.context import NEVER, Context
 from splitbrain.harness.contracts.generators.protocol import Answer, Generator, Pending, node
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.running.execution._faults.takeover import Takeovers
 
 THIN_RATE = 5
-"""The requests a second during a wait. They measure the outage, and are the writes that a failover can lose."""
+"""The writes a second during a wait. They measure the outage, and are those that a failover can lose."""
+
+_THIN_READ_RATE = 50
+"""Reads follow each other faster, or a load that mostly reads would seldom try a write."""
 
 FULL_LOAD_S = 1.0
 """The first part of a wait, which has the plan's whole load. A thin one would miss a fast failover."""
@@ -74,28 +78,32 @@ class HeldFaults(Generator):
 
 @node
 class Requests(Generator):
-    """A generator within `OnPlanClock` whose `child` sees the real time. `latest_ns` is that of its last request.
+    """A generator within `OnPlanClock` whose `child` sees the real time. `due_ns` is that of its next thin request.
 
-    If it `thins`, a long wait has at most `THIN_RATE` requests a second.
+    If it `thins`, a long wait has at most `THIN_RATE` writes a second.
     """
 
     clock: PlanClock
     child: Generator
     thins: bool
-    latest_ns: int = 0
+    due_ns: int = 0
 
     def op(self, ctx: Context) -> Answer:
         held_ns = self.clock.held_ns
-        due_ns = self.latest_ns + round(1e9 / THIN_RATE) - held_ns
+        due_ns = self.due_ns - held_ns
         if self.thins and self.clock.waited_ns > FULL_LOAD_S * 1e9 and ctx.time < due_ns:
             return Pending(due_ns), self
         op, child = _polled(self.child, ctx, held_ns)
-        latest_ns = ctx.time + held_ns if isinstance(op, Operation) else self.latest_ns
-        return op, None if child is None else Requests(self.clock, child, self.thins, latest_ns)
+        if child is None:
+            return op, None
+        if not (isinstance(op, Operation) and self.clock.is_stopped):
+            return op, Requests(self.clock, child, self.thins, self.due_ns)
+        rate = _THIN_READ_RATE if ctx.crew.effect_of(op) is READ else THIN_RATE
+        return op, Requests(self.clock, child, self.thins, ctx.time + held_ns + round(1e9 / rate))
 
     def update(self, ctx: Context, event: Operation) -> Generator:
         child = self.child.update(_shifted(ctx, self.clock.held_ns), event)
-        return Requests(self.clock, child, self.thins, self.latest_ns)
+        return Requests(self.clock, child, self.thins, self.due_ns)
 
 
 def _shifted(ctx: Context, offset_ns: int) -> Context:
