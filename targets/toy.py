@@ -13,12 +13,13 @@ from importlib import import_module
 from typing import Any
 
 from splitbrain.harness.contracts._layout import Layout
+from splitbrain.harness.contracts._rejoin import Rejoin
 from splitbrain.harness.contracts._spelling import is_same_name
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.client import Client
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import NodeError, UnknownName
-from splitbrain.harness.contracts.target import Bug, Membership, NodeService, OperatorCommand, Rejoin, Trial
+from splitbrain.harness.contracts.target import Bug, Membership, NodeService, OperatorCommand, Trial
 from splitbrain.harness.node import RpcError
 
 Connect = Callable[[], Any]

@@ -15,8 +15,9 @@ from splitbrain.harness.contracts._plugin_view import PluginView
 if TYPE_CHECKING:
     from pathlib import Path
 
+    from splitbrain.harness.contracts._rejoin import Rejoin
     from splitbrain.harness.contracts.operation import Operation
-    from splitbrain.harness.contracts.target import Bug, Membership, OperatorCommand, Rejoin, Trial
+    from splitbrain.harness.contracts.target import Bug, Membership, OperatorCommand, Trial
 
 _EMPTY: Mapping[str, Any] = MappingProxyType({})
 

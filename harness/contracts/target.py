@@ -72,10 +72,6 @@ class OperatorCommand:
     on: str = ""
 
 
-Rejoin = Callable[["Cluster", str, str], Awaitable[object]]
-"""Makes a retired primary a standby, given the cluster, that node and the new primary. It raises as a command does."""
-
-
 @runtime_checkable
 class MeetsWorkload(Protocol):
     """A target whose clients depend on the options of the workload."""

@@ -39,6 +39,7 @@ from splitbrain.targets.program import readiness, start_dates, suite
 from splitbrain.targets.program._api import tokens
 from splitbrain.targets.program._api.settings import HOST_REFUSALS, LOCAL_HOST
 from splitbrain.targets.program._api.settings import WORKLOAD as API
+from splitbrain.targets.program._operator_programs import rejoin
 from splitbrain.targets.program._protocol.service import ProtocolService
 from splitbrain.targets.program.fields import DELETE, Leader, Promise, Ready, TestFields
 from splitbrain.targets.program.fields import Client as ClientFields
@@ -47,7 +48,7 @@ from splitbrain.targets.program.http_client import HttpClient
 from splitbrain.targets.program.http_results import HttpResults
 from splitbrain.targets.program.line_client import LineClient, Programs
 from splitbrain.targets.program.node_fields import Peers
-from splitbrain.targets.program.operating import DescribedMembership, described_command, rejoin
+from splitbrain.targets.program.operating import DescribedMembership, described_command
 from splitbrain.targets.program.operations import DELETING, OPERATIONS
 from splitbrain.targets.program.placeholders import Placeholders
 from splitbrain.targets.program.replicas import copy_of

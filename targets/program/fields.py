@@ -31,11 +31,12 @@ from splitbrain.harness.contracts.system import ALL_FAULTS
 from splitbrain.harness.running.planning._loads.capacity import ALL, Capacity
 from splitbrain.harness.running.planning._reading.documents import Location
 from splitbrain.harness.running.planning._reading.plugin_types import EXPECTATION
-from splitbrain.targets.program import result_paths, start_dates, templates
+from splitbrain.targets.program import command_line, result_paths, start_dates, templates
 from splitbrain.targets.program._api import settings as api_settings
 from splitbrain.targets.program._protocol import settings as protocol_settings
 from splitbrain.targets.program.field_types import (
     AS_TYPED,
+    NODE,
     ClientWords,
     Count,
     FileBeside,
@@ -44,6 +45,7 @@ from splitbrain.targets.program.field_types import (
     Port,
     Seconds,
     Strict,
+    Words,
     beside,
     check_placeholders,
     folder_of,
@@ -51,15 +53,13 @@ from splitbrain.targets.program.field_types import (
 )
 from splitbrain.targets.program.field_types import CLIENT as CLIENT
 from splitbrain.targets.program.field_types import FOLDER as FOLDER
-from splitbrain.targets.program.field_types import NODE as NODE
 from splitbrain.targets.program.field_types import ONE as ONE
 from splitbrain.targets.program.field_types import Path_ as Path_
 from splitbrain.targets.program.field_types import Text as Text
-from splitbrain.targets.program.field_types import Words as Words
 from splitbrain.targets.program.node_fields import NodeFields, NodeList, Override, Role, RoleName, check_nodes, nodes_of
 from splitbrain.targets.program.node_fields import Peers as Peers
 from splitbrain.targets.program.operations import DELETING, OPERATIONS
-from splitbrain.targets.program.operator_fields import LEADERSHIP, MembershipFields, OperatorEntries, RejoinWords
+from splitbrain.targets.program.operator_fields import LEADERSHIP, MembershipFields, OperatorEntries
 from splitbrain.targets.program.suite_fields import DroppedClaims, SuiteEntries
 from splitbrain.targets.program.trial_fields import TrialFields
 
@@ -437,6 +437,11 @@ def _rejection_texts(texts: list[str]) -> list[str]:
     return texts
 
 
+def _rejoin_words(words: tuple[str, ...]) -> tuple[str, ...]:
+    check_placeholders(words, (*NODE, "primary", "primary_address"))
+    return command_line.with_scripts_escaped(words)
+
+
 class TestFields(Strict):
     """The fields that describe how to test a system, rather than how to run it. Compose files have the same fields.
 
@@ -463,7 +468,7 @@ class TestFields(Strict):
     test_timeout: Seconds | None = None
     operator: OperatorEntries = {}
     promote: str | None = None
-    rejoin: RejoinWords | None = None
+    rejoin: Annotated[Words, AfterValidator(_rejoin_words)] | None = None
     membership: MembershipFields | None = None
     replica: Annotated[Replica | None, BeforeValidator(with_command)] = None
     capacity: Capacity = {}

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import shlex
 from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
@@ -11,31 +10,25 @@ from functools import partial
 from splitbrain.harness.contracts._abilities.containers import replace_disk
 from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.contracts.cluster import Cluster, RunsCommands, whole
-from splitbrain.harness.contracts.errors import NodeError, Unsupported
+from splitbrain.harness.contracts.errors import NodeError
 from splitbrain.harness.contracts.service import system_of
-from splitbrain.harness.contracts.system import Command, System
+from splitbrain.harness.contracts.system import System
 from splitbrain.harness.contracts.target import OperatorCommand
 from splitbrain.targets.operator_commands import operator_command
 from splitbrain.targets.program._node_access import NodeAccess
+from splitbrain.targets.program._operator_programs import execute
 from splitbrain.targets.program.http import Requests
 from splitbrain.targets.program.operator_fields import MembershipFields, OperatorEntry
 from splitbrain.targets.request_errors import NotSent, Refusal, plain
 
-_LOG = "operator"
 _MEMBERSHIP_S_MAX = 20.0
 
 
 def described_command(target: NodeAccess, entry: OperatorEntry) -> OperatorCommand:
     """Returns the operator command for an entry of the field `operator`."""
     if entry.command is not None:
-        return OperatorCommand(partial(_execute, target, entry.command), entry.node or "")
+        return OperatorCommand(partial(execute, target, entry.command), entry.node or "")
     return operator_command(partial(_send, target, str(entry.request)), entry.node or "")
-
-
-async def rejoin(target: NodeAccess, words: Sequence[str], cluster: Cluster, node: str, primary: str) -> None:
-    """Runs the command of the field `rejoin` on a retired primary."""
-    addresses = cluster.place(node).addresses if isinstance(cluster, RunsCommands) else {}
-    await _execute(target, words, cluster, node, None, primary=primary, primary_address=addresses.get(primary, ""))
 
 
 async def _send(target: NodeAccess, request: str, cluster: Cluster, node: str) -> None:
@@ -49,25 +42,6 @@ async def _send(target: NodeAccess, request: str, cluster: Cluster, node: str) -
         connection.drop()
     if answer.status >= 300:
         raise Refusal(answer.status, plain(f"status {answer.status} {answer.text}".rstrip()))
-
-
-async def _execute(
-    target: NodeAccess, words: Sequence[str], cluster: Cluster, node: str, timeout_s: float | None = None, **values: str
-) -> str:
-    """Runs a command and returns its output. Raises `Failed` if the node is down, and `Indeterminate` if the command
-    does not succeed."""
-    if not isinstance(cluster, RunsCommands):
-        raise Unsupported(f"cluster {cluster.name} cannot run commands on its nodes")
-    argv = target.placeholders(cluster.place(node)).words(words, **values)
-    try:
-        finished = await cluster.execute(node, Command(argv, timeout_s=timeout_s, log=_LOG))
-    except NodeError as problem:
-        raise Failed({"type": "not-sent", "text": str(problem)}) from problem
-    if finished.status:
-        ending = "timed out" if finished.timed_out else f"ended with status {finished.status}"
-        text = f"{shlex.join(argv)[:100]} {ending}: {finished.output.strip()[-150:] or 'no output'}"
-        raise Indeterminate({"type": "command", "text": plain(text)})
-    return finished.output
 
 
 class DescribedMembership:
@@ -123,4 +97,4 @@ class DescribedMembership:
             raise Failed({"type": "not-sent", "text": "no other member is running"})
         addresses = entire.place(node).addresses if isinstance(entire, RunsCommands) else {}
         values = {"member": member, "member_address": addresses.get(member, "")} if member else {}
-        return await _execute(self._target, words, entire, node, _MEMBERSHIP_S_MAX, **values)
+        return await execute(self._target, words, entire, node, _MEMBERSHIP_S_MAX, **values)

@@ -42,14 +42,6 @@ def _member_words(words: tuple[str, ...]) -> tuple[str, ...]:
     return command_line.with_scripts_escaped(words)
 
 
-def _rejoin_words(words: tuple[str, ...]) -> tuple[str, ...]:
-    check_placeholders(words, (*NODE, "primary", "primary_address"))
-    return command_line.with_scripts_escaped(words)
-
-
-RejoinWords = Annotated[Words, AfterValidator(_rejoin_words)]
-"""The field `rejoin`, in which `{primary}` and `{primary_address}` stand for the node that has taken over."""
-
 OperatorEntries = dict[RoleName, Annotated[OperatorEntry, BeforeValidator(with_command)]]
 _MemberWords = Annotated[Words, AfterValidator(_member_words)]
 

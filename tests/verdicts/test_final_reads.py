@@ -56,12 +56,18 @@ def with_hole_on_n2(shape: str, order: tuple[str, ...], script: Script) -> Resul
     return checker.check(script.history(), budget=Budget())
 
 
-@pytest.mark.parametrize("shape", SHAPES)
+@pytest.mark.parametrize("shape", [shape for shape in SHAPES if shape != "list"])
 def test_an_element_is_lost_on_the_node_that_lacks_it(shape: str) -> None:
     for order in permutations(NODES):
         [anomaly] = with_hole_on_n2(shape, order, Script().phase("settle", 4).phase("final", 5)).anomalies
         assert anomaly.type.startswith("lost")
         assert "n2" in anomaly.message
+
+
+def test_an_element_that_only_one_replica_lacks_is_no_lost_write_and_no_pass() -> None:
+    for order in permutations(NODES):
+        result = with_hole_on_n2("list", order, Script().phase("settle", 4).phase("final", 5))
+        assert result.verdict is Verdict.INCONCLUSIVE and "only some of the copies" in result.why
 
 
 @pytest.mark.parametrize("shape", SHAPES)
@@ -102,8 +108,9 @@ def test_a_node_may_lag_in_a_run_of_an_earlier_release(
     plan = Plan.build({"target": target, "workload": workload, "expect": [expect], "extra_reads": False})
     [claim] = replace(resolve(plan), awaits_every_node=has_waited).judge(script.history())
     assert claim.verdict is not Verdict.ERROR, claim.why
-    assert (claim.verdict is Verdict.FAIL) == has_waited
-    assert has_waited or "partly_seen" not in claim.stats
+    objection = Verdict.INCONCLUSIVE if shape == "list" else Verdict.FAIL
+    assert (claim.verdict is objection) == has_waited
+    assert has_waited or not claim.stats.get("partly_seen")
 
 
 def test_the_figure_of_lost_writes_leaves_out_a_sibling_that_some_node_has() -> None:

@@ -8,11 +8,19 @@ from types import SimpleNamespace
 
 import pytest
 
+from splitbrain.harness.contracts._replies import OfClient
 from splitbrain.harness.contracts._wire_protocol import OfProtocol
 from splitbrain.harness.contracts.optional_attributes import OfChecker, OfNemesis, OfTarget, OfWorkload
 
 ROOT = Path(__file__).parents[3]
-VIEWS = {"target": OfTarget, "workload": OfWorkload, "nemesis": OfNemesis, "checker": OfChecker, "protocol": OfProtocol}
+VIEWS = {
+    "target": OfTarget,
+    "workload": OfWorkload,
+    "nemesis": OfNemesis,
+    "checker": OfChecker,
+    "protocol": OfProtocol,
+    "client": OfClient,
+}
 
 
 def test_an_attribute_has_the_plugins_current_value_or_its_default() -> None:

@@ -12,11 +12,12 @@ from contextlib import suppress
 
 from splitbrain.harness.contracts._draws.parameters import LED
 from splitbrain.harness.contracts._held_nodes import RETIRED, holders
+from splitbrain.harness.contracts._rejoin import Rejoin
 from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import NodeError
 from splitbrain.harness.contracts.optional_attributes import OfTarget
-from splitbrain.harness.contracts.target import OperatorCommand, Rejoin
+from splitbrain.harness.contracts.target import OperatorCommand
 from splitbrain.harness.judging._pass_rule.members import RETIREMENT
 from splitbrain.harness.running.execution._faults.active_faults import InForce
 from splitbrain.harness.running.execution._faults.primaries import PrimaryWatch
