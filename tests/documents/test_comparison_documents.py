@@ -45,7 +45,7 @@ def test_pooled_figures_have_every_declared_field():
     extra = figures(cut_off(), 3) | {"experiment": "quick failovers", "cuts_each_node": False}
     target = pooled("raft", [figures(cut_off()), figures(None, 2)], ExtraRuns([extra]))
     assert_declared(TargetFigures, target)
-    added_by_the_command, of_extra_runs = {"seeds_planned", "overload"}, {"experiment", "cuts_each_node"}
+    added_by_the_command, of_extra_runs = {"seeds_planned", "overload"}, {"experiment", "cuts_each_node", "situation"}
     assert TargetFigures.__annotations__.keys() - target.keys() == added_by_the_command | of_extra_runs
     assert target["runs"][0].keys() == SeedFigures.__annotations__.keys()
     assert target["extra_runs"][0].keys() == ExtraRun.__annotations__.keys()
