@@ -43,7 +43,7 @@ VIOLATED = {
     "long-fork": "long-fork",
     "orders": "exactly_once",
     "queue": "total-queue",
-    "read-write": "lost_writes",
+    "read-write": "linearizable",
     "register": "linearizable",
     "set": "set-final",
     "shop": "no_lost_order",
@@ -126,10 +126,7 @@ def test_python_objects(workload: str, explained: Any) -> None:
 @pytest.mark.parametrize("workload", VIOLATED)
 def test_supervised_programs(workload: str, explained: Any) -> None:
     require_simulator()
-    failing = store_plan(workload, cluster={"name": "sim", "programs": True}, time=4)
-    if workload == "read-write":  # a write looks lost only if the load happens to end during a partition
-        failing = failing.model_copy(update={"expect": [*failing.expect, "linearizable"]})
-    explained(failing)
+    explained(store_plan(workload, cluster={"name": "sim", "programs": True}, time=4))
 
 
 @pytest.mark.parametrize("workload", maelstrom.WORKLOADS)
