@@ -42,7 +42,7 @@ def test_a_comparison_prints_only_declared_fields(tmp_path, workload):
 
 def test_pooled_figures_have_every_declared_field():
     """The types require no field, so mypy cannot tell that one is missing."""
-    extra = figures(cut_off(), 3) | {"experiment": "quick failovers", "cuts_each_node": False}
+    extra = figures(cut_off(), 3) | {"experiment": "a cut", "cuts_each_node": False, "situation": "primary-cut-off"}
     target = pooled("raft", [figures(cut_off()), figures(None, 2)], ExtraRuns([extra]))
     assert_declared(TargetFigures, target)
     added_by_the_command, of_extra_runs = {"seeds_planned", "overload"}, {"experiment", "cuts_each_node", "situation"}

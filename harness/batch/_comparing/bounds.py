@@ -44,10 +44,11 @@ def _of_impact(impact: Impact) -> dict[str, Figure]:
     if not impact.is_outage_exact:
         outage = outage.at_least("a write that seemed to end it may have been lost")
     unknown = "the target does not report its primary" if impact.failovers is None else ""
+    undeclared = "it is unknown which operations write" if impact.acknowledged_writes is None else ""
     return {
         "failovers": Figure(impact.failovers, unknown),
         "outage_s": outage,
-        "acknowledged_writes": Figure(impact.acknowledged_writes),
+        "acknowledged_writes": Figure(impact.acknowledged_writes, undeclared),
     }
 
 
