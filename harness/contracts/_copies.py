@@ -55,6 +55,15 @@ class HasCopies(Protocol):
 
 
 @runtime_checkable
+class ConfinesClients(Protocol):
+    """A target whose clients choose among the nodes that they are told about."""
+
+    def _confined_clients(self, workload: str, cluster: Cluster) -> Copies | None:
+        """Returns readers that are each told about one node of a role. A node may still pass their reads on."""
+        ...
+
+
+@runtime_checkable
 class ReadsCopies(Protocol):
     """A protocol whose clients can be bound to each copy of the data."""
 

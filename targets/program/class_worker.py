@@ -17,12 +17,14 @@ import sys
 from collections.abc import Awaitable, Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from contextvars import copy_context
 from functools import partial
 from importlib.util import module_from_spec, spec_from_file_location
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from splitbrain.harness.contracts.client import Failed, Indeterminate
+from splitbrain.targets.program import _contacts
 
 LINE_BYTES_MAX = 64 << 20
 
@@ -65,9 +67,19 @@ class Working:
         self._make = make
         self._made: Any = None
         self._thread = ThreadPoolExecutor(max_workers=1)
+        self._contacts: _contacts.Contacts | None = None
 
     async def perform(self, request: Mapping[str, Any]) -> dict[str, Any]:
-        """Performs one operation and returns the response."""
+        """Performs one operation and returns the response, with the server if that is known."""
+        self._contacts = self._contacts or _contacts.Contacts(_peers(request))
+        _contacts.current.set(self._contacts)
+        response = await self._outcome(request)
+        named = getattr(self._made, "server", None)
+        is_node = isinstance(named, str) and any(named in (node["name"], node["host"]) for node in request["nodes"])
+        server = named if is_node else self._contacts.host
+        return {**response, "server": server} if server else response
+
+    async def _outcome(self, request: Mapping[str, Any]) -> dict[str, Any]:
         if self._made is None:
             try:
                 made = await self._call(_with_context(self._make, request), request["host"], request["port"])
@@ -97,7 +109,13 @@ class Working:
     async def _call(self, function: Callable[..., Any], *arguments: Any) -> Any:
         if inspect.iscoroutinefunction(function):
             return await function(*arguments)
-        return await asyncio.get_running_loop().run_in_executor(self._thread, function, *arguments)
+        return await asyncio.get_running_loop().run_in_executor(self._thread, copy_context().run, function, *arguments)
+
+
+def _peers(request: Mapping[str, Any]) -> set[str]:
+    """Returns the hosts that could serve a client instead of its own node. Any other role does something else."""
+    roles = {node["role"] for node in request["nodes"] if node["name"] == request["node"]}
+    return {node["host"] for node in request["nodes"] if node["role"] in roles}
 
 
 def _with_context(make: Callable[..., Any], request: Mapping[str, Any]) -> Callable[..., Any]:
@@ -179,6 +197,7 @@ def main() -> None:
         refuse(str(mistake), connected)
         return
     connected.setblocking(False)
+    _contacts.observe()
     asyncio.run(serve(make, connected))
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import sys
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 from pydantic import ValidationError
 
 from splitbrain.harness.contracts import plugins
-from splitbrain.harness.contracts._copies import ReadsCopies
+from splitbrain.harness.contracts._copies import Copies, ReadsCopies
 from splitbrain.harness.contracts._deployment import Configured, Deployment
 from splitbrain.harness.contracts._load.command_suite import WORKLOAD, CommandSuite
 from splitbrain.harness.contracts._load.traits import traits_of
@@ -271,7 +271,22 @@ class Described:
             return self._protocol.client(workload, cluster, node)
         return self._client(workload, cluster, node, self._results.get(workload))
 
-    def _client(self, workload: str, cluster: Cluster, node: str, results: HttpResults | None = None) -> Client:
+    def _confined_clients(self, workload: str, cluster: Cluster) -> Copies | None:
+        """See `harness.contracts._copies.ConfinesClients`."""
+        if self._fields.client.python is None and self._fields.client.command is None:
+            return None
+        system = system_of(self, cluster.nodes)
+        peers = {node: set(system.roles[system.node(node).role]) - {node} for node in system.serving}
+        return Copies({node: partial(self._client, workload, cluster, node, hidden=peers[node]) for node in peers})
+
+    def _client(
+        self,
+        workload: str,
+        cluster: Cluster,
+        node: str,
+        results: HttpResults | None = None,
+        hidden: Collection[str] = (),
+    ) -> Client:
         described = self._fields.client
         if described.http is not None:
             return HttpClient(workload, described.http[workload], self._connection(cluster, node), results)
@@ -290,7 +305,7 @@ class Described:
         nodes = [
             {"name": one.name, "role": one.role, "host": addresses[one.name], "port": self.port_of(one.name)}
             for one in system_of(self, cluster.nodes).nodes
-            if not one.one_shot
+            if not one.one_shot and one.name not in hidden
         ]
         where = {"node": node, "host": addresses[node], "port": self.port_of(node), "nodes": nodes}
         return LineClient(self._programs, cluster, argv, workload, where)

@@ -171,6 +171,8 @@ class LineClient:
         self._argv = argv
         self._workload = workload
         self._node = node
+        self._names = {each[field]: each["name"] for each in node.get("nodes", ()) for field in ("host", "name")}
+        self.server: str | None = None
         self._number = 0
         self._program: ClientProgram | None = None
 
@@ -193,7 +195,9 @@ class LineClient:
             "key": op.key,
             "value": op.value,
         }
+        self.server = None
         answer = await self._program.ask(self._number, message)
+        self.server = self._names.get(str(answer.get("server")))
         if answer["type"] == "ok":
             if has_result(self._workload, op.f) and "value" not in answer:
                 raise Unsupported(

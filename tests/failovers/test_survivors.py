@@ -80,13 +80,14 @@ def test_the_claim_and_the_figure_count_what_the_survivors_lack(workload: str, h
         assert (claim.verdict is Verdict.PASS) == (figures.is_loss_exact and not figures.lost_writes), seed
 
 
+@pytest.mark.parametrize("is_named", [True, False], ids=["named", "unnamed"])
 @pytest.mark.parametrize("workload", WORKLOADS)
-def test_a_deposed_primary_that_answers_every_final_read_proves_nothing(workload: str) -> None:
+def test_a_deposed_primary_that_answers_every_final_read_proves_nothing(workload: str, is_named: bool) -> None:
     run = Run(workload)
     run.fail_over()
     run.write(12, "n1", 1)
     for client in NODES:
-        run.read(client, "n1", [1])
+        run.read(client, "n1" if is_named else client, [1])
     run.mark(290, "primary", rivals=["n1", "n2"])
     claim, figures = run.judged()
     assert claim.verdict is Verdict.INCONCLUSIVE and figures.lost_writes is None

@@ -19,7 +19,7 @@ from splitbrain.harness.contracts.faults import phases
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging import flows
 from splitbrain.harness.judging._impact.checks import Checks, statistic_of
-from splitbrain.harness.judging._impact.survivors import has_successor_answered, of_survivors
+from splitbrain.harness.judging._impact.survivors import has_successor_answered, of_survivors, recorded_rivals
 from splitbrain.harness.judging._pass_rule import unfinished
 
 if TYPE_CHECKING:
@@ -86,6 +86,8 @@ def loss_of(checks: Checks) -> Loss:
     total = _total([_found_by(name, checks) for name in names])
     if total.count == 0 and "final" not in phases(checks.history):
         return Loss(None, "the run ended before its final reads")
+    if total.count is None and recorded_rivals(checks.history):
+        return Loss(None, "the final reads are not known to have reached the primary that took over")
     return replace(total, may_be_late=False) if total.may_be_late and has_successor_answered(checks.history) else total
 
 

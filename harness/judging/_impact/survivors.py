@@ -11,6 +11,7 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Sequence
+from itertools import combinations
 from typing import TYPE_CHECKING, NamedTuple
 
 from splitbrain.harness.contracts._data_effects import READ
@@ -126,16 +127,20 @@ def of_survivors(history: History) -> History:
     """Leaves out the final reads that do not show what the surviving system holds.
 
     Another node's answer counts only where no primary has answered the same request. It never counts while a replaced
-    primary still acts as one, because any node may then have passed that primary's answer on.
+    primary still acts as one, because any node may then have passed that primary's answer on. So may a client that
+    does not name its server, so a successor's answers must then show a copy of its own.
     """
     history = without_former_members(history)
     reads, extra = answered_final_reads(history), list(markers(history, extra_reads.MARKER))
-    has_rivals = bool(recorded_rivals(history))
+    rivals = recorded_rivals(history)
+    has_rivals = bool(rivals)
     if not (has_rivals or extra or _differ(reads)):
         return history
     primaries = survivors(history).primaries
     if not primaries:
         return history
+    if has_rivals:
+        primaries -= _confusable(reads, rivals)
     decided = {read.request for read in reads if read.answer.node in primaries}
     others = [read for read in reads if read.answer.node not in primaries]
     dropped = [read for read in others if has_rivals or read.request in decided]
@@ -143,6 +148,15 @@ def of_survivors(history: History) -> History:
     if has_rivals or decided:
         events |= {marker.index for marker in extra if marker.node not in primaries}
     return _without(history, events)
+
+
+def _confusable(reads: Sequence[FinalRead], rivals: Collection[str]) -> set[str]:
+    """Returns the rivals whose answers contradict each other, or all equal those of another rival."""
+    own_reads = {node: [read for read in reads if read.answer.node == node] for node in rivals}
+    answering = {node: own for node, own in own_reads.items() if own}
+    mixed = {node for node, own in answering.items() if _differ(own)}
+    alike = (pair for pair in combinations(answering, 2) if not _differ([*answering[pair[0]], *answering[pair[1]]]))
+    return mixed.union(*alike)
 
 
 def _differ(reads: Sequence[FinalRead]) -> bool:

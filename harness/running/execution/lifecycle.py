@@ -178,12 +178,12 @@ class _Lifecycle:
             return await self._mark(op)
 
         async with background() as spawn:
-            client = self._clients(in_force, primaries, spawn)
             journal = Journal(self.recorder, now, hide, -3 - len(injectors), on_event)  # after the nemeses below
             monitors = Monitors(self.experiment, self.cluster, journal, spawn, epoch, in_force)
             watchdog = Watchdog(self.cluster, in_force, now, restart=plan.watchdog, is_crash=monitors.exits.is_crash)
             primaries.begin(journal, spawn)
             takeovers = Takeovers(self.experiment, self.cluster, in_force, primaries, journal, spawn)
+            client = self._clients(in_force, takeovers, spawn)
             effect_of = effects_of(self.experiment.workload)
             redacting = RedactingRecorder(self.recorder, hidden) if hidden.masks else self.recorder
             stage = Stage(
@@ -214,6 +214,7 @@ class _Lifecycle:
                 any(self._schedule(injectors, load), watchdog.operations()),
                 recorder=stage.recorder,
                 nodes=self.experiment.system.serving,
+                servers=self.cluster.nodes,
                 concurrency=plan.concurrency,
                 clients=client,
                 nemeses={HARNESS: mark, **faults, WATCHDOG: watchdog.perform},
@@ -251,7 +252,7 @@ class _Lifecycle:
         """Returns the time of the latest event. There is one, because the start of the load is recorded."""
         return History(self.recorder.tail(len(self.recorder) - 1))[0].time
 
-    def _clients(self, in_force: InForce, primaries: PrimaryWatch, spawn: Spawn) -> Callable[[str], Any]:
+    def _clients(self, in_force: InForce, takeovers: Takeovers, spawn: Spawn) -> Callable[[str], Any]:
         """Returns a function that creates a client for a node, in that node's region."""
         experiment, plan = self.experiment, self.experiment.plan
         may_retire = plan.failover_waits and OfTarget(experiment.target).promotion
@@ -265,7 +266,7 @@ class _Lifecycle:
         def make(node: str) -> Any:
             if not plan.failover_waits:
                 return bound_to(node, node)
-            return Reconnecting(partial(bound_to, node=node), node, in_force, primaries)
+            return Reconnecting(partial(bound_to, node=node), node, in_force, takeovers)
 
         return make
 

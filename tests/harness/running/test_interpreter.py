@@ -112,6 +112,15 @@ def test_a_completion_names_the_server_that_the_client_chose(error: Exception | 
     assert [event.node for event in History(stage.notebook.recorder.history())] == ["n1", "n3"]
 
 
+@pytest.mark.parametrize("other_meaning", ["http://n2", ["n2"], object()], ids=["text", "list", "object"])
+def test_an_attribute_server_that_names_no_node_is_ignored(other_meaning: object) -> None:
+    async def invoke(client: Fake, op: Operation) -> Operation:
+        client.server = other_meaning
+        return op.ok()
+
+    assert [event.node for event in play([READ], invoke, nodes=["n1", "n2"], concurrency=1).events] == ["n1", "n1"]
+
+
 def test_ok_carries_the_clients_value_and_keeps_the_client() -> None:
     async def invoke(client: Fake, op: Operation) -> Operation:
         return op.ok([1, {"a": None}])

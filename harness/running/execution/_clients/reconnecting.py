@@ -17,7 +17,7 @@ from splitbrain.harness.contracts.cluster import Cluster, Connection
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.running.execution._clients.cluster_view import ClusterView
 from splitbrain.harness.running.execution._faults.active_faults import InForce
-from splitbrain.harness.running.execution._faults.primaries import PrimaryWatch
+from splitbrain.harness.running.execution._faults.takeover import Takeovers
 from splitbrain.harness.running.execution.interpreter.workers import asynchronous, describe
 
 
@@ -25,20 +25,26 @@ class Reconnecting:
     """The client of `node`. `make` creates a client that is bound to a node, which may be the successor of `node`."""
 
     def __init__(
-        self, make: Callable[[str], Client | SyncClient], node: str, in_force: InForce, watch: PrimaryWatch
+        self, make: Callable[[str], Client | SyncClient], node: str, in_force: InForce, takeovers: Takeovers
     ) -> None:
         self._make = make
         self._node = node
         self._in_force = in_force
-        self._watch = watch
+        self._watch = takeovers.watch
+        self._writes = takeovers.writes
         self._client: Client | None = None
         self._home = node
-        self._takeovers = watch.takeovers
+        self._takeovers = self._watch.takeovers
         self._last_server: str | None = None
 
     @property
     def server(self) -> str:
-        return OfClient(self._client).server or self._home
+        return self._named_server or self._home
+
+    @property
+    def _named_server(self) -> str | None:
+        server = OfClient(self._client).server
+        return server if server in self._in_force.nodes else None
 
     @property
     def timeout_details(self) -> Mapping[str, Any]:
@@ -62,7 +68,8 @@ class Reconnecting:
         try:
             return await self._client.invoke(op)
         finally:
-            self._last_server = OfClient(self._client).server or self._last_server
+            self._last_server = self._named_server or self._last_server
+            self._writes.note_server(op, self.server)
 
     def _is_outdated(self) -> bool:
         if self._home != self._in_force.stand_in_for(self._node):

@@ -45,6 +45,7 @@ class Writes:
     def __init__(self, effect_of: EffectOf) -> None:
         self._effect_of = effect_of
         self._writing: set[int | None] = set()
+        self._servers: dict[int | None, str] = {}
         self.accepting: dict[str, bool] = {}
         self.served: set[str] = set()
         self.resumed: set[str] = set()
@@ -52,6 +53,11 @@ class Writes:
 
     def restart(self) -> None:
         self.served, self.resumed, self._recent = set(), set(), set()
+
+    def note_server(self, op: Operation, server: str) -> None:
+        """Learns which node got an operation, before its completion arrives with the node of the client."""
+        if op.process in self._writing:
+            self._servers[op.process] = server
 
     def follow(self, event: Operation) -> None:
         if event.node is None or (event.process or 0) < 0:
@@ -64,14 +70,15 @@ class Writes:
         if event.process not in self._writing:
             return
         self._writing.remove(event.process)
+        server = self._servers.pop(event.process, event.node)
         is_served = event.type is Type.OK
         if not is_served and refused(event.error):
             return
         if is_served and event.process in self._recent:
-            self.served.add(event.node)
-            if self.accepting.get(event.node) is False:
-                self.resumed.add(event.node)
-        self.accepting[event.node] = is_served
+            self.served.add(server)
+            if self.accepting.get(server) is False:
+                self.resumed.add(server)
+        self.accepting[server] = is_served
 
 
 class Takeovers:

@@ -7,11 +7,13 @@ then repeated on the successor's own copy (see `harness.judging._impact.survivor
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 
 from splitbrain.harness._core import Recorder
+from splitbrain.harness.contracts._copies import ConfinesClients
 from splitbrain.harness.contracts._load.arrivals import STAND_INS
+from splitbrain.harness.contracts._replies import OfClient
 from splitbrain.harness.contracts.client import Client
 from splitbrain.harness.contracts.generators import Context, Generator, clients, nemesis, phases, sleep
 from splitbrain.harness.contracts.generators.protocol import Liftable
@@ -90,21 +92,34 @@ class SurvivingPrimary:
         decided = {read.request for read in reads if read.answer.node in primaries}
         undecided = {read.request: read.invoked for read in reads if read.request not in decided}
         requests = [Operation(read.f, stored_key(read.key), read.value) for read in undecided.values()]
-        copies = copies_of(self._stage.experiment, self._stage.cluster) if requests else None
-        readers = readers_of(self._stage.experiment, copies, history) if copies else {}
+        readers = self._readers(primaries, history) if requests else []
+        return [(node, make, requests) for node, make in readers]
+
+    def _readers(self, primaries: Collection[str], history: History) -> list[tuple[str, Callable[[], Client]]]:
+        experiment, cluster = self._stage.experiment, self._stage.cluster
+        copies = copies_of(experiment, cluster)
+        if copies is None and isinstance(experiment.target, ConfinesClients):
+            copies = experiment.target._confined_clients(experiment.plan.workload.name, cluster)
+        readers = readers_of(experiment, copies, history) if copies else {}
         nodes = {server: server.partition(":")[0] for server in readers}
-        return [(node, readers[server], requests) for server, node in nodes.items() if node in primaries]
+        return [(node, readers[server]) for server, node in nodes.items() if node in primaries]
 
     async def _read(self, node: str, make: Callable[[], Client], reads: Sequence[Operation]) -> None:
-        """Records only the answers. A read may fail because its key belongs to another shard."""
+        """Records only the node's own answers. A read may fail because its key belongs to another shard."""
         stage = self._stage
         invocations: list[Operation] = []
         process = 1 + max(process for process in self._history().column("process") if process < STAND_INS.start)
 
+        readers: list[Client] = []
+
+        def reader(_: str) -> Client:
+            readers.append(make())
+            return readers[-1]
+
         def record(event: Operation) -> None:
             if event.type is Type.INVOKE:
                 invocations.append(event)
-            elif event.type is Type.OK:
+            elif event.type is Type.OK and OfClient(readers[-1]).server in (None, node):
                 self._record(invocations[-1]._replace(process=process), event)
 
         await interpret(
@@ -112,7 +127,7 @@ class SurvivingPrimary:
             recorder=Recorder(),
             nodes=[node],
             concurrency=1,
-            clients=lambda _: make(),
+            clients=reader,
             now=stage.journal.now,
             random=stage.experiment.load_streams.stream("survivor"),
             timeout_ns=round(max(stage.experiment.plan.timeout, PROBE_TIMEOUT_S) * 1e9),

@@ -28,7 +28,7 @@ addresses or set order. On a deterministic event loop, a run is therefore determ
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 from random import Random
 
@@ -68,12 +68,14 @@ async def interpret(
     latest_ns: Callable[[], int] | None = None,
     findings: Signal | None = None,
     stand_ins: StandIns | None = None,
+    servers: Collection[str] = (),
     effect_of: EffectOf = effect_by_name,
 ) -> Tally:
     """Executes `generator` until it is exhausted and every operation is complete.
 
     - `nodes`, `concurrency`: client thread i uses `nodes[i % len(nodes)]`. Each process gets its own client from
       `clients(node)`, opened at its first operation.
+    - `servers`: further nodes that a client's attribute `server` may name.
     - `now`: the monotonic clock of the history and the generator, in nanoseconds. This clock must advance with the
       loop's clock.
     - `nemeses`: the nemeses by name. Nemesis j is process -1 - j, and receives the operations of `nemesis(j or name,
@@ -103,6 +105,7 @@ async def interpret(
         crew=replace(Crew.of(concurrency, performers, processes), effect_of=effect_of),
         journal=recorder,
         nodes=nodes,
+        servers=servers,
         clients=clients,
         nemeses=performers,
         now=now,

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections import deque
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 from random import Random
 from typing import Any, Protocol
@@ -64,6 +64,7 @@ class Scheduler:
         crew: Crew,
         journal: OperationRecorder,
         nodes: Sequence[str],
+        servers: Collection[str] = (),
         clients: Callable[[str], Client | SyncClient],
         nemeses: Mapping[str, Perform],
         now: Callable[[], int],
@@ -83,6 +84,7 @@ class Scheduler:
         self._now = now
         self._latest_ns = latest_ns
         self._nodes = nodes
+        self._servers = {*nodes, *servers}
         self._clients = clients
         self._stand_ins = stand_ins
         self._stand_in_workers: dict[int, Worker] = {}
@@ -296,7 +298,8 @@ class Scheduler:
         generator chooses among the clients, so its event keeps the node of the client.
         """
         time = self._now()
-        named = () if server is None else (server,)
+        # A plugin's client may have an attribute of that name for another purpose.
+        named = (server,) if isinstance(server, str) and server in self._servers else ()
         worker.deadlines.stop(worker)
         try:
             try:
