@@ -25,7 +25,7 @@ def of_shards(demand: Demand) -> Iterator[Stretch]:
     acknowledged = [request for request in demand.requests if request.write.is_acknowledged]
     if not _is_routed_by_key(acknowledged):
         return
-    home = {key: request.server for request in reversed(acknowledged) for key in request.keys}
+    home = _homes(acknowledged)
     for request in demand.requests:
         for key in request.keys:
             home.setdefault(key, request.server)
@@ -42,6 +42,18 @@ def of_shards(demand: Demand) -> Iterator[Stretch]:
             examined_ns[server] = after.ended_ns if after else demand.end_ns
             share = writes[server] / (len(demand.requests) + 1)
             yield from stretches(demand, keys_of[server], time_ns, share)
+
+
+def _homes(acknowledged: Sequence[Request]) -> dict[str, str | None]:
+    """A server that begins with another's key has taken over from it, so its new keys belong to the same shard."""
+    home: dict[str, str | None] = {}
+    shard_of_server: dict[str | None, str | None] = {}
+    for request in acknowledged:
+        inherited = next((home[key] for key in request.keys if key in home), request.server)
+        shard = shard_of_server.setdefault(request.server, inherited)
+        for key in request.keys:
+            home.setdefault(key, shard)
+    return home
 
 
 def _is_routed_by_key(acknowledged: Sequence[Request]) -> bool:
