@@ -7,7 +7,7 @@ from random import Random
 
 from tests.ledgers.ledger_store.deployment import Deployment
 
-KINDS = ("one-primary", "shards", "deposed-serves", "promotion", "promotion-with-rejoin", "proxy")
+KINDS = ("one-primary", "shards", "deposed-serves", "promotion", "promotion-with-rejoin", "proxy", "proxied-shards")
 
 _BY_PRIMARY = ("first-claimant", "latest-term")
 
@@ -39,4 +39,6 @@ def deployment_of(kind: str, seed: int) -> Deployment:
             return replace(usual, timer_s=None, demotion_s=None, has_rejoin=kind == "promotion-with-rejoin")
         case "proxy":
             return replace(routed, has_proxy=True, demotion_s=any_demotion_s)
+        case "proxied-shards":
+            return replace(routed, has_proxy=True, shards=2, copies=2, demotion_s=any_demotion_s)
     raise ValueError(kind)

@@ -78,3 +78,13 @@ def test_an_acknowledgement_that_no_client_received_is_not_a_lost_write(tmp_path
     requested = {write for request in truth.requests for write in request.writes}
     unreceived = requested.intersection(truth.ledgers["n1"].acknowledged_s).difference(truth.acknowledged)
     assert unreceived.difference(truth.ledgers["n2"].holds)
+
+
+@pytest.mark.parametrize("has_proxy", [False, True])
+def test_no_figure_is_exact_if_nothing_reaches_the_surviving_primary(has_proxy: bool, tmp_path: Path) -> None:
+    """The clients stay with the deposed primary, whose lost writes must not hide the outage."""
+    deployment = Deployment(demotion_s=None, routing="first-claimant", has_proxy=has_proxy, shows_copies=False)
+    row, _ = measure(deployment, "primary-cut-off", 1, tmp_path)
+    assert row["replicas"]["rival_primaries"] == ["n1", "n2"]
+    assert row["lost_writes"] is None
+    assert row["outage"] is None or row["outage"]["is_lower_bound"]
