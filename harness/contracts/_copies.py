@@ -59,7 +59,7 @@ class ConfinesClients(Protocol):
     """A target whose clients choose among the nodes that they are told about."""
 
     def _confined_clients(self, workload: str, cluster: Cluster) -> Copies | None:
-        """Returns readers that are each told about one node of a role. A node may still pass their reads on."""
+        """Returns readers that are each told about only one of the servers. A node may still pass their reads on."""
         ...
 
 

@@ -273,11 +273,14 @@ class Described:
 
     def _confined_clients(self, workload: str, cluster: Cluster) -> Copies | None:
         """See `harness.contracts._copies.ConfinesClients`."""
-        if self._fields.client.python is None and self._fields.client.command is None:
+        if self._protocol or workload == API:
             return None
         system = system_of(self, cluster.nodes)
-        peers = {node: set(system.roles[system.node(node).role]) - {node} for node in system.serving}
-        return Copies({node: partial(self._client, workload, cluster, node, hidden=peers[node]) for node in peers})
+        nodes = [*system.serving, *self._behind_proxies(system)]
+        results = self._results.get(workload)
+        return Copies(
+            {node: partial(self._client, workload, cluster, node, results, set(nodes) - {node}) for node in nodes}
+        )
 
     def _client(
         self,
@@ -338,9 +341,18 @@ class Described:
         if not isinstance(leader, Leader):
             return [node for node in cluster.nodes if node == leader]
         system = system_of(self, cluster.nodes)
-        found = set(await asyncio.gather(*(self._leader(cluster, node, leader) for node in system.serving)))
         address = cluster.address if isinstance(cluster, StartsClients) else str
-        return [node.name for node in system.nodes if not found.isdisjoint((*node.names, address(node.name)))]
+        for asked in system.serving, self._behind_proxies(system, on_any_port=bool(leader.port)):
+            answers = set(await asyncio.gather(*(self._leader(cluster, node, leader) for node in asked)))
+            if named := [node.name for node in system.nodes if answers & {*node.names, address(node.name)}]:
+                return named
+        return []
+
+    def _behind_proxies(self, system: System, *, on_any_port: bool = False) -> list[str]:
+        """Returns the nodes without clients that may understand the same requests, because they have the same port."""
+        ports = {self.port_of(node) for node in system.serving}
+        others = (node.name for node in system.nodes if node.name not in system.serving and not node.one_shot)
+        return [node for node in others if on_any_port or self.port_of(node) in ports]
 
     def _all_claims(self) -> Sequence[Claim]:
         claims = [claim for promise in self._promises() for claim in self._claims(promise)]
