@@ -15,9 +15,9 @@ from splitbrain.harness.contracts.units import duration_s, format_duration
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._impact.checks import Checks
 from splitbrain.harness.judging._impact.losses import Loss, loss_of
-from splitbrain.harness.judging._impact.outage import OUTAGE, Outage, longest, outages
+from splitbrain.harness.judging._impact.outage import OUTAGE, Outage, longest, outages, why_unmeasurable
 from splitbrain.harness.judging._impact.wording import affected, seconds
-from splitbrain.harness.judging._impact.writes import Write, why_writes_are_unknown, writes_of
+from splitbrain.harness.judging._impact.writes import Write, writes_of
 from splitbrain.harness.judging._pass_rule.attempts import TXN, Attempt, Reply, is_unconditional, of_probe
 
 if TYPE_CHECKING:
@@ -53,9 +53,9 @@ class OutageBound:
         `stats` has `outage_s`, its `share` of the keys (None for all), `is_open`, `lost`, and `unsettled`: the writes
         that a wait may show to be kept or lost.
         """
-        if why := why_writes_are_unknown(history):
-            return Result(Verdict.INCONCLUSIVE, OUTAGE, why=f"the outage was not measured, because {why}")
         loss = loss_of(Checks(history, self._workload, budget)) if self._workload else Loss(None)
+        if why := why_unmeasurable(history, loss):
+            return Result(Verdict.INCONCLUSIVE, OUTAGE, why=f"the outage was not measured, because {why}")
         writes = writes_of(history)
         found = outages(history, writes, loss.events)
         worst = longest(found)

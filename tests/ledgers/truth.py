@@ -75,7 +75,15 @@ class Truth:
         ranges = [found for shard in range(len(self._shards)) for found in self._outages(shard)]
         # A client learns of an acknowledgement later than the server notes it, which can move either end.
         delay_s = _ROUNDING_S + max(request.completed_s - self.sent_s(request) for request in self._kept(self.received))
-        return Range(max(low_s for low_s, _ in ranges) - delay_s, max(high_s for _, high_s in ranges) + delay_s)
+        longest_s = max(high_s for _, high_s in ranges) + delay_s + self._unattributed_s
+        return Range(max(low_s for low_s, _ in ranges) - delay_s, longest_s)
+
+    @property
+    def _unattributed_s(self) -> float:
+        """Behind a proxy, nothing shows the shard of a key that never failed, so its write cannot end the outage."""
+        if not self._deployment.has_proxy or len(self._shards) == 1:
+            return 0
+        return max(request.completed_s - request.invoked_s for request in self._kept(self.received))
 
     def acknowledger(self, request: Request) -> str:
         [server] = [server for server, ledger in self.ledgers.items() if request.writes[0] in ledger.acknowledged_s]
@@ -97,7 +105,8 @@ class Truth:
         for (sent_s, received_s), (until_s, _) in pairwise([(-1, -1), *acknowledgements, (self._load_s, None)]):
             waiting = [request for request in of_load if request.invoked_s < until_s and request.completed_s > sent_s]
             if len(self._shards) == 1:  # a request that ended while the acknowledgement travelled may not count
-                low_s = _waited_s(waiting, received_s, until_s)
+                unanswered = [one for one in waiting if one not in kept or self.sent_s(one) > sent_s]
+                low_s = _waited_s(unanswered, received_s, until_s)
             else:
                 futile_s = [one.invoked_s for one in waiting if one.invoked_s > received_s and one not in kept]
                 low_s = max(futile_s, default=0) - min(futile_s, default=0)

@@ -18,7 +18,7 @@ from splitbrain.harness.judging._impact.failovers import failovers
 from splitbrain.harness.judging._impact.impact import Impact
 from splitbrain.harness.judging._impact.ladder import Ladder
 from splitbrain.harness.judging._impact.losses import Loss, loss_of
-from splitbrain.harness.judging._impact.outage import Outage, longest, outages
+from splitbrain.harness.judging._impact.outage import Outage, longest, outages, why_unmeasurable
 from splitbrain.harness.judging._impact.survivors import recorded_rivals, rivals_seen_by_clients
 from splitbrain.harness.judging._impact.trials import only_tried
 from splitbrain.harness.judging._impact.writes import Write, why_writes_are_unknown, writes_of
@@ -61,8 +61,12 @@ class Facts:
         return why_writes_are_unknown(self.history)
 
     @cached_property
+    def why_outage_is_unknown(self) -> str:
+        return why_unmeasurable(self.history, self.loss)
+
+    @cached_property
     def outage(self) -> Outage | None:
-        if self.why_writes_are_unknown:
+        if self.why_outage_is_unknown:
             return None
         return longest(outages(self.history, self.writes, self.loss.events))
 
@@ -152,8 +156,8 @@ def measured(facts: Facts, *, with_models: bool) -> Measurement:
         **{name: next(iter(one.anomalies), None) for name, one in results.items() if one.verdict is Verdict.FAIL},
     }
     doubts = {name: one.why for name, one in results.items() if one.verdict is Verdict.INCONCLUSIVE}
-    if facts.why_writes_are_unknown:
-        doubts["outage"] = facts.why_writes_are_unknown
+    if facts.why_outage_is_unknown:
+        doubts["outage"] = facts.why_outage_is_unknown
     if loss.why:
         doubts["lost_writes"] = loss.why
     return Measurement(figures, {name: proof for name, proof in examples.items() if proof}, doubts, facts)

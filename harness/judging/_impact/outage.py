@@ -21,11 +21,14 @@ from typing import TYPE_CHECKING
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.faults import load_end_ns
 from splitbrain.harness.judging._impact.key_groups.demand import Demand, demands_of
+from splitbrain.harness.judging._impact.key_groups.failed_over import of_failovers
 from splitbrain.harness.judging._impact.key_groups.search import inferred
 from splitbrain.harness.judging._impact.key_groups.shards import of_shards
 from splitbrain.harness.judging._impact.key_groups.stretches import Stretch
+from splitbrain.harness.judging._impact.losses import Loss
+from splitbrain.harness.judging._impact.survivors import recorded_rivals
 from splitbrain.harness.judging._impact.wording import seconds
-from splitbrain.harness.judging._impact.writes import Write
+from splitbrain.harness.judging._impact.writes import Write, why_writes_are_unknown
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -94,6 +97,13 @@ class Outage:
         return Anomaly(OUTAGE, message, tuple(history[row].index for row in sorted(rows)))
 
 
+def why_unmeasurable(history: History, loss: Loss) -> str:
+    """Returns why the history does not show which writes were kept, or "" if it does."""
+    if loss.count is None and recorded_rivals(history):
+        return "a deposed primary went on acknowledging writes, and it is unknown which of them were kept"
+    return why_writes_are_unknown(history)
+
+
 def outages(history: History, writes: Sequence[Write], lost: Collection[int]) -> list[Outage]:
     """Returns outages, among them the longest and the open ones. `lost` holds the indices of the lost invocations."""
     end_ns = load_end_ns(history)
@@ -106,7 +116,9 @@ def outages(history: History, writes: Sequence[Write], lost: Collection[int]) ->
     )
     found = list(_of_all_keys(of_load, kept, end_ns))
     for demand in demands_of(history, of_load, {write.event for _, write in kept}, end_ns):
-        stretches = [*of_shards(demand), *inferred(demand, max(map(_length_ns, found), default=0))]
+        observed = list(of_shards(demand)) or list(of_failovers(history, demand))
+        guessed = inferred(demand, max(map(_length_ns, found), default=0))
+        stretches = [*observed, *(guess for guess in guessed if not any(seen.explains(guess) for seen in observed))]
         found += filter(None, (_of_part(demand, stretch) for stretch in stretches))
     return found
 

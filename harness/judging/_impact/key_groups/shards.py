@@ -45,15 +45,22 @@ def of_shards(demand: Demand) -> Iterator[Stretch]:
 
 
 def _homes(acknowledged: Sequence[Request]) -> dict[str, str | None]:
-    """A server that begins with another's key has taken over from it, so its new keys belong to the same shard."""
-    home: dict[str, str | None] = {}
-    shard_of_server: dict[str | None, str | None] = {}
-    for request in acknowledged:
-        inherited = next((home[key] for key in request.keys if key in home), request.server)
-        shard = shard_of_server.setdefault(request.server, inherited)
+    """A server has taken over from another if it gets one of the keys that the other had before the server appeared.
+
+    Its new keys then belong to the same shard, even those that it gets first.
+    """
+    first_of_server: dict[str | None, int] = {}
+    first_of_key: dict[str, int] = {}
+    predecessors: dict[str | None, str | None] = {}
+    for place, request in enumerate(acknowledged):
+        appeared = first_of_server.setdefault(request.server, place)
         for key in request.keys:
-            home.setdefault(key, shard)
-    return home
+            if (first := first_of_key.setdefault(key, place)) < appeared:
+                predecessors.setdefault(request.server, acknowledged[first].server)
+    shard_of_server: dict[str | None, str | None] = {}
+    for server in first_of_server:  # a predecessor has appeared earlier
+        shard_of_server[server] = shard_of_server[predecessors[server]] if server in predecessors else server
+    return {key: shard_of_server[acknowledged[first].server] for key, first in first_of_key.items()}
 
 
 def _is_routed_by_key(acknowledged: Sequence[Request]) -> bool:

@@ -43,6 +43,11 @@ class Stretch:
     def span(self) -> range:
         return range(self.places[0], self.places[-1] + 1)
 
+    def explains(self, other: Stretch) -> bool:
+        """Returns whether another stretch is the same outage, seen through fewer of its keys."""
+        shared = len(set(self.places).intersection(other.places))
+        return self.keys >= other.keys and 2 * shared > len(other.places)
+
 
 def stretches(demand: Demand, keys: frozenset[str], time_ns: int, share: float | None = None) -> Iterator[Stretch]:
     """Yields the stretches between the group's two answered writes around `time_ns`.
