@@ -30,6 +30,7 @@ DEPLOYMENTS = {
     "postgresql": Deployment("postgresql", is_synchronous=True),
     "mariadb": Deployment("mariadb", is_synchronous=True),
     "patroni-synchronous": Deployment("patroni", is_synchronous=True, variables={"SYNCHRONOUS": "true"}),
+    "auto-failover": Deployment("auto-failover", is_synchronous=True),
 }
 
 
