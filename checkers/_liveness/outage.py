@@ -77,6 +77,13 @@ class OutageBound:
         if unended:
             why = f"an outage had lasted {_extent(unended)} when the load ended, and was not seen to end in time"
             return Result(Verdict.INCONCLUSIVE, OUTAGE, (), stats, f"{why}; {allowed}")
+        if loss.count and not loss.is_exact:
+            why = (
+                f"the longest outage lasted at least {_extent(worst)}, but the writes that ended it may have been lost"
+            )
+            return Result(
+                Verdict.INCONCLUSIVE, OUTAGE, (), stats, f"{why}: use the workload `set` or `append`; {allowed}"
+            )
         why = f"the longest outage of writes lasted {_extent(worst)}; {allowed}"
         return Result(Verdict.PASS, OUTAGE, (), stats, why)
 

@@ -132,10 +132,16 @@ def test_an_older_regression_test_finds_them_too(splitbrain: Splitbrain, pair: P
 
 @needs_supervisor
 def test_an_old_run_that_did_not_wait_for_a_node_passes_and_says_so(splitbrain: Splitbrain, pair: Path) -> None:
-    (pair / "plan.yaml").write_text(yaml.safe_dump(fields_of(pair / "older.yaml") | {"patience": 0}))
+    fields = {
+        "patience": 0,
+        "settle": 0,
+        "time": "6s",
+        "script": [{"at": "2s", "lasts": "4s", "partition": {"targets": ["n1"]}}],
+    }
+    (pair / "plan.yaml").write_text(yaml.safe_dump(fields_of(pair / "older.yaml") | fields))
     run = pair / splitbrain.json("run", "--plan", "plan.yaml")["run"]
     [claim] = splitbrain.json("check", str(run))["claims"]
-    assert claim["verdict"] == "fail" and "the node may only lag" in claim["why"]
+    assert claim["verdict"] == "inconclusive" and "only some of the copies" in claim["why"]
     as_if_recorded_by_0_6(run)
     [claim] = splitbrain.json("check", str(run))["claims"]
     [assumed] = claim["coverage"]["assumptions"]

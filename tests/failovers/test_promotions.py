@@ -78,3 +78,12 @@ def test_the_command_rejoin_gets_the_new_primary_and_a_failure_keeps_the_node_re
 def test_rejoin_needs_a_promotion(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match="set `promote` too"):
         resolve(Plan.build({"target": server(tmp_path, 1, rejoin="true")}))
+
+
+def test_a_fault_that_spares_the_primary_promotes_nothing(tmp_path: Path) -> None:
+    at_the_standby = {"at": "1s", "until": "failover", "lasts": "1s", "pause": {"targets": ["n2"]}}
+    outcome, history = run(
+        tmp_path, **pair(manual=True), script=[at_the_standby], patience="5s", expect=["lost-writes"]
+    )
+    assert not retirements(history) and "spared the primary" in waits(history)[0].problem
+    assert outcome.verdict is Verdict.INCONCLUSIVE

@@ -116,3 +116,27 @@ def test_one_server_that_answers_all_clients_shows_no_agreement(workload: str) -
         run.read(client, "n1", [1])
     claim, figures = run.judged()
     assert claim.verdict is Verdict.PASS and figures.replicas_agree is None
+
+
+@pytest.mark.parametrize("workload", WORKLOADS)
+def test_a_successor_that_is_down_when_the_load_ends_has_still_taken_over(workload: str) -> None:
+    run = Run(workload)
+    run.script.fault("kill-1", 22, 30, ["n2"])
+    for at in (1, 2, 3, 23, 24, 25):
+        run.write(at, "n2", 100 + at, FAIL)
+    for at, server, value in [(5, "n1", 1), (12, "n1", 2), (16, "n2", 3)]:
+        run.write(at, server, value)
+    run.read("n1", "n1", [1, 2])
+    run.read("n2", "n2", [1, 3])
+    assert run.judged()[1].lost_writes == 1
+
+
+def test_an_outage_is_not_bounded_if_the_writes_that_ended_it_may_have_been_lost() -> None:
+    script = Script().phase("load", 0).phase("heal", 10).phase("settle", 11).phase("final", 200)
+    for at in range(1, 10):
+        script.op(at, f="add", key="0", value=1)
+    script.op(201, f="read", key="0", value=3)
+    workload = plugins.load("workloads", "counter")()
+    _, checker = judge._checker(Expectation.parse({"outage": "3s"}), workload, checker_factory)
+    result = checker.check(script.history(), budget=Budget())
+    assert result.verdict is Verdict.INCONCLUSIVE and "may have been lost" in result.why

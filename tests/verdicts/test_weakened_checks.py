@@ -84,3 +84,11 @@ def test_the_probe_of_an_earlier_release_is_named(monkeypatch: pytest.MonkeyPatc
     experiment = planned("redis", workload="set", expect=["set-final"])
     monkeypatch.setattr(type(experiment.target), "claim_reasons", [OUTDATED_PROBE], raising=False)
     assert assumed(experiment, Script().op(1)).startswith("an earlier release probed the servers")
+
+
+def test_a_failure_without_patience_says_that_a_node_may_only_lag() -> None:
+    experiment = planned("raft", workload="set", expect=["set-full"], patience=0)
+    script = Script().op(1, f="add", value=7).phase("settle", 4).phase("final", 5)
+    history = script.op(6, "n2", value=[]).op(7, "n1", value=[7]).history()
+    [verdict] = weakened_checks.disclosed(experiment.judge(history), experiment, history, Path())
+    assert verdict.verdict is Verdict.FAIL and "the node may only lag" in verdict.why

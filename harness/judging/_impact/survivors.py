@@ -15,7 +15,8 @@ from itertools import combinations
 from typing import TYPE_CHECKING, NamedTuple
 
 from splitbrain.harness.contracts._data_effects import READ
-from splitbrain.harness.contracts.faults import phases, spans
+from splitbrain.harness.contracts.faults import FaultSpan, nemesis_ops, phases, spans
+from splitbrain.harness.contracts.faults.description import STOPPING
 from splitbrain.harness.contracts.observations import markers
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging._impact.failovers import PRIMARY, failovers
@@ -26,6 +27,9 @@ from splitbrain.harness.judging.answers import client_answers
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
+
+EXAMINATION = "surviving-primary"
+"""The name (`f`) of the operation after which a run reads the own copy of a primary that has taken over."""
 
 _REFUSALS_MIN = 3
 """The refused writes that show a standby. One or two may have met a conflict, or a node that was still starting."""
@@ -70,13 +74,16 @@ def _announced(history: History) -> Survivors | None:
 
 
 def _seen_by_clients(history: History) -> Survivors:
-    first_fault_ns = min((fault.injected_at_ns for fault in spans(history) if fault.applied), default=None)
+    faults = [fault for fault in spans(history) if fault.applied]
+    first_fault_ns = min((fault.injected_at_ns for fault in faults), default=None)
     if first_fault_ns is None:
         return Survivors()
+    stops = [fault for fault in faults if fault.has(*STOPPING)]
     early: defaultdict[str, list[Type]] = defaultdict(list)
     later: defaultdict[str, list[Type]] = defaultdict(list)
     for answer in _answers_to_writes(history):
-        (early if answer.time < first_fault_ns else later)[str(answer.node)].append(answer.type)
+        if answer.type is Type.OK or not any(_has_stopped(fault, answer) for fault in stops):
+            (early if answer.time < first_fault_ns else later)[str(answer.node)].append(answer.type)
     writers = {server for server, outcomes in early.items() if Type.OK in outcomes}
     refusals = Counter({server: outcomes.count(Type.FAIL) for server, outcomes in early.items()})
     for server, outcomes in later.items():  # a short time before the fault may hold too few writes
@@ -84,6 +91,11 @@ def _seen_by_clients(history: History) -> Survivors:
     standbys = {server for server in early.keys() - writers if refusals[server] >= _REFUSALS_MIN}
     successors = {server for server in standbys if Type.OK in later[server][-_REFUSALS_MIN:]}
     return Survivors(frozenset(successors), frozenset(writers)) if successors and writers else Survivors()
+
+
+def _has_stopped(fault: FaultSpan, answer: Operation) -> bool:
+    """A node that is down fails its writes whatever its role."""
+    return answer.node in fault.nodes and fault.may_hold_at(answer.time)
 
 
 def _answers_to_writes(history: History) -> Iterator[Operation]:
@@ -139,15 +151,25 @@ def of_survivors(history: History) -> History:
     primaries = survivors(history).primaries
     if not primaries:
         return history
-    if has_rivals:
-        primaries -= _confusable(reads, rivals)
-    decided = {read.request for read in reads if read.answer.node in primaries}
-    others = [read for read in reads if read.answer.node not in primaries]
+    deciding = _deciding(history, reads, primaries, rivals)
+    decided, rows = {read.request for read in deciding}, {read.row for read in deciding}
+    others = [read for read in reads if read.row not in rows]
     dropped = [read for read in others if has_rivals or read.request in decided]
     events = {op.index for read in dropped for op in (read.invoked, read.answer)}
     if has_rivals or decided:
         events |= {marker.index for marker in extra if marker.node not in primaries}
     return _without(history, events)
+
+
+def _deciding(
+    history: History, reads: Sequence[FinalRead], primaries: Collection[str], rivals: Collection[str]
+) -> list[FinalRead]:
+    """Returns the reads of the primaries' own copies, and their answers to the clients' other requests."""
+    examined = min((op.index for op in nemesis_ops(history) if op.f == EXAMINATION), default=None)
+    direct = [read for read in reads if examined is not None and read.invoked.index > examined]
+    of_clients = reads[: len(reads) - len(direct)]
+    trusted, repeated = set(primaries) - _confusable(of_clients, rivals), {read.request for read in direct}
+    return [*direct, *(read for read in of_clients if read.answer.node in trusted and read.request not in repeated)]
 
 
 def _confusable(reads: Sequence[FinalRead], rivals: Collection[str]) -> set[str]:

@@ -129,8 +129,8 @@ def _held(tour: Tour, situation: Situation, samples: Sequence[Sample]) -> Iterat
     related = [sample for sample in samples if _is_related(sample, situation, own)]
     workload = make("workloads", PluginSpec(name=tour.workload), concurrency=CLIENTS)
     outage = table.outage_of(situation, alike)
-    has_ended = not any(sample.impact.is_outage_open for sample in alike)
-    if outage and has_ended and not outage["lasts_until_heal"]:
+    is_exact = all(sample.impact.is_outage_exact for sample in alike)
+    if outage and is_exact and not outage["lasts_until_heal"]:
         bound_s = ceil(severity.tolerated("outage_s", outage["seconds"])) + _OUTAGE_SLACK_S
         yield _Claim(OUTAGE, {OUTAGE: format_duration(bound_s)}, seconds(outage["seconds"]))
     if any(sample.impact.rival_primaries for sample in own):

@@ -7,7 +7,7 @@ A retired node is stopped, and no heal, watchdog or restart policy starts it aga
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 
 from splitbrain.harness.contracts._draws.parameters import LED
@@ -43,10 +43,15 @@ class Operator:
         self._retired_during: dict[str, list[str]] = {}
         """The nodes that were retired during each fault that is still active."""
 
-    async def promote(self, fault: str, primaries: Sequence[str], limit_s: float) -> dict[str, str]:
-        """Replaces those of `primaries` that a fault has hit, and returns what the history records about that."""
+    async def promote(
+        self, fault: str, hit: Collection[str], primaries: Sequence[str], limit_s: float
+    ) -> dict[str, str]:
+        """Replaces those of `primaries` that a fault has `hit`, and returns what the history records about that."""
         command = self._target.promotion
         assert command is not None, "only called for a target that has the command"
+        stricken = self._stricken(fault, hit, primaries)
+        if primaries and not stricken:
+            return {"problem": "no standby was promoted, because the fault spared the primary: aim it at `one_primary`"}
         standby = next(iter(self._promoters(command, primaries)), None)
         if standby is None:
             return {"problem": "no node that could run the promotion was up"}
@@ -55,7 +60,7 @@ class Operator:
                 await command.run(self._cluster, standby)
         except (Failed, Indeterminate, NodeError, TimeoutError) as problem:
             return {"problem": f"the promotion on {standby} failed: {_text(problem)}"}
-        for node in self._replaced(primaries, standby):
+        for node in (node for node in stricken if node != standby):
             self._retired_during.setdefault(fault, []).append(node)
             await self._retire(node, standby)
         return {"promoted_on": standby}
@@ -78,12 +83,10 @@ class Operator:
         connected = self._in_force.connected(running)
         return sorted(running, key=lambda node: (node not in connected, node in primaries))
 
-    def _replaced(self, primaries: Sequence[str], successor: str) -> list[str]:
-        """Of several primaries, only those were replaced that the faults have stopped or cut off."""
-        if successor in primaries and len(primaries) == 1:
-            return []
-        spared = self._in_force.connected(self._in_force.running(primaries)) if len(primaries) > 1 else ()
-        return [node for node in primaries if node != successor and node not in spared]
+    def _stricken(self, fault: str, hit: Collection[str], primaries: Sequence[str]) -> list[str]:
+        """A partition hits the nodes on both sides, but an operator replaces only a primary that is cut off."""
+        spared = self._in_force.connected(primaries) if self._in_force.impact(fault).drops else ()
+        return [node for node in primaries if node in hit and node not in spared]
 
     async def _retire(self, node: str, successor: str) -> None:
         self._in_force.retire(node, successor)

@@ -7,7 +7,7 @@ meanwhile (`_loads.plan_clock`). If the target reports no primary, the clients' 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import Any
 
 from splitbrain.harness.contracts._data_effects import WRITE, EffectOf
@@ -141,8 +141,8 @@ class Takeovers:
     async def _start_held(self, fault: str, op: Operation, perform: Perform) -> Any:
         await self.watch.ask()
         done = await perform(op)
-        if any(evidence["status"] == Status.APPLIED.value for evidence in done["nodes"].values()):
-            self._begin_wait(fault)
+        if hit := [node for node, evidence in done["nodes"].items() if evidence["status"] == Status.APPLIED.value]:
+            self._begin_wait(fault, hit)
         return done
 
     async def _hold_scheduled_fault(self) -> None:
@@ -155,7 +155,7 @@ class Takeovers:
             await self.watch.ask()  # the last report may be outdated
         if self._scheduled_left and not self.is_waiting and (fault := self._deposing_fault()):
             self._scheduled_left -= 1
-            self._begin_wait(fault)
+            self._begin_wait(fault, self._in_force.impact(fault).nodes)
 
     def _deposing_fault(self) -> str | None:
         """Returns a scheduled fault that has taken a primary away from nodes that could replace it."""
@@ -170,11 +170,11 @@ class Takeovers:
                 return min(faults, default=None)
         return None
 
-    def _begin_wait(self, fault: str) -> None:
+    def _begin_wait(self, fault: str, hit: Collection[str]) -> None:
         self.writes.restart()
-        self._waits[fault] = self._spawn(self._wait(fault, self._journal.now(), self.watch.takeovers))
+        self._waits[fault] = self._spawn(self._wait(fault, hit, self._journal.now(), self.watch.takeovers))
 
-    async def _wait(self, fault: str, began_ns: int, takeovers: int) -> None:
+    async def _wait(self, fault: str, hit: Collection[str], began_ns: int, takeovers: int) -> None:
         is_reported, promotion = bool(self.watch.primaries), OfTarget(self._experiment.target).promotion
         limit_s = failover_wait_s(self._experiment.plan, self._experiment.target)
         primaries = list(self._primaries())  # their writes are about to fail
@@ -182,7 +182,7 @@ class Takeovers:
         ending = Ending.TIME_UP
         while (waited_s := (self._journal.now() - began_ns) / 1e9) < limit_s:
             if promotion and not details and waited_s >= _OPERATOR_S:
-                details = await self._operator.promote(fault, primaries, limit_s - waited_s)
+                details = await self._operator.promote(fault, hit, primaries, limit_s - waited_s)
             await asyncio.sleep(min(max(_PAUSE_SHARE * waited_s, _PAUSE_S_MIN), _PAUSE_S_MAX, limit_s - waited_s))
             if is_reported:
                 await self.watch.ask()

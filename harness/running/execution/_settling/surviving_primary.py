@@ -20,7 +20,7 @@ from splitbrain.harness.contracts.generators.protocol import Liftable
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.observations import PROBE_TIMEOUT_S
 from splitbrain.harness.contracts.operation import Operation, Type
-from splitbrain.harness.judging._impact.survivors import answered_final_reads, survivors
+from splitbrain.harness.judging._impact.survivors import EXAMINATION, answered_final_reads, survivors
 from splitbrain.harness.judging._pass_rule.members import retirements
 from splitbrain.harness.running.execution._loads.commands.generators import Until
 from splitbrain.harness.running.execution._loads.load import HARNESS, Stage
@@ -28,9 +28,6 @@ from splitbrain.harness.running.execution._observing.copies import copies_of, re
 from splitbrain.harness.running.execution._probes.resuming import Deferred
 from splitbrain.harness.running.execution._settling.patience import patience_s, time_for_replicas_s
 from splitbrain.harness.running.execution.interpreter import interpret
-
-SURVIVOR = "surviving-primary"
-"""The name (`f`) of the operation that begins the examination."""
 
 _PAUSE_S, _PAUSE_S_MAX = 0.5, 8.0
 """The pauses between questions double, because a primary that never steps down pays for each question."""
@@ -51,7 +48,7 @@ class SurvivingPrimary:
 
     def follow(self, op: Operation) -> None:
         """Handles an operation of the harness's own thread."""
-        if op.f == SURVIVOR:
+        if op.f == EXAMINATION:
             self._examining = self._stage.spawn(self._examine())
 
     def _if_needed(self, _: Context) -> Liftable:
@@ -62,7 +59,7 @@ class SurvivingPrimary:
             return None
         limit_s = patience_s(self._stage.experiment) + 2 * _READING_S_MAX
         finished = Until(lambda: bool(self._examining and self._examining.done()), sleep(limit_s))
-        return phases(nemesis(HARNESS, Operation(SURVIVOR)), finished)
+        return phases(nemesis(HARNESS, Operation(EXAMINATION)), finished)
 
     async def _examine(self) -> None:
         await self._await_abdication()
@@ -89,7 +86,8 @@ class SurvivingPrimary:
         if not (self._watch.takeovers or retirements(history)):
             return []
         primaries, reads = survivors(history).primaries, answered_final_reads(history)
-        decided = {read.request for read in reads if read.answer.node in primaries}
+        # Beside a rival, a client that does not name its server may have reached either of them.
+        decided = set() if self._watch.rivals else {read.request for read in reads if read.answer.node in primaries}
         undecided = {read.request: read.invoked for read in reads if read.request not in decided}
         requests = [Operation(read.f, stored_key(read.key), read.value) for read in undecided.values()]
         readers = self._readers(primaries, history) if requests else []
