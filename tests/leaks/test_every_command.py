@@ -50,7 +50,7 @@ _CAMPAIGN = (
     "campaign {target} --runs {runs} --blind --nemesis kill --workload read-write --nodes 1 --time 12s --from-seed 1 "
     "--jobs 1"
 )
-_GENERATED_GATE = "gate a/campaigns/db/claims.yaml --only all-killed-outage --jobs 1"
+_GENERATED_GATE = "gate a/campaigns/db/claims.yaml --only no-fault-outage --jobs 1"
 _OF_PLUGIN = {"PASSWORD": search.password("plugin-option"), "PASSWORD_2": search.password("plugin-url")}
 
 SESSIONS = {
