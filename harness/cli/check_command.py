@@ -7,12 +7,14 @@ from typing import Any
 
 import click
 
-from splitbrain.harness.cli._options.options import json_option
-from splitbrain.harness.cli.completion import names, runs
+from splitbrain.harness.cli._options.options import json_option, stored_runs_option
+from splitbrain.harness.cli._options.run_argument import run_argument
+from splitbrain.harness.cli.completion import names
 
 
 @click.command("check")
-@click.argument("history", type=click.Path(exists=True, path_type=Path), shell_complete=runs)
+@run_argument("history")
+@stored_runs_option
 @click.option(
     "--model",
     metavar="NAME",

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, cast
 import click
 
 from splitbrain.harness.cli._options.batch_options import batch_options, limit_s
-from splitbrain.harness.cli._options.options import json_option
-from splitbrain.harness.cli.completion import runs
+from splitbrain.harness.cli._options.options import json_option, stored_runs_option
+from splitbrain.harness.cli._options.run_argument import run_argument
 from splitbrain.harness.cli.output import echo
 
 if TYPE_CHECKING:
@@ -23,7 +23,8 @@ if TYPE_CHECKING:
 
 
 @click.command("explain")
-@click.argument("run", type=click.Path(exists=True, path_type=Path), shell_complete=runs)
+@run_argument(needs_failure=True)
+@stored_runs_option
 @click.option("--claim", metavar="ID", help="Claim whose violation to explain.  [default: the first violated]")
 @batch_options("5m")
 @json_option

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 
 import click
 
-from splitbrain.harness.cli._options.options import json_option
-from splitbrain.harness.cli.completion import runs
+from splitbrain.harness.cli._options.options import json_option, stored_runs_option
+from splitbrain.harness.cli._options.run_argument import run_argument
 from splitbrain.harness.cli.output import echo
 
 if TYPE_CHECKING:
@@ -21,7 +21,8 @@ if TYPE_CHECKING:
 
 
 @click.command("export")
-@click.argument("run", type=click.Path(exists=True, path_type=Path), shell_complete=runs)
+@run_argument()
+@stored_runs_option
 @click.option(
     "--output",
     "-o",

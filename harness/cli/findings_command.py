@@ -13,6 +13,7 @@ import click
 
 from splitbrain.harness.cli._options.batch_options import batch_options, limit_s
 from splitbrain.harness.cli._options.options import json_option, runs_option
+from splitbrain.harness.cli._options.run_argument import LATEST
 from splitbrain.harness.cli.output import echo, saving
 from splitbrain.harness.contracts._checker_names import printed
 
@@ -104,7 +105,9 @@ def _record(runs_root: Path, name: str | None) -> tuple[str, Record]:
         raise UsageError(
             f"{runs_root} has no campaign: start one with `splitbrain campaign`, or set the directory with --runs"
         )
-    name = name or max(files, key=lambda one: files[one].stat().st_mtime)
+    if name is None or (name == LATEST and name not in files):
+        name = max(files, key=lambda campaign: files[campaign].stat().st_mtime)
+        echo(f"using the latest campaign: {name}", err=True)
     if name not in files:
         raise UsageError(f"{runs_root} has no campaign {name!r}: {did_you_mean(name, files)}available: {listed(files)}")
     with files[name].open("rb") as file:

@@ -7,11 +7,13 @@ from pathlib import Path
 
 import click
 
-from splitbrain.harness.cli.completion import runs
+from splitbrain.harness.cli._options.options import stored_runs_option
+from splitbrain.harness.cli._options.run_argument import run_argument
 
 
 @click.command("history")
-@click.argument("run", type=click.Path(exists=True, path_type=Path), shell_complete=runs)
+@run_argument()
+@stored_runs_option
 @click.option(
     "--format",
     "form",

@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING
 import click
 
 from splitbrain.harness.cli import output
-from splitbrain.harness.cli._options.options import json_option
-from splitbrain.harness.cli.completion import runs
+from splitbrain.harness.cli._options.options import json_option, stored_runs_option
+from splitbrain.harness.cli._options.run_argument import run_argument
 from splitbrain.harness.contracts._checker_names import printed
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.foreign_text import printable
@@ -27,7 +27,8 @@ if TYPE_CHECKING:
 
 
 @click.command("logs")
-@click.argument("run", type=click.Path(exists=True, path_type=Path), shell_complete=runs)
+@run_argument()
+@stored_runs_option
 @click.option("--search", "query", default="", help='Words that must all occur: 57 "a phrase" this|that -without.')
 @click.option("--node", "nodes", multiple=True, help="Show only these nodes, separated by commas.")
 @click.option(

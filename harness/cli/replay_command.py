@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 import click
 
 from splitbrain.harness.cli._options.options import json_option, runs_option
-from splitbrain.harness.cli.completion import runs
+from splitbrain.harness.cli._options.run_argument import run_argument
 from splitbrain.harness.cli.output import echo
 
 if TYPE_CHECKING:
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
 
 @click.command("replay")
-@click.argument("run", type=click.Path(exists=True, path_type=Path), shell_complete=runs)
+@run_argument()
 @click.option(
     "--until",
     metavar="DURATION",

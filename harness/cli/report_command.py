@@ -6,12 +6,14 @@ from pathlib import Path
 
 import click
 
-from splitbrain.harness.cli.completion import runs
+from splitbrain.harness.cli._options.options import stored_runs_option
+from splitbrain.harness.cli._options.run_argument import run_argument
 from splitbrain.harness.cli.output import echo
 
 
 @click.command("report")
-@click.argument("run", type=click.Path(exists=True, path_type=Path), shell_complete=runs)
+@run_argument()
+@stored_runs_option
 @click.option("--kind", default="html", show_default=True, help="Kind of report.")
 @click.option(
     "--embed-ops-max",

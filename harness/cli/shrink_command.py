@@ -13,7 +13,7 @@ import click
 
 from splitbrain.harness.cli._options.batch_options import batch_options, limit_s
 from splitbrain.harness.cli._options.options import json_option, runs_option
-from splitbrain.harness.cli.completion import runs
+from splitbrain.harness.cli._options.run_argument import run_argument
 from splitbrain.harness.cli.output import echo
 from splitbrain.harness.contracts._checker_names import printed_expectation
 
@@ -28,7 +28,7 @@ REPEATS, REPEATS_MAX = 3, 100
 
 
 @click.command("shrink")
-@click.argument("run", type=click.Path(exists=True, path_type=Path), shell_complete=runs)
+@run_argument(needs_failure=True)
 @click.option("--claim", metavar="ID", help="Claim that the smaller run must violate.  [default: the first violated]")
 @click.option("--tries", type=click.IntRange(1), default=200, show_default=True, help="Maximum number of runs.")
 @batch_options("5m")

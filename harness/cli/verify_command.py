@@ -11,7 +11,8 @@ import click
 
 from splitbrain.harness.cli._options.batch_options import batch_options, limit_s
 from splitbrain.harness.cli._options.options import json_option, runs_option
-from splitbrain.harness.cli.completion import names, runs
+from splitbrain.harness.cli._options.run_argument import run_argument
+from splitbrain.harness.cli.completion import names
 from splitbrain.harness.cli.output import echo
 from splitbrain.harness.contracts._checker_names import printed
 
@@ -22,7 +23,7 @@ if TYPE_CHECKING:
 
 
 @click.command("verify")
-@click.argument("run", type=click.Path(exists=True, path_type=Path), shell_complete=runs)
+@run_argument(needs_failure=True)
 @click.argument("target", required=False, shell_complete=names("targets"))
 @click.option("--claim", metavar="ID", help="Claim whose violation was fixed.  [default: the first violated]")
 @click.option(

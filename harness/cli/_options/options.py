@@ -19,15 +19,31 @@ Command = TypeVar("Command", bound=Callable[..., Any])
 CAMPAIGN_RUNS = 100
 """The number of runs in a campaign if neither `--seeds` nor `--budget` is given."""
 
+RUNS_ROOT = "splitbrain.runs_root"
+"""The key of `click.Context.meta` that has the value of `--runs`, for the argument that names a run."""
+
+
+def _runs_option(meaning: str, *, is_passed: bool) -> Callable[[Command], Command]:
+    def remember(context: click.Context, _option: click.Parameter, root: Path) -> Path:
+        context.meta[RUNS_ROOT] = root
+        return root
+
+    return click.option(
+        "--runs",
+        "runs_root",
+        type=click.Path(file_okay=False, path_type=Path),
+        default=Path("runs"),
+        show_default=True,
+        callback=remember,
+        expose_value=is_passed,
+        help=meaning,
+    )
+
+
 json_option = click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
-runs_option = click.option(
-    "--runs",
-    "runs_root",
-    type=click.Path(file_okay=False, path_type=Path),
-    default=Path("runs"),
-    show_default=True,
-    help="Directory for the results of runs.",
-)
+runs_option = _runs_option("Directory for the results of runs.", is_passed=True)
+stored_runs_option = _runs_option("Directory in which to look for the latest run.", is_passed=False)
+"""`--runs` for a command that makes no run of its own."""
 bug_option = click.option(
     "--bug", metavar="NAME", shell_complete=bugs, help="Plant this bug in the target; see `splitbrain list bugs`."
 )
