@@ -19,12 +19,12 @@ from splitbrain.harness.batch._overload.subject import Subject
 from splitbrain.harness.batch._workers import cpu_time, machines
 from splitbrain.harness.batch.campaign import runner
 from splitbrain.harness.batch.campaign._isolation.survey import Survey
+from splitbrain.harness.batch.campaign._phases import Agenda, run_phases
 from splitbrain.harness.batch.campaign._profiling import stored_profiles
 from splitbrain.harness.batch.campaign._recording.record import Record, Recorder, Run
 from splitbrain.harness.batch.campaign._results import findings
 from splitbrain.harness.batch.campaign._search import overloading
 from splitbrain.harness.batch.campaign._search.candidates import any_plan
-from splitbrain.harness.batch.campaign._search.chooser import Chooser
 from splitbrain.harness.batch.campaign._search.named_faults import named_faults
 from splitbrain.harness.batch.campaign._search.owed_claims import required_claims
 from splitbrain.harness.batch.campaign._search.search_space import (
@@ -35,7 +35,7 @@ from splitbrain.harness.batch.campaign._search.search_space import (
     menu,
 )
 from splitbrain.harness.batch.campaign._situations import claims_file
-from splitbrain.harness.batch.campaign._situations.survey import SituationSurvey, Tour
+from splitbrain.harness.batch.campaign._situations.survey import Tour
 from splitbrain.harness.cli._campaign import table as campaign_table
 from splitbrain.harness.cli._campaign.page import with_page
 from splitbrain.harness.cli._campaign.progress import CampaignProgress
@@ -160,23 +160,8 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
                 runner.running(menus, recorder, settings, progress.watch) as running,
             ):
                 progress.follow(running, _measuring_runs([] if given["blind"] else menus, subjects, before))
-                seeds = before.seeds(from_seed)
-                running.defers_stop = bool(survey)
-                running.survey(seeds, survey, survey.without_faults())
-                running.measure([] if given["blind"] else survey.measuring_plans(first), None)
-                overloading.Overloading(running, recorder, seeds).search(subjects, is_whole_campaign=not menus)
-                profiles = {} if given["blind"] else stored_profiles.completed(menus, recorder, running, first)
-                progress.end_measuring()
-                survey.profiles = profiles
-                running.survey(seeds, survey, survey.with_faults())
-                running.defers_stop = False
-                chooser = Chooser(menus, profiles, before.runs, call=len(before.calls))
-                for scope in chooser.scopes():
-                    if scope != before.scopes.get(scope.target):
-                        recorder.append_scope(scope)
-                if menus:
-                    situations = SituationSurvey(tours, profiles, [*before.runs, *running.ended])
-                    running.search(seeds, chooser, survey=survey, situations=situations)
+                agenda = Agenda(menus, subjects, tours, survey, before, from_seed, is_blind=given["blind"])
+                run_phases(agenda, running, recorder, progress.end_measuring)
                 progress.end_search()
         except (KeyboardInterrupt, HarnessError) as stop:
             ending = stop

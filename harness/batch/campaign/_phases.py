@@ -1,0 +1,62 @@
+# mypy: disallow-any-explicit
+"""The order in which one invocation of a campaign does its work."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+
+from splitbrain.harness.batch._overload.subject import Subject
+from splitbrain.harness.batch.campaign._isolation.survey import Survey
+from splitbrain.harness.batch.campaign._profiling import stored_profiles
+from splitbrain.harness.batch.campaign._recording.record import Record, Recorder
+from splitbrain.harness.batch.campaign._search.chooser import Chooser
+from splitbrain.harness.batch.campaign._search.overloading import Overloading
+from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
+from splitbrain.harness.batch.campaign._situations.survey import SituationSurvey, Tour
+from splitbrain.harness.batch.campaign.runner import Runner
+
+
+@dataclass(frozen=True, slots=True)
+class Agenda:
+    """The work of one invocation.
+
+    Attributes:
+        spaces: The targets to search.
+        subjects: The systems to overload.
+        tours: The situations of the targets that get a table of them.
+        isolation: The isolation levels of the targets that get a table of them.
+        before: The record of the earlier invocations.
+        from_seed: The seed from which unused seeds are taken.
+        is_blind: Whether the targets are searched without measuring them.
+    """
+
+    spaces: Sequence[SearchSpace]
+    subjects: Sequence[Subject]
+    tours: Sequence[Tour]
+    isolation: Survey
+    before: Record
+    from_seed: int
+    is_blind: bool = False
+
+
+def run_phases(agenda: Agenda, runner: Runner, recorder: Recorder, end_measuring: Callable[[], None]) -> None:
+    """Executes the phases in turn. Each does nothing once the runner has reached a limit."""
+    spaces, isolation, before = agenda.spaces, agenda.isolation, agenda.before
+    seeds, first_seed = before.seeds(agenda.from_seed), next(before.seeds(agenda.from_seed))
+    runner.defers_stop = bool(isolation)
+    runner.survey(seeds, isolation, isolation.without_faults())
+    runner.measure([] if agenda.is_blind else isolation.measuring_plans(first_seed), None)
+    Overloading(runner, recorder, seeds).search(agenda.subjects, is_whole_campaign=not spaces)
+    profiles = {} if agenda.is_blind else stored_profiles.completed(spaces, recorder, runner, first_seed)
+    end_measuring()
+    isolation.profiles = profiles
+    runner.survey(seeds, isolation, isolation.with_faults())
+    runner.defers_stop = False
+    chooser = Chooser(spaces, profiles, before.runs, call=len(before.calls))
+    for scope in chooser.scopes():
+        if scope != before.scopes.get(scope.target):
+            recorder.append_scope(scope)
+    if spaces:
+        situations = SituationSurvey(agenda.tours, profiles, [*before.runs, *runner.ended])
+        runner.search(seeds, chooser, survey=isolation, situations=situations)
