@@ -38,7 +38,7 @@ def lint(files: Sequence[Path]) -> tuple[int, list[str]]:
                 _check_contenders(file)
             elif fields & _OF_A_TARGET:
                 _check_target(file)
-            elif "target" in fields and "claims" not in fields:
+            elif "target" in fields and "defaults" not in fields:
                 _check(Plan.build({}, file), file)
             else:
                 cases += claims_file.load(file)

@@ -52,7 +52,7 @@ from splitbrain.harness.cli.completion import names
 @click.option("--budget", default="60s,4GB", metavar="TIME,MEMORY", show_default=True, help="Time and memory limits.")
 @json_option
 def command(history: Path, model: str | None, as_json: bool, **given: Any) -> int:
-    """Check a finished run again, or any history file against a consistency model.
+    """Check a finished run again, by default the latest, or any history file against a consistency model.
 
     \b
     Examples:

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 def command(
     run: Path, claim: str | None, budget: str, as_json: bool, jobs: int | None = None, cpu_budget: str | None = None
 ) -> int:
-    """Find out why RUN failed, by repeating it with other faults and seeds.
+    """Find out why RUN failed, by repeating it with other faults and seeds. RUN defaults to the latest failed run.
 
     Reports which faults are necessary, from which moment the failure was likely, and which log lines occur only in
     failing runs. The run's report.html and finding.md then open with the result, also after an interrupt. The exit code
@@ -39,7 +39,7 @@ def command(
 
     \b
     Examples:
-      splitbrain explain runs/shop/20261126T120000-7
+      splitbrain explain
       splitbrain explain runs/shop/20261126T120000-7 --budget 20m
     """
     from splitbrain.harness.batch._known_failures.known_failure import KnownFailure

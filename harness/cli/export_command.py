@@ -44,7 +44,7 @@ if TYPE_CHECKING:
 )
 @json_option
 def command(run: Path, output: Path | None, programs: bool, public: tuple[Path, ...], as_json: bool) -> int:
-    """Pack RUN into one file, so that `splitbrain replay FILE` can replay the run on another machine.
+    """Pack RUN, by default the latest, into one file that `splitbrain replay FILE` replays on another machine.
 
     The file holds the plan, the history, the logs, and the target's own scripts and data files. Secrets are left
     out, and the command lists the variables that supply them.

@@ -124,7 +124,7 @@ def run_gate(path: Path, budget: str | None, jobs: int | None, as_json: bool, **
 
 def _probed(given: _Options, claim: str, plan: Plan, has_named_workload: bool) -> Plan:
     """Starts no system for a claim that `--only` leaves out."""
-    if given["only"] and all(spelled(name, [claim]) != claim for name in given["only"]):
+    if given["only"] and all(spelled(name.partition("/")[0], [claim]) != claim for name in given["only"]):
         return plan
     return probed_plan(plan, given["runs_root"], has_named_workload=has_named_workload)
 
@@ -152,11 +152,11 @@ def _report_problems(memory: Memory, result: GateDocument) -> None:
 
 def _admitted(cases: list[Case], only: tuple[str, ...]) -> list[Case]:
     """Returns the selected cases. Raises `UsageError` if one is invalid or cannot run here."""
-    known = {case.claim for case in cases}
+    known = {name for case in cases for name in (case.claim, case.name)}
     selected = {spelled(name, known) for name in only}
     if unknown := sorted(selected - known):
         raise UsageError(f"--only: {no_such('claim', unknown[0], known)}")
-    cases = [case for case in cases if not only or case.claim in selected]
+    cases = [case for case in cases if not only or case.claim in selected or case.name in selected]
     admitted: set[str] = set()
     for case in cases:
         if (plan := case.plan.to_yaml()) not in admitted:

@@ -27,7 +27,7 @@ from splitbrain.harness.cli.completion import names
     metavar="N",
     help="Begin with this seed instead, to try other runs.",
 )
-@click.option("--only", multiple=True, metavar="ID", help="Check only the claim with this id. Repeatable.")
+@click.option("--only", multiple=True, metavar="ID", help="Check only this claim, or this case of one. Repeatable.")
 @click.option(
     "--baseline", type=click.Path(path_type=Path), help="File of known violations, which do not fail the gate."
 )

@@ -32,7 +32,7 @@ def show_answer(found: GateDocument) -> None:
     place = max(len(_where(case)) for case in found["cases"])
     for case in found["cases"]:
         mark = show.verdict(case["verdict"]) + " " * (len(Verdict.INCONCLUSIVE) - len(case["verdict"]))
-        name, under = f"{show.plain(case['name']):{width}}", faults(case)
+        name, under = f"{show.plain(case['name']):{width}}", _subject(case)
         where = f"{show.plain(_where(case)):{place}}"
         out.print(f"{mark}  {where}  {name}  ({show.plain(under)})  {show.plain(case['why'], has_lines=True)}")
     for case in found["cases"]:
@@ -75,6 +75,10 @@ def _unclaimed(out: Console, case: CaseDocument, violation: ViolationDocument) -
     out.print(f"{show.plain(_where(case))}: {show.plain(finding, has_lines=True)}")
     if violation["run"]:
         out.print(f"  report: {show.plain(violation['run'])}/report.html")
+
+
+def _subject(case: CaseDocument) -> str:
+    return f"{case['target']}: {faults(case)}"
 
 
 def _where(case: CaseDocument) -> str:

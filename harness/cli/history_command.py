@@ -23,7 +23,7 @@ from splitbrain.harness.cli._options.run_argument import run_argument
     help="Format of the output.",
 )
 def command(run: Path, form: str) -> None:
-    """Print the history of RUN to standard output.
+    """Print the history of RUN, by default the latest, to standard output.
 
     RUN is a run directory of splitbrain or Jepsen, or a history file in any supported format.
     """

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from splitbrain.harness.cli._options import synonyms
 from splitbrain.harness.cli._options.options import json_option
 from splitbrain.harness.cli.output import echo
 from splitbrain.harness.contracts import plugins
@@ -25,8 +26,15 @@ _KINDS = [kind for kind in plugins.KINDS if kind not in ("reports", "outputs")]
 WIDTH_MAX = 120
 
 
+class _KindArgument(click.Argument):
+    """A choice that also accepts the synonyms of a kind."""
+
+    def type_cast_value(self, ctx: click.Context, value: object) -> object:
+        return super().type_cast_value(ctx, synonyms.KINDS.get(value, value) if isinstance(value, str) else value)
+
+
 @click.command("list")
-@click.argument("kind", required=False, type=click.Choice([*_KINDS, "bugs"]))
+@click.argument("kind", cls=_KindArgument, required=False, type=click.Choice([*_KINDS, "bugs"]))
 @click.argument("name", required=False)
 @json_option
 @click.option(
@@ -39,9 +47,12 @@ def command(kind: str | None, name: str | None, as_json: bool, folder: Path | No
     """List installed plugins: all names, a summary of each plugin of one KIND, or the details of one NAME.
 
     \b
-    splitbrain list nemeses
-    splitbrain list nemeses partition
-    splitbrain list bugs raft
+    Examples:
+      splitbrain list faults
+      splitbrain list faults partition
+      splitbrain list bugs raft
+
+    `faults` is another name for `nemeses`, and `claims` for `checkers`.
     """
     if folder is not None:
         _write(folder, kind, as_json)

@@ -55,9 +55,11 @@ def command(
 
     \b
     Examples:
-      splitbrain logs RUN --errors
+      splitbrain logs --errors
       splitbrain logs RUN --search order-57
       splitbrain logs RUN --node api-1,db --kind log,exchange --since 12s --until 13s
+
+    RUN defaults to the latest run.
     """
     from splitbrain.harness.running._timeline import assembly, search
     from splitbrain.harness.running._timeline.entries import KINDS, OPERATION

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import errno
-import io
 import os
 import signal
 import sys
@@ -17,6 +16,9 @@ import click
 from splitbrain.harness import __version__
 from splitbrain.harness.cli import output
 from splitbrain.harness.cli._linux.starting import here_or_in_linux
+from splitbrain.harness.cli._manual.examples import put_examples_first
+from splitbrain.harness.cli._manual.overview import overview
+from splitbrain.harness.cli._options import synonyms, usage_errors
 from splitbrain.harness.cli._options.repeated_options import refuse_conflicts
 from splitbrain.harness.cli._options.spellings import refuse_typographic_dashes, with_plain_integers
 from splitbrain.harness.clusters.linux.interruption import repeat_lost_interrupts
@@ -24,44 +26,23 @@ from splitbrain.harness.contracts.errors import HarnessError, SplitbrainError, U
 from splitbrain.harness.contracts.suggestions import did_you_mean
 from splitbrain.harness.running.planning._secrets.password_patterns import redacted
 
-_GROUPS = {
-    "Test a system": {
-        "new": "Generate a starter target file, server and client.",
-        "run": "Test one target under faults and check its claims.",
-        "campaign": "Measure a system, and search for the faults that break it.",
-        "gate": "Check all claims in a file, for CI jobs.",
-        "lint": "Check claims files, targets and plans without running them.",
-        "compare": "Test several targets under the same faults and compare them.",
-        "maelstrom": "Run programs written for Maelstrom, unchanged.",
-    },
-    "Examine a run": {
-        "report": "Regenerate the report of a run.",
-        "serve": "Browse runs, gates and campaigns in a web browser.",
-        "logs": "Print and search the timeline of a run: faults, log lines and messages.",
-        "history": "Print the history of a run.",
-        "check": "Check a finished run again, or any history file.",
-        "replay": "Replay a run and compare the histories.",
-        "shrink": "Find a smaller run that fails in the same way.",
-        "explain": "Find the faults, the moment and the log lines behind a failure.",
-        "verify": "Tell whether a change has fixed a failure.",
-        "findings": "Shrink and explain each distinct failure of a campaign.",
-        "export": "Write a run to one file that replays on another machine.",
-    },
-    "Explore splitbrain": {
-        "docs": "Print a page of the manual.",
-        "list": "List installed targets, workloads, nemeses, checkers, clusters and protocols.",
-        "bugs": "List published bugs of real systems, and reproduce them.",
-        "selftest": "Check that planted bugs are found and that correct stores pass.",
-    },
-    "Maintain this machine": {
-        "doctor": "Show which clusters and faults this machine supports.",
-        "linux": "Run a command, such as pytest, in a Linux container.",
-        "clean": "Remove resources that crashed runs left on this machine.",
-        "completion": "Print a script for shell completion.",
-    },
+_COMMON = {
+    "new": "Generate the files that describe your system.",
+    "explain": "Find the faults and the moment behind the latest failure.",
+    "verify": "Tell whether a change has fixed the latest failure.",
+    "gate": "Check all claims in a file, for CI jobs.",
+    "run": "Make a single run, with only the faults that you name.",
+}
+"""The commands that most people need, in the order in which they need them."""
+
+_OTHERS = {
+    "search": ("campaign", "findings", "compare", "maelstrom", "lint"),
+    "examine": ("report", "serve", "logs", "history", "check", "replay", "shrink", "export"),
+    "learn": ("docs", "list", "bugs", "selftest"),
+    "set up": ("doctor", "linux", "clean", "completion"),
 }
 
-_COMMANDS = [name for group in _GROUPS.values() for name in group]
+_COMMANDS = [*_COMMON, *(name for names in _OTHERS.values() for name in names)]
 
 _PRIVATE_MODULES = {"docs": "_manual.docs_command", "linux": "_linux.linux_command"}
 """The modules of commands that are in a private package. Any other command is in `NAME_command`."""
@@ -98,15 +79,15 @@ class _LazyGroup(click.Group):
             return None
         module = _PRIVATE_MODULES.get(cmd_name, f"{cmd_name}_command")
         command: click.Command = import_module(f"splitbrain.harness.cli.{module}").command
+        put_examples_first(command)
         return command
 
-    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        width = max(map(len, _COMMANDS))
-        for title, commands in _GROUPS.items():
-            with formatter.section(title):
-                formatter.write_dl([(name.ljust(width), summary) for name, summary in commands.items()])
+    def format_help(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        formatter.write(overview(_COMMON, _OTHERS))
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        if not ctx.resilient_parsing:
+            args = synonyms.with_declared_command(args)
         ctx.meta["splitbrain.words"] = list(args)
         return super().parse_args(ctx, args)
 
@@ -119,6 +100,7 @@ class _LazyGroup(click.Group):
             return super().resolve_command(ctx, args)
         refuse_typographic_dashes(args)
         name, command, words = self._find(ctx, args)
+        words = synonyms.with_declared_options(command, words)
         words = with_plain_integers(command, words)
         refuse_conflicts(command, words, ctx)
         return name, command, words
@@ -136,22 +118,7 @@ class _LazyGroup(click.Group):
 @click.command(cls=_LazyGroup, context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 100})
 @click.version_option(__version__, prog_name="splitbrain")
 def cli() -> None:
-    """Test distributed systems under faults.
-
-    Runs concurrent clients against a cluster, injects faults, records every operation, and checks the recorded history
-    against the consistency and availability that the system claims. The system under test, or target, is a compose
-    file, a target file, a pytest scenario, or a name from `splitbrain list targets`.
-
-    If a message names a page such as docs/gate.md, read it with `splitbrain docs docs/gate.md`.
-
-    \b
-    Exit codes:
-      0  all claims hold
-      1  a claim was violated
-      2  usage error
-      3  inconclusive: too little was tested to pass or fail
-      4  splitbrain or its environment failed
-    """
+    """Test distributed systems under faults."""
 
 
 def main() -> NoReturn:
@@ -178,9 +145,8 @@ def _exit_code() -> int:
         signal.signal(signal.SIGTERM, _as_interrupt)
         repeat_lost_interrupts()
         return cli.main(prog_name="splitbrain", complete_var=_COMPLETING, standalone_mode=False) or 0
-    except click.ClickException as problem:
-        problem.show(shown := io.StringIO())
-        output.echo(redacted(shown.getvalue().rstrip("\n")), err=True)
+    except (click.ClickException, UsageError) as problem:
+        usage_errors.report(problem, sys.argv[1:])
         return UsageError.exit_code
     except SplitbrainError as problem:
         output.echo(redacted(f"splitbrain: {problem}"), err=True)

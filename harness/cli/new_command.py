@@ -61,6 +61,8 @@ def target(name: str | None, language: str, client: str, own: str | None, compos
       splitbrain new target --from compose.yaml
       splitbrain new target --from compose.yaml --language java
       splitbrain new target --from compose.yaml --client postgresql
+
+    The word `target` may be left out, and `init` is another name for `new`.
     """
     from splitbrain.harness.cli.new_target import write, write_for_compose
 
@@ -75,7 +77,7 @@ def target(name: str | None, language: str, client: str, own: str | None, compos
         chosen = client if _is_given("client") else None
         echo(write_for_compose(Path(name or "fault-test"), compose, language, chosen, with_test=with_test))
     elif name is None:
-        raise click.UsageError("Missing argument 'NAME'.")
+        raise click.MissingParameter(param_hint="'NAME'", param_type="argument")
     else:
         echo(write(Path(name), language, client, own, with_test=with_test))
     return 0

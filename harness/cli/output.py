@@ -40,9 +40,11 @@ class _Sink(FileIO):
     def __init__(self, number: int) -> None:
         super().__init__(number, "w", closefd=False)
         self.failure: OSError | None = None
+        self.is_used = False
         self._harmless = _READER_CLOSED | ({errno.EIO} if self.isatty() else set())  # EIO: the terminal was hung up
 
     def write(self, data: Any, /) -> int:
+        self.is_used = True
         while self.failure is None:
             try:
                 written = super().write(data)
@@ -116,6 +118,11 @@ def echo(text: str, *, err: bool = False) -> None:
     stream = sys.stderr if err else sys.stdout
     stream.write(printable(text, keep="\n\t") + "\n")
     stream.flush()
+
+
+def has_printed() -> bool:
+    """Returns whether the command has written a line to standard output."""
+    return bool(_sinks and _sinks[0].is_used)
 
 
 def unread() -> bool:

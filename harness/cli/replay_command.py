@@ -79,7 +79,7 @@ def command(
     as_json: bool,
     question: tuple[str, str] | None = None,
 ) -> int:
-    """Replay RUN with the same plan and seed, and compare the two histories.
+    """Replay RUN, by default the latest, with the same plan and seed, and compare the two histories.
 
     RUN is a run directory, or a file that `splitbrain export` wrote. Replaying an exported file executes the programs
     that the file names or contains, with your permissions.

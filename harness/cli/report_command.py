@@ -27,7 +27,7 @@ from splitbrain.harness.cli.output import echo
 )
 @click.option("--exchanges", is_flag=True, help="First replay a simulated run to its end, to record its exchanges.")
 def command(run: Path, kind: str, embed_ops_max: int | None, embed_lines_max: int | None, exchanges: bool) -> None:
-    """Regenerate the report of RUN from the files in its directory, and print the report's path."""
+    """Regenerate the report of RUN, by default the latest, and print the report's path."""
     from splitbrain.harness.contracts import plugins
     from splitbrain.harness.running.run_directory import RunFolder
 

@@ -27,7 +27,7 @@ from splitbrain.harness.contracts._checker_names import printed
 @runs_option
 @json_option
 def command(target: str | None, plan_file: Path | None, runs_root: Path, as_json: bool, **given: Any) -> int:
-    """Test TARGET under faults and check its claims.
+    """Make one run of TARGET with the faults that you name, and check its claims.
 
     TARGET is a compose file, a target file, or a name from `splitbrain list targets`, optionally followed by
     :OPTION=VALUE,... It can also be a pytest scenario, as FILE.py::TEST. A file with the setting `api` is tested from
@@ -37,11 +37,10 @@ def command(target: str | None, plan_file: Path | None, runs_root: Path, as_json
 
     \b
     Examples:
-      splitbrain run raft --nemesis partition,kill,pause,clock --time 60s --seed 7
-      splitbrain run multi-leader --nemesis partition --expect linearizable
-      splitbrain run quorum:r=1,w=1 --nemesis partition --expect linearizable
-      splitbrain run compose.yaml --nemesis kill
-      splitbrain run test_orders.py::test_every_order_ships --nemesis kill
+      splitbrain run raft --fault partition,kill --time 20s --seed 7
+      splitbrain run compose.yaml --fault kill
+      splitbrain run quorum:r=1,w=1 --fault partition --claim linearizable
+      splitbrain run test_orders.py::test_every_order_ships --fault kill
       splitbrain run --plan plan.yaml
     """
     from splitbrain.harness.cli import show
@@ -55,6 +54,10 @@ def command(target: str | None, plan_file: Path | None, runs_root: Path, as_json
     from splitbrain.harness.running.planning._resolving.experiment import resolve
     from splitbrain.harness.running.planning._suitability.refusal import require_suitable
 
+    if target is None and plan_file is None:
+        raise click.MissingParameter(
+            "Name a target, or a plan with --plan.", param_hint="'TARGET'", param_type="argument"
+        )
     plan = plan_from(target, plan_file, given)
     has_workload = given["workload"] is not None or "workload" in _planned(plan_file)
     experiment = resolve(probed_plan(plan, runs_root, has_named_workload=has_workload))

@@ -61,10 +61,11 @@ def command(
 
     The smallest failing run is saved and reported, and its plan.yaml shows what the failure needs. On a real cluster,
     that plan is run several times to measure how often it fails. The exit code is 1, because the smallest run fails.
+    RUN defaults to the latest failed run.
 
     \b
     Examples:
-      splitbrain shrink runs/raft/20261126T120000-7
+      splitbrain shrink
       splitbrain shrink runs/raft/20261126T120000-7 --claim raft-register-linearizable --budget 10m
     """
     from splitbrain.harness.batch import _shrink as shrinking

@@ -11,8 +11,7 @@ import click
 
 from splitbrain.harness.cli._options.batch_options import batch_options, limit_s
 from splitbrain.harness.cli._options.options import json_option, runs_option
-from splitbrain.harness.cli._options.run_argument import run_argument
-from splitbrain.harness.cli.completion import names
+from splitbrain.harness.cli._options.run_argument import failure_and_target_arguments
 from splitbrain.harness.cli.output import echo
 from splitbrain.harness.contracts._checker_names import printed
 
@@ -23,8 +22,7 @@ if TYPE_CHECKING:
 
 
 @click.command("verify")
-@run_argument(needs_failure=True)
-@click.argument("target", required=False, shell_complete=names("targets"))
+@failure_and_target_arguments
 @click.option("--claim", metavar="ID", help="Claim whose violation was fixed.  [default: the first violated]")
 @click.option(
     "--confidence",
@@ -55,7 +53,7 @@ def command(
     jobs: int | None = None,
     cpu_budget: str | None = None,
 ) -> int:
-    """Tell whether TARGET has fixed the failure of RUN.
+    """Tell whether TARGET has fixed the failure of RUN, by default the latest failed run.
 
     Measures how often variations of the shrunk plan fail on the old build, and stores that rate with the run. Then runs
     the new build often enough to conclude. TARGET defaults to the run's target as it is now, but an edited target file
@@ -66,9 +64,9 @@ def command(
 
     \b
     Examples:
-      splitbrain verify runs/shop/20261126T120000-7
+      splitbrain verify
       splitbrain verify runs/etcd/20261126T120000-7 etcd@3.5.6 --add-to claims.yaml
-      splitbrain verify runs/redis/20261126T120000-7 redis:sync=always
+      splitbrain verify redis:sync=always
     """
     from splitbrain.harness.batch._known_failures.attempts import attempts, jobs_for
     from splitbrain.harness.batch._known_failures.known_failure import KnownFailure

@@ -17,6 +17,7 @@ from types import UnionType
 from typing import Annotated, Any, Literal, Self, Union, get_args, get_origin
 
 from splitbrain.harness.contracts._spelling import spelled
+from splitbrain.harness.contracts._synonyms import as_value_of, field_meant
 from splitbrain.harness.contracts.units import number_in
 
 _TRUTHS = {"true": True, "yes": True, "on": True, "false": False, "no": False, "off": False}
@@ -88,7 +89,7 @@ def conform(value: Any, expected: Any = Any, location: tuple[str | int, ...] = (
 
     A value that does not fit its type causes no error, because validation rejects such values later. Raises
     `DuplicateKey` if two keys of a mapping convert to the same key. Hyphens and underscores are interchangeable in the
-    names of fields.
+    names of fields, and the synonym of a field is replaced by its name.
     """
     types = list(_alternatives(expected, value))
     if isinstance(value, Mapping):
@@ -158,11 +159,13 @@ def _mapping(value: Mapping[Any, Any], types: list[Any], location: tuple[str | i
     record = next((one for one in types if isinstance(one, Record)), None)
     keys, values = next((get_args(one) for one in types if _is_generic(one, Mapping)), (JsonText, _unlisted(types)))
     has_free_keys = any(_is_generic(one, Mapping) for one in types)
-    fields = record.fields if record and not has_free_keys else ()
+    fields = record.fields if record and not has_free_keys else {}
     read: dict[Any, Any] = {}
     typed: dict[Any, Any] = {}
     for key, inner in value.items():
         name = spelled(conform(key, str if record else keys), fields)
+        if meant := field_meant(key, value, fields):
+            name, inner = meant, as_value_of(meant, inner, fields)
         if typed.setdefault(name, key) is not key:
             raise DuplicateKey(typed[name], key, location)
         read[name] = conform(inner, record.fields.get(name, Any) if record else values, (*location, _text(key)))

@@ -138,4 +138,4 @@ def _section(document: Document) -> Document:
     lines = {path[1:]: line for path, line in document.lines.items() if path[:1] == (SETTINGS,)}
     nodes = document.nodes if isinstance(document, Sourced) else {}
     nodes = {path[1:]: node for path, node in nodes.items() if path[:1] == (SETTINGS,)}
-    return Sourced(document.file, conform(value, Settings), lines, nodes)
+    return Sourced(document.file, documents.conformed(Document(document.file, value, lines), Settings), lines, nodes)

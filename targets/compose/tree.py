@@ -107,6 +107,7 @@ class Sourced(Document):
         return cls(file, root.plain(), {location: node.line for location, node in nodes.items()}, nodes)
 
     def error(self, message: str, location: Location = ()) -> PlanError:
+        location = self.as_written(location)
         while location and location not in self.nodes:
             location = location[:-1]
         return PlanError(message, file=self.nodes[location].file if location else self.file, line=self.line(location))

@@ -7,6 +7,8 @@ from typing import Annotated, Any
 
 from pydantic import AfterValidator, ValidationError
 
+from splitbrain.harness.contracts._synonyms import without_synonyms
+from splitbrain.harness.contracts._validation import read_by
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.suggestions import listed
 from splitbrain.harness.contracts.target import Trial
@@ -27,7 +29,11 @@ def _checked(fields: dict[str, Any]) -> dict[str, Any]:
     return fields
 
 
-TrialFields = Annotated[dict[str, Any], AfterValidator(_checked)]
+def _with_own_names(fields: Any) -> Any:
+    return without_synonyms(fields, dict.fromkeys(_FIELDS, Any)) if isinstance(fields, Mapping) else fields
+
+
+TrialFields = Annotated[dict[str, Any], read_by(_with_own_names), AfterValidator(_checked)]
 
 
 def trial_of(fields: Mapping[str, Any], workloads: Sequence[str]) -> Trial:

@@ -35,8 +35,10 @@ SHORT_FORMS = [
 ]
 
 MISTAKES = [
-    ("plan", "{target: raft, nemesis: [kill]}"),
+    ("plan", "{target: raft, failures: [kill]}"),
     ("plan", "{target: raft, nemeses: kill}"),
+    ("plan", "{target: raft, claim: {availability: {minimum: 0.9}}}"),
+    ("plan", "{target: raft, faults: [{name: kill, intervall: 1s}]}"),
     ("plan", "{target: raft, nodes: 0}"),
     ("plan", "{target: raft, time: long}"),
     ("plan", "{target: raft, keep_quorum: maybe}"),

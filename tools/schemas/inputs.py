@@ -13,6 +13,7 @@ from pydantic import BeforeValidator, Field
 from splitbrain.harness.batch._comparing.contenders import SEEDS_MAX
 from splitbrain.harness.batch._gate import baseline, claim_fields, claims_file
 from splitbrain.harness.contracts._load.command_suite import OUTPUT
+from splitbrain.harness.contracts._synonyms import SYNONYMS
 from splitbrain.harness.running.planning._reading.plugin_types import CLUSTER, EXPECTATION, NEMESIS, TARGET, WORKLOAD
 from splitbrain.harness.running.planning._script import entries as script
 from splitbrain.harness.running.planning.plan import NamedPart, Plan, PluginSpec
@@ -20,7 +21,7 @@ from splitbrain.targets.compose import settings as compose
 from splitbrain.targets.program import fields, node_fields, suite_fields, trial_fields
 from splitbrain.targets.program._api.settings import ApiFields
 from tools.schemas import descriptions, plugin_forms, short_forms
-from tools.schemas.short_forms import closed
+from tools.schemas.short_forms import closed, with_synonyms
 from tools.schemas.translation import NULL, STRING, Schema, Translator, any_of, choice, described
 
 
@@ -94,7 +95,8 @@ class _InputTranslator(Translator):
             return self.reference("Trial", self._trial)
         schema = super().schema(annotation)
         if annotation in (claim_fields.Entry, fields.Promise):
-            is_no_field = {"propertyNames": {"not": {"enum": sorted(annotation.model_fields)}}}
+            names = {*annotation.model_fields, *SYNONYMS["expect"], *SYNONYMS["nemeses"]}
+            is_no_field = {"propertyNames": {"not": {"enum": sorted(names)}}}
             only_expectation = {"allOf": [plugin_forms.expectation(self), is_no_field]}
             return choice({"type": "object", "minProperties": 2}, schema, any_of(schema, only_expectation))
         if annotation is suite_fields.SuiteEntry:
@@ -136,7 +138,7 @@ class _InputTranslator(Translator):
             schema["required"] = []
         if kind is ComposeSettings:
             properties["test"]["else"] = any_of(properties["test"]["else"], NULL)  # a list of only comments
-        return schema | closed(properties)
+        return with_synonyms(schema | closed(properties))
 
     def summary(self, kind: type) -> str:
         return descriptions.unwrapped((kind.__doc__ or "").partition("\n\n")[0])
@@ -164,4 +166,5 @@ class _InputTranslator(Translator):
     def _trial(self) -> Schema:
         texts = self.field_texts(PlanFile, Plan.model_fields)
         hints = {name: Plan.model_fields[name].rebuild_annotation() for name in trial_fields._FIELDS}
-        return closed({name: described(self.schema(hint), texts.get(name, "")) for name, hint in hints.items()})
+        properties = {name: described(self.schema(hint), texts.get(name, "")) for name, hint in hints.items()}
+        return with_synonyms(closed(properties))

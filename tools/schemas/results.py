@@ -76,4 +76,5 @@ def schemas() -> dict[str, Schema]:
     printed = {
         name.replace(" ", "-"): Translator.file_of(f"splitbrain {name} --json", kind) for name, kind in PRINTED.items()
     }
+    printed["usage-error"] = Translator.file_of("splitbrain --json after a usage error", listings.UsageErrorDocument)
     return printed | {name: Translator.file_of(f"splitbrain {name}", kind) for name, kind in STORED.items()}

@@ -8,7 +8,8 @@ from collections.abc import Callable, Mapping
 from datetime import date
 from typing import Any
 
-from tools.schemas.translation import STRING, Schema, any_of, choice, list_of
+from splitbrain.harness.contracts._synonyms import SYNONYMS
+from tools.schemas.translation import STRING, Schema, any_of, choice, described, list_of
 
 _AMOUNT = r"^\s*[-+.0-9]|\$"
 """Matches a number in quotes, a number with a unit, and a variable."""
@@ -39,6 +40,33 @@ def closed(properties: Mapping[str, Schema]) -> Schema:
     }
     schema = {"type": "object", "properties": dict(properties), "additionalProperties": False}
     return schema | {"patternProperties": spellings} if spellings else schema
+
+
+def with_synonyms(schema: Schema) -> Schema:
+    """Lets a closed mapping accept the synonyms of its fields. They are patterns, which an editor does not suggest."""
+    for field in sorted(SYNONYMS.keys() & schema["properties"].keys()):
+        properties = dict(schema["properties"])
+        value = {word: rule for word, rule in properties[field].items() if word != "description"}
+        if field != "expect" or value.get("type") == "array":
+            value = choice({"type": "array"}, value, _item_of(value))
+        names = [name for name in SYNONYMS[field] if name not in properties]
+        if field == "nemeses" and "faults" in properties:
+            properties["faults"] = described(any_of(list_of(TEXT), value), properties["faults"].get("description", ""))
+        patterns = schema.get("patternProperties", {}) | {f"^({'|'.join(names)})$": value}
+        schema = schema | {"properties": properties, "patternProperties": patterns}
+        if field in schema.get("required", ()):
+            schema["required"] = [name for name in schema["required"] if name != field]
+            schema |= any_of(*({"required": [name]} for name in (field, *names)))
+    return schema
+
+
+def _item_of(schema: Schema) -> Schema:
+    """Returns the schema of one item of a list that may be optional, or may be one of several lists."""
+    if "else" in schema:
+        return _item_of(schema["else"])
+    lists = [alternative for alternative in schema.get("anyOf", [schema]) if "items" in alternative]
+    item: Schema = lists[0]["items"]
+    return item
 
 
 def name_pattern(name: str) -> str:

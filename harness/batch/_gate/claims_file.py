@@ -8,6 +8,7 @@
 
 A claim has an `id`, an `expect` (see `harness.contracts.claims`) and the fields of a plan. Omitted fields come from
 `defaults`, or are left to the search. Several targets or several lists of nemeses produce one case per combination.
+Claims without an `id` share the name of their checker, and their cases are named like those of one claim with lists.
 `seeds` is the number of clean runs needed to pass. Alternatively, that number is computed from `confidence` and `rate`
 (`_known_failures.confidence`). A claim with a `plan` is a regression test, which runs the variations of that file.
 Its `subject` names the test command or the assertion that failed, and `test` that command's test.
@@ -132,14 +133,18 @@ def load(path: Path, *, cluster: str | None = None, seed: int | None = None, pro
         parsed = _File.model_validate(_with_target_files(document))
     except ValidationError as problem:
         raise documents.explain(problem, document, _File) from None
-    mistakes: list[PlanError] = []
+    claims = [_Claim(document, place, parsed.defaults, entry, probe) for place, entry in enumerate(parsed.claims)]
+    namesakes: dict[str, list[_Claim]] = {}
+    for claim in claims:
+        namesakes.setdefault(claim.entry.id, []).append(claim)
+    names = {id: labels.CaseNames(id, [claim.scope for claim in group]) for id, group in namesakes.items()}
+    mistakes = [mistake for id, group in namesakes.items() for mistake in _doubled(group, names[id])]
     cases: list[Case] = []
-    for place, entry in enumerate(parsed.claims):
+    for claim in claims:
         try:
-            cases += _cases(_Claim(document, place, parsed.defaults, entry, probe), cluster, seed)
+            cases += _cases(claim, names[claim.entry.id], cluster, seed)
         except PlanError as mistake:
             mistakes.append(mistake)
-    mistakes += _doubled(document, parsed.claims)
     if mistakes:
         raise _all(mistakes)
     return cases
@@ -217,11 +222,27 @@ class _Claim:
         written: list[Any] = as_list(reduce(getitem, self.location("target"), self.document.value))
         return written
 
+    @property
+    def line(self) -> int:
+        return self.document.line(("claims", self.place))
+
+    @property
+    def scope(self) -> labels.Scope:
+        if self.entry.plan is not None:  # a regression test has the workload and the faults of its plan
+            return labels.Scope(self.value("target"), [[]], None)
+        workload = self.value("workload") if self.is_set("workload") else None
+        return labels.Scope(self.value("target"), self.value("nemeses"), workload)
+
+    @property
+    def has_written_id(self) -> bool:
+        written = self.document.value["claims"][self.place]
+        return isinstance(written, Mapping) and "id" in written
+
     def is_set(self, field: str) -> bool:
         return field in self.entry.model_fields_set or bool(self.defaults and field in self.defaults.model_fields_set)
 
 
-def _cases(claim: _Claim, cluster: str | None, seed: int | None) -> Iterator[Case]:
+def _cases(claim: _Claim, names: labels.CaseNames, cluster: str | None, seed: int | None) -> Iterator[Case]:
     targets: list[PluginSpec] = claim.value("target")
     regimes: list[list[PluginSpec]] = claim.value("nemeses")
     if not targets:
@@ -229,8 +250,8 @@ def _cases(claim: _Claim, cluster: str | None, seed: int | None) -> Iterator[Cas
     if claim.entry.test and not claim.entry.subject:
         raise claim.error("test applies only to a regression test whose `subject` is a test command", "test")
     if claim.entry.plan is not None:
-        for target, label in zip(targets, labels.of_plugins(targets), strict=True):
-            yield _regression(claim, "/".join([claim.entry.id, *([label] if len(targets) > 1 else [])]), target)
+        for target in targets:
+            yield _regression(claim, names.of(target, [], None), target)
         return
     if claim.entry.subject:
         raise claim.error("subject applies only to a regression test, which has a `plan`", "subject")
@@ -240,13 +261,10 @@ def _cases(claim: _Claim, cluster: str | None, seed: int | None) -> Iterator[Cas
     if cluster not in (None, claim.value("cluster").name):
         passed_on["cluster"] = cluster
     passed_on["seed"] = claim.value("seed") if seed is None else seed
-    for target, target_label, written in zip(targets, labels.of_plugins(targets), claim.written_targets, strict=True):
-        for regime, regime_label in zip(regimes, labels.of_regimes(regimes), strict=True):
-            fields = passed_on | {"target": target, "nemeses": regime}
-            words = [claim.entry.id]
-            words += [target_label] if len(targets) > 1 else []
-            words += [regime_label] if len(regimes) > 1 else []
-            yield replace(_case(claim, "/".join(words), fields), written_target=written)
+    for target, written in zip(targets, claim.written_targets, strict=True):
+        for regime in regimes:
+            name = names.of(target, regime, claim.scope.workload)
+            yield replace(_case(claim, name, passed_on | {"target": target, "nemeses": regime}), written_target=written)
 
 
 def _regression(claim: _Claim, name: str, target: PluginSpec) -> Case:
@@ -296,7 +314,7 @@ def _case(claim: _Claim, name: str, fields: Mapping[str, Any]) -> Case:
         name,
         claim.entry.id,
         claim.document.file,
-        claim.document.line(("claims", claim.place)),
+        claim.line,
         experiment.plan.model_copy(update={"expect": [], "stop_on_violation": _stops_early(experiment)}),
         expect,
         wanted,
@@ -332,14 +350,23 @@ def _default_workload(plan: Plan, expect: Expectation) -> PluginSpec:
     return first
 
 
-def _doubled(document: Document, entries: list[Entry]) -> Iterator[PlanError]:
-    seen: dict[str, int] = {}
-    for place, entry in enumerate(entries):
-        if entry.id in seen:
-            first = document.line(("claims", seen[entry.id]))
-            message = f"duplicate id {entry.id!r}, first used on line {first}: give each claim its own `id`"
-            yield document.error(message, ("claims", place, "id"))
-        seen.setdefault(entry.id, place)
+def _doubled(namesakes: list[_Claim], names: labels.CaseNames) -> Iterator[PlanError]:
+    """Yields an error for each claim that repeats a written ID, or whose case has the name of an earlier case."""
+    with_written_id = [claim for claim in namesakes if claim.has_written_id]
+    for claim in with_written_id[1:]:
+        yield _needs_id(claim, f"duplicate id {claim.entry.id!r}, first used on line {with_written_id[0].line}")
+    if len(with_written_id) > 1:
+        return
+    owners: dict[str, _Claim] = {}
+    for claim in namesakes:
+        taken = [name for name in names.within(claim.scope) if owners.setdefault(name, claim) is not claim]
+        if taken:
+            first = owners[taken[0]]
+            yield _needs_id(claim, f"this claim and that on line {first.line} would both be named {taken[0]!r}")
+
+
+def _needs_id(claim: _Claim, problem: str) -> PlanError:
+    return claim.document.error(f"{problem}: give each claim its own `id`", ("claims", claim.place, "id"))
 
 
 def _all(mistakes: list[PlanError]) -> PlanError:

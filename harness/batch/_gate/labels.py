@@ -1,13 +1,77 @@
-"""The parts of a name that tell the cases of one claim apart."""
+"""The parts of a name that tell the cases with one ID apart."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from typing import TypeVar
 
 from splitbrain.harness.contracts.scalars import json_text
 from splitbrain.harness.running.planning._targets.protocol_options import ISOLATION
 from splitbrain.harness.running.planning._targets.target_files import definition
 from splitbrain.harness.running.planning.plan import PluginSpec
+
+_Item = TypeVar("_Item")
+
+
+@dataclass(frozen=True, slots=True)
+class Scope:
+    """What one claim is about. `workload` is None if the claim names none."""
+
+    targets: Sequence[PluginSpec]
+    regimes: Sequence[Sequence[PluginSpec]]
+    workload: PluginSpec | None
+
+
+class CaseNames:
+    """The names of the cases of all claims with one ID. A name has only the parts in which those cases differ."""
+
+    def __init__(self, id: str, scopes: Sequence[Scope]) -> None:
+        self._id = id
+        self._targets = _joined(scope.targets for scope in scopes)
+        self._labels = of_plugins(self._targets)
+        self._of_targets = [_OfTarget(target, scopes) for target in self._targets]
+
+    def of(self, target: PluginSpec, regime: Sequence[PluginSpec], workload: PluginSpec | None) -> str:
+        place = _place(target, self._targets)
+        words = [self._id, self._labels[place]] if len(self._targets) > 1 else [self._id]
+        return "/".join([*words, *self._of_targets[place].words(regime, workload)])
+
+    def within(self, scope: Scope) -> list[str]:
+        return [self.of(target, regime, scope.workload) for target in scope.targets for regime in scope.regimes]
+
+
+class _OfTarget:
+    """The labels that tell the cases of one target apart."""
+
+    def __init__(self, target: PluginSpec, scopes: Sequence[Scope]) -> None:
+        scopes = [scope for scope in scopes if target in scope.targets]
+        self._regimes = _joined(scope.regimes for scope in scopes)
+        self._regime_labels = of_regimes(self._regimes)
+        self._workloads = _joined([scope.workload] for scope in scopes)
+
+    def words(self, regime: Sequence[PluginSpec], workload: PluginSpec | None) -> list[str]:
+        words = []
+        if workload and len(self._workloads) > 1:
+            named = [other for other in self._workloads if other]
+            words.append(of_plugins(named)[_place(workload, named)])
+        if len(self._regimes) > 1:
+            words.append(self._regime_labels[_place(regime, self._regimes)])
+        return words
+
+
+def _place(item: _Item, items: list[_Item]) -> int:
+    """Prefers the item itself to an equal one, because the options `1.1` and `1.10` are equal but have two labels."""
+    places = [place for place, other in enumerate(items) if other is item]
+    return places[0] if places else items.index(item)
+
+
+def _joined(lists: Iterable[Sequence[_Item]]) -> list[_Item]:
+    """Concatenates lists, without the items that an earlier list has."""
+    items: list[_Item] = []
+    for more in lists:
+        items += [item for item in more if item not in items]
+    return items
 
 
 def of_regimes(regimes: Sequence[Sequence[PluginSpec]]) -> list[str]:

@@ -13,6 +13,7 @@ import yaml
 from splitbrain.harness.batch._gate import claims_file
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.contracts import files
+from splitbrain.harness.contracts._synonyms import SYNONYMS
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.errors import SplitbrainError, UsageError
 from splitbrain.harness.running.planning._reading import documents
@@ -86,7 +87,9 @@ def _with_claim(text: str | None, claim: dict[str, Any]) -> str:
     if text is None:
         return f"claims:\n  - {entry}\n"
     root: Any = yaml.compose(text, yaml.SafeLoader)
-    claims = next(value for key, value in root.value if key.value == "claims")
+    claims = next(value for key, value in root.value if key.value in ("claims", *SYNONYMS["claims"]))
+    if not isinstance(claims, yaml.SequenceNode):
+        raise UsageError("--add-to needs a file whose claims are a list: write `claims: [...]`")
     at, column = claims.start_mark.index, claims.start_mark.column
     if claims.flow_style:
         return f"{text[: at + 1]}{entry}, {text[at + 1 :]}"

@@ -4,17 +4,21 @@ from __future__ import annotations
 
 import click
 
+from splitbrain.harness.cli._manual.examples import opening_and_details
+
+COMMON = "Common options"
 GROUPS = {
-    "What to test": "--plan --all --bin --bug --only --expect --recovery --availability --consistency-models",
-    "Nodes": "--cluster --nodes --node-count --regions --topology --latency --latency-dist --watchdog --quota",
+    COMMON: "--nemesis --expect --time --budget --nodes --cluster --json",
+    "What to test": "--plan --all --bin --bug --only --recovery --availability --consistency-models",
+    "Nodes": "--node-count --regions --topology --latency --latency-dist --watchdog --quota",
     "SSH": "--hosts --hosts-file --ssh-key --known-hosts",
     "Load": "--workload --concurrency --rate --timeout --keys --key-count --value-size --max-txn-length "
     "--max-writes-per-key",
-    "Faults": "--nemesis --interval --nemesis-interval --keep-quorum",
-    "Duration": "--time --time-limit --settle --budget --cpu-budget --stop-on-violation",
+    "Faults": "--interval --nemesis-interval --keep-quorum",
+    "Duration": "--time-limit --settle --cpu-budget --stop-on-violation",
     "Runs": "--seed --seeds --no-extra-runs --from-seed --test-count --name --blind --jobs --ray",
     "Verdict": "--baseline --update-baseline --strict-baseline --inconclusive",
-    "Output": "--runs --store --keep --keep-all --json --junit --sarif --markdown --csv --github --log-stderr "
+    "Output": "--runs --store --keep --keep-all --junit --sarif --markdown --csv --github --log-stderr "
     "--log-net-send --log-net-recv --verbose",
 }
 OTHER = "Other options"
@@ -28,14 +32,28 @@ def heading_of(option: click.Parameter) -> str:
 
 
 class GroupedCommand(click.Command):
-    """A command whose help lists its options under the headings of `GROUPS`."""
+    """A command whose help begins with its examples and common options, and lists the others under headings."""
 
-    def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        sections: dict[str, list[tuple[str, str]]] = {heading: [] for heading in (*GROUPS, OTHER)}
-        for option in self.get_params(ctx):
-            if isinstance(option, click.Option) and (row := option.get_help_record(ctx)):
-                sections[heading_of(option)].append(row)
-        for heading, rows in sections.items():
-            if rows:
-                with formatter.section(heading):
-                    formatter.write_dl(rows)
+    def format_help(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        opening, details = opening_and_details(self)
+        self.format_usage(ctx, formatter)
+        _write_text(opening, formatter)
+        self._write_options(COMMON, ctx, formatter)
+        _write_text(details, formatter)
+        for heading in (*GROUPS, OTHER):
+            if heading != COMMON:
+                self._write_options(heading, ctx, formatter)
+
+    def _write_options(self, heading: str, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        options = [option for option in self.get_params(ctx) if isinstance(option, click.Option)]
+        records = [option.get_help_record(ctx) for option in options if heading_of(option) == heading]
+        if rows := list(filter(None, records)):
+            with formatter.section(heading):
+                formatter.write_dl(rows)
+
+
+def _write_text(text: str, formatter: click.HelpFormatter) -> None:
+    if text:
+        formatter.write_paragraph()
+        with formatter.indentation():
+            formatter.write_text(text)

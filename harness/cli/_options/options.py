@@ -120,7 +120,7 @@ _PLAN_OPTIONS = (
         metavar="NAMES",
         shell_complete=names_with_commas("nemeses"),
         help="Faults to inject, separated by commas, such as partition,kill; or a group of them: standard, process, "
-        "network, storage, all.  [default: none]",
+        "network, storage, all. Also spelled --fault.  [default: none]",
     ),
     click.option(
         "--interval",
@@ -159,7 +159,7 @@ _PLAN_OPTIONS = (
         metavar="EXPECTATION",
         shell_complete=names("checkers"),
         help="Property to check instead of the target's own claims: linearizable, '{availability: {min: 0.99}}', ... "
-        "Repeatable; a second expectation with the same name is reported as availability-2.",
+        "Repeatable; a second expectation with the same name is reported as availability-2. Also spelled --claim.",
     ),
 )
 

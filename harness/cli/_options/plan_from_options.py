@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
@@ -36,6 +37,8 @@ _SAME_AS_IN_PLANS = (
     "stop_on_violation",
 )
 """The options that set the plan field of the same name."""
+
+_NAMES = re.compile(r"[\w.:-]+(, *[\w.:-]+)+")
 
 
 def machines_from(given: Mapping[str, Any]) -> dict[str, Any]:
@@ -89,7 +92,7 @@ def _plan(target: Any, plan_file: Path | None, given: dict[str, Any]) -> Plan:
     overrides = {name: given[name] for name in _SAME_AS_IN_PLANS if given.get(name) is not None}
     overrides |= _nemeses(given, planned)
     if given["expect"]:
-        overrides["expect"] = [_inline_yaml(text) for text in given["expect"]]
+        overrides["expect"] = [claim for text in given["expect"] for claim in _expectations(text)]
     if machines := machines_from(given):
         overrides.setdefault("cluster", "ssh")
     if target is not None:
@@ -180,6 +183,11 @@ def _with_workload(plan: Plan, given: dict[str, Any]) -> Plan:
     return plan.model_copy(
         update={"workload": plan.workload.model_copy(update={"name": name, "options": {**kept, **options}})}
     )
+
+
+def _expectations(text: str) -> list[Any]:
+    """Reads one value of `--expect`. Like faults, names without options may be separated by commas."""
+    return list(map(_inline_yaml, text.split(",") if _NAMES.fullmatch(text) else [text]))
 
 
 def _inline_yaml(text: str) -> Any:

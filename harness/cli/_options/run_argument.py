@@ -10,7 +10,7 @@ from pathlib import Path
 import click
 
 from splitbrain.harness.cli._options.options import RUNS_ROOT, Command
-from splitbrain.harness.cli.completion import runs
+from splitbrain.harness.cli.completion import names, runs
 from splitbrain.harness.cli.output import echo
 from splitbrain.harness.contracts.errors import UsageError
 
@@ -31,11 +31,41 @@ def run_argument(name: str = "run", *, needs_failure: bool = False) -> Callable[
     )
 
 
+def failure_and_target_arguments(command: Command) -> Command:
+    """Adds `[RUN] [TARGET]`, of which either may be given alone. RUN defaults to the latest failed run."""
+    target = click.argument("target", required=False, shell_complete=names("targets"), callback=_target_beside_run)
+    return click.argument("run", required=False, shell_complete=runs)(target(command))
+
+
+def _target_beside_run(context: click.Context, argument: click.Parameter, target: str | None) -> str | None:
+    """Returns TARGET, and chooses RUN. The meaning of the first word is known only after that of the second."""
+    word = context.params.get("run")
+    run = None if word is None else Path(word)
+    if word is not None and target is None and _is_target(word):
+        of_target = _root(context) / Path(re.split("[:@]", word)[0]).stem
+        run, target = of_target if _runs_in(of_target) else None, word
+    context.params["run"] = _chosen(context, argument, run, needs_failure=True)
+    return target
+
+
+def _is_target(word: str) -> bool:
+    """A path that does not exist is more likely a mistyped run."""
+    path = Path(word.partition(":")[0])
+    if path.is_file():
+        return not (path.parent / "verdict.json").exists()
+    return path == Path(path.name) and word != LATEST and not path.exists()
+
+
+def _root(context: click.Context) -> Path:
+    """click handles the options that were given before the arguments, but the defaults of the others after them."""
+    root: Path = context.meta.get(RUNS_ROOT, Path("runs"))
+    return root
+
+
 def _chosen(context: click.Context, _argument: click.Parameter, given: Path | None, needs_failure: bool) -> Path | None:
     if context.resilient_parsing:  # shell completion
         return given
-    # click handles the options that were given before the arguments, and the defaults of the others after them.
-    root = context.meta.get(RUNS_ROOT, Path("runs"))
+    root = _root(context)
     folder = root if given is None else _folder_of_runs(given, root)
     if folder is None:
         return given

@@ -1,9 +1,9 @@
-"""The JSON output of the commands that run nothing: `clean`, `doctor`, `lint` and `list`."""
+"""The JSON output of the commands that run nothing: `clean`, `doctor`, `lint` and `list`, and of a usage error."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TypeAlias
+from typing import NotRequired, TypeAlias
 
 from typing_extensions import TypedDict
 
@@ -27,6 +27,18 @@ class LintDocument(TypedDict):
 
     cases: int
     mistakes: list[str]
+
+
+class UsageErrorDocument(TypedDict):
+    """What any command prints instead of its result if the command line or a file is invalid."""
+
+    error: str
+    """The message, which has a line for each mistake in a file."""
+    file: NotRequired[str]
+    """The file with the first mistake, if it is known."""
+    line: NotRequired[int]
+    exit_code: int
+    """Always 2."""
 
 
 class BugStory(TypedDict):

@@ -21,6 +21,7 @@ from typing import Any, get_args
 import yaml
 from pydantic import BaseModel, ValidationError
 
+from splitbrain.harness.contracts._synonyms import SYNONYMS
 from splitbrain.harness.contracts.errors import PlanError
 from splitbrain.harness.contracts.scalars import DuplicateKey, Numeral, Scalar, conform
 from splitbrain.harness.contracts.suggestions import did_you_mean
@@ -89,13 +90,17 @@ class Document:
 
         If that value is missing, uses the nearest enclosing value.
         """
+        return self.lines.get(self.as_written(location), 1)
+
+    def as_written(self, location: Location) -> Location:
+        """Returns a location in the document's own spelling, or that of the nearest enclosing value."""
         found: Location = ()
         for step in location:
-            written = [step, step.replace("_", "-")] if isinstance(step, str) else [step]
+            written = [step, step.replace("_", "-"), *SYNONYMS.get(step, ())] if isinstance(step, str) else [step]
             found = next(((*found, name) for name in written if (*found, name) in self.lines), (*found, step))
         while found and found not in self.lines:
             found = found[:-1]
-        return self.lines.get(found, 1)
+        return found
 
     def error(self, message: str, location: Location = ()) -> PlanError:
         """Returns a `PlanError` with the file and line of `location`."""
@@ -124,10 +129,15 @@ def parse(text: bytes | str, file: str, expected: Any = Any) -> Document:
     text = without_fences(text if isinstance(text, str) else _decoded(text, file))
     lines: dict[Location, int] = {}
     value = _compose(text, file, lines)
+    return Document(file, conformed(Document(file, value, lines), expected), lines)
+
+
+def conformed(document: Document, expected: Any) -> Any:
+    """Returns the value of a document as the type `expected`. Raises `PlanError` if it has a key twice."""
     try:
-        return Document(file, conform(value, expected), lines)
+        return conform(document.value, expected)
     except DuplicateKey as problem:
-        raise Document(file, None, lines).error(str(problem), problem.location) from None
+        raise document.error(str(problem), problem.location) from None
 
 
 def without_fences(text: str) -> str:

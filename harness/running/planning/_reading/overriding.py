@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from splitbrain.harness.contracts._spelling import spelled
+from splitbrain.harness.contracts._synonyms import without_synonyms
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.running.planning._reading import spellings
 from splitbrain.harness.running.planning._reading.documents import Document
@@ -18,6 +19,9 @@ from splitbrain.harness.running.planning._targets import target_files
 
 COMPARISON_FIELDS = ("contenders", "seeds")
 """The fields of a plan file that only `splitbrain compare` reads."""
+
+_WITH_SYNONYMS = dict.fromkeys(("nemeses", "faults", "expect"), list[Any])
+"""The fields of a plan whose synonyms a Python caller may use. Those of a file are replaced when it is read."""
 
 _Plugin = tuple[str, dict[str, Any]]
 
@@ -41,6 +45,7 @@ def fields_of(document: Document | None, overrides: Mapping[str, Any]) -> dict[s
 
 def merged(planned: Mapping[str, Any], overrides: Mapping[str, Any], folder: Path) -> dict[str, Any]:
     """Returns the planned fields with the overrides. `folder` is the base of the plan's relative paths."""
+    planned, overrides = without_synonyms(planned, _WITH_SYNONYMS), without_synonyms(overrides, _WITH_SYNONYMS)
     fields = {**planned, **overrides}
     for field in planned.keys() & overrides.keys():
         old, new = planned[field], overrides[field]

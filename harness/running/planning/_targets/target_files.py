@@ -186,10 +186,10 @@ def _of_file(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
         raise document.error("a target file is a mapping of fields, such as command: ./server --port {port}")
     if not document.value.keys().isdisjoint(("services", COMPOSE, "x-splitbrain")):
         return _of_compose_file(file, options)
-    if "claims" in document.value and document.value.keys().isdisjoint(("command", "programs", "roles")):
-        raise document.error("this is a claims file, not a target file: try splitbrain gate")
     if "target" in document.value:
         raise document.error("this is a plan, not a target file: try splitbrain run --plan")
+    if "claims" in document.value and document.value.keys().isdisjoint(("command", "programs", "roles")):
+        raise document.error("this is a claims file, not a target file: try splitbrain gate")
     _refuse_secrets_from_a_pipe(document.value, document)
     given = of_system(options)
     variables = given_variables.parsed(given.pop(given_variables.OPTION, {}))

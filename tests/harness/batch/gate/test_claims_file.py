@@ -175,9 +175,32 @@ def test_a_claims_file_and_a_target_file_accept_the_same_list(tmp_path: Path) ->
     assert [case.expect.options for case in of_gate] == [claim.expect.options for claim in of_target]
 
 
-def test_two_claims_of_one_checker_need_ids(tmp_path: Path) -> None:
-    text = "defaults: {target: raft}\nclaims:\n  - linearizable\n  - {expect: linearizable, nemeses: [kill]}\n"
-    with pytest.raises(PlanError, match=r"claims.yaml:4: duplicate id 'linearizable', .*give each claim its own `id`"):
+@pytest.mark.parametrize(
+    ("claims", "names"),
+    [
+        (["target: raft", "target: paxos"], ["raft", "paxos"]),
+        (["target: [raft, paxos]"], ["raft", "paxos"]),
+        (["target: [raft, paxos]", "target: quorum"], ["raft", "paxos", "quorum"]),
+        (["target: 'quorum:n=3'", "target: 'quorum:n=5'"], ["quorum(n=3)", "quorum(n=5)"]),
+        (["target: raft", "target: raft, nemeses: [kill]"], ["no-faults", "kill"]),
+        (["target: raft", "target: raft, nemeses: [kill]", "target: paxos"], ["raft/no-faults", "raft/kill", "paxos"]),
+        (["target: raft, workload: register", "target: raft, workload: read-write"], ["register", "read-write"]),
+    ],
+)
+def test_claims_of_one_checker_are_named_by_what_differs(tmp_path: Path, claims: list[str], names: list[str]) -> None:
+    loaded = cases(tmp_path, HEAD + "".join(f"  - {{expect: linearizable, {claim}}}\n" for claim in claims))
+    assert [case.name for case in loaded] == [f"linearizable/{name}" for name in names]
+    assert {case.claim for case in loaded} == {"linearizable"}
+
+
+def test_a_default_id_that_is_unique_has_no_target(tmp_path: Path) -> None:
+    text = HEAD + "  - {target: raft, expect: linearizable}\n  - {target: quorum, expect: {not: linearizable}}\n"
+    assert [case.name for case in cases(tmp_path, text)] == ["linearizable", "not-linearizable"]
+
+
+def test_two_claims_that_differ_only_in_other_fields_need_ids(tmp_path: Path) -> None:
+    text = "defaults: {target: raft}\nclaims:\n  - linearizable\n  - {expect: linearizable, nodes: 3}\n"
+    with pytest.raises(PlanError, match=r"claims.yaml:4: this claim and that on line 3 would both be named .*own `id`"):
         cases(tmp_path, text)
 
 
