@@ -48,6 +48,9 @@ class OfTarget(PluginView):
     standalone: bool = False
     """Whether the target also works as a single node."""
 
+    is_database: bool = False
+    """Whether the target is a real database or message broker. A campaign then measures its failovers first."""
+
     infers_leader: bool = False
     """Whether `primaries` guesses the leader from the messages between nodes. A pass then says so."""
 

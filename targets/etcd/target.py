@@ -44,6 +44,7 @@ class Etcd:
     name: str = "etcd"
     workloads: Sequence[str] = tuple(CLIENTS)
     large_values = ("register",)
+    is_database = True
     membership: Membership = field(default_factory=EtcdMembership)
     trials: Sequence[Trial] = ()
     bugs: Sequence[Bug] = ()

@@ -50,6 +50,7 @@ class Kafka:
     name: str = NAME
     workloads: Sequence[str] = ("log", "stream")
     large_values = ("log",)
+    is_database = True
     membership: Membership | None = None
     trials: Sequence[Trial] = ()
     bugs: Sequence[Bug] = ()

@@ -40,6 +40,7 @@ class MongoDB:
     name: str = "mongodb"
     workloads: Sequence[str] = tuple(CLIENTS)
     large_values = ("register",)
+    is_database = True
     membership: Membership | None = None
     trials: Sequence[Trial] = ()
     bugs: Sequence[Bug] = ()

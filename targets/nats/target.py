@@ -41,6 +41,7 @@ class Nats:
     name: str = "nats"
     workloads: Sequence[str] = tuple(CLIENTS)
     large_values = ("set", "log")
+    is_database = True
     membership: Membership | None = None
     trials: Sequence[Trial] = ()
     bugs: Sequence[Bug] = ()

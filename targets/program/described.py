@@ -101,6 +101,7 @@ class Described:
         self._api = _api_of(name, fields)
         self.notebook = self._api and self._api.notebook
         self._protocol = self._protocol_of(fields.client, configured, nodes)
+        self.is_database = self._protocol is not None
         self.to_probe = fields.client.served if self._protocol and self._protocol.needs_probe else ()
         self._has_load = has_load
         self._claimed = (*fields.client.served * has_client, *[API] * bool(fields.api))

@@ -45,6 +45,7 @@ class RabbitMQ:
     name: str = NAME
     workloads: Sequence[str] = ("queue",)
     large_values = ("queue",)
+    is_database = True
     membership: Membership | None = None
     trials: Sequence[Trial] = ()
     bugs: Sequence[Bug] = ()

@@ -61,6 +61,7 @@ class Redis:
     name: str = "redis"
     workloads: Sequence[str] = tuple(CLIENTS)
     large_values = ("register", "set")
+    is_database = True
     membership: Membership | None = None
     trials: Sequence[Trial] = ()
     bugs: Sequence[Bug] = ()

@@ -52,6 +52,7 @@ class Database:
     port: int
     workloads: Sequence[str] = tuple(CLIENTS)
     large_values = ("register",)
+    is_database = True
     membership: Membership | None = None
     trials: Sequence[Trial] = ()
     bugs: Sequence[Bug] = ()

@@ -42,6 +42,7 @@ class ZooKeeper:
     name: str = "zookeeper"
     workloads: Sequence[str] = tuple(CLIENTS)
     large_values = ("register",)
+    is_database = True
     membership: Membership | None = None
     trials: Sequence[Trial] = ()
     bugs: Sequence[Bug] = ()

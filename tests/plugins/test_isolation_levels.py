@@ -97,14 +97,25 @@ def test_a_campaign_covers_each_level_and_resumes(splitbrain, tmp_path: Path) ->
     assert "| repeatable read | snapshot isolation | not tested | G2-item | 0 without faults |" in written
 
 
-def test_a_violation_stops_a_campaign_only_when_the_table_is_full(splitbrain) -> None:
+def test_a_violation_stops_a_campaign_in_its_table_only_on_request(splitbrain) -> None:
     given = {"refuses": ["read-committed"], "pretends": "repeatable-read", "drops": 5}
-    found = campaign(splitbrain, "--stop-on-violation", **given)
-    assert found["runs"] == 6
+    stopped = campaign(splitbrain, "--stop-on-violation", **given)
+    assert (stopped["verdict"], stopped["runs"]) == ("fail", 1)
+    found = campaign(splitbrain, "--seeds", "5", "--nemesis", "pause", **given)
     assert {failure["target"] for failure in found["failures"]} >= {"db"}
     for row in found["isolation"]:
         assert row["with_faults"]["is_tested"] and row["with_faults"]["faults"] == ["pause"]
         assert row["lost_writes"]["count"] and row["lost_writes"]["run"]
+
+
+def test_each_level_is_printed_when_it_is_known(splitbrain) -> None:
+    words = ("--blind", "--jobs", "1", "--json", "--seeds", "2", "--nemesis", "none")
+    done = splitbrain("campaign", "db.yaml", *SHORT, *words, refuses=["read-committed"])
+    assert len(answer(done)["isolation"]) == 2
+    assert [line.split(" · ")[:2] for line in done.stderr.splitlines() if line.startswith("db at ")] == [
+        ["db at serializable", "without faults: strict serializable"],
+        ["db at repeatable read", "without faults: snapshot isolation"],
+    ]
 
 
 def test_the_levels_keep_a_share_of_the_search(splitbrain) -> None:

@@ -4,15 +4,18 @@ from __future__ import annotations
 
 import json
 import shutil
+from itertools import takewhile
 from pathlib import Path
 
 import pytest
 
+from splitbrain.harness.batch.campaign._recording.record import Record
+from splitbrain.harness.batch.campaign._situations import text
 from tests import forking
 from tests.situations import recount
 
 STORE = """
-from dataclasses import replace
+from dataclasses import fields, replace
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.targets.bundled.async_replica import async_replica
 from splitbrain.harness.contracts.target import NodeService
@@ -22,6 +25,13 @@ from standby_store import Server, pair
 def lossy(lease_ms: float = 600):
     calm = Claim.of("calm", "set-full", workload="set")
     return replace(async_replica(lease_ms=lease_ms), workloads=("set",), claims=[calm], trials=())
+
+class Database(type(lossy())):
+    is_database = True
+
+def database():
+    store = lossy()
+    return Database(**{field.name: getattr(store, field.name) for field in fields(store)})
 
 class Lingering(Server):
     def on_copy(self, source, body):
@@ -52,6 +62,21 @@ def splitbrain(tmp_path: Path):
     (tmp_path / "store.py").write_text(STORE)
     shutil.copy(Path(__file__).parents[1] / "failovers" / "standby_store.py", tmp_path)
     return lambda *words: forking.run("splitbrain", *words, cwd=tmp_path)
+
+
+def test_the_rows_about_the_primary_of_a_database_come_first_and_are_printed_once(splitbrain, tmp_path: Path) -> None:
+    words = ("campaign", "store:database", "--nemesis", "partition,kill,pause", "--seeds", "1", "--jobs", "1")
+    done = splitbrain(*words, "--json")
+    [record] = (tmp_path / "runs" / "campaigns").glob("*/*.jsonl")
+    runs = Record.read(record.read_bytes().splitlines(), str(record)).runs
+    before_search = {run.situation for run in takewhile(lambda run: run.is_measuring, runs)}
+    assert before_search >= {"primary-cut-off", "primary-killed", "primary-paused"}
+
+    [table] = text.by_target(json.loads(done.stdout)["situations"]).values()
+    [paused] = [row for row in table.rows if row[0].text == "primary paused"]
+    [printed] = [line for line in done.stderr.splitlines() if ", primary paused · " in line]
+    assert [part.partition(": ")[2] for part in printed.split(" · ")[1:]] == [cell.text for cell in paused[1:]]
+    assert ", primary paused · " not in splitbrain(*words).stderr, "a continued campaign repeats no row"
 
 
 def test_a_loss_that_no_claim_forbids_is_measured_and_bounded(splitbrain, tmp_path: Path) -> None:

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._search.search_space import Bounds
-from splitbrain.harness.batch.campaign._situations.survey import SituationSurvey, Tour
+from splitbrain.harness.batch.campaign._situations.survey import SituationSurvey, Tour, failover_plans
 from splitbrain.harness.contracts._no_claim import NO_CLAIM
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
@@ -43,6 +46,21 @@ def test_without_a_claimed_fault_the_situations_have_most_of_the_runs() -> None:
 def test_later_runs_have_other_seeds_and_other_forms_of_the_fault() -> None:
     disks = [plan for plan in plans_of("disk", 20, ("disk",)) if plan.families]
     assert [(plan.seed, plan.script[0].options["kinds"]) for plan in disks[:2]] == [(1, ["error"]), (2, ["full"])]
+
+
+def test_only_a_replicated_database_has_its_failovers_before_the_search() -> None:
+    def families(bounds: Bounds, profile: Profile, *, is_database: bool = True) -> list[str]:
+        space = replace(space_claiming(bounds, linearizable="kill pause partition"), is_database=is_database)
+        plans = failover_plans([Tour.of(space, bounds.families)], {space.target.name: profile}, [])
+        return [family for plan in plans for family in plan.families]
+
+    replicated = Profile(groups=(("",),))
+    assert families(Bounds(), replicated) == ["partition", "kill", "pause"]
+    assert families(Bounds(families=("kill",)), replicated) == ["kill"]
+    assert not families(Bounds(), replicated, is_database=False)
+    assert not families(Bounds(), Profile(groups=())), "a server behind a proxy has no replicas"
+    assert not families(Bounds(nodes=1), replicated)
+    assert not families(Bounds(interval_s=1), replicated)
 
 
 def test_the_options_of_the_campaign_limit_the_situations() -> None:

@@ -13,7 +13,7 @@ from splitbrain.harness.batch.campaign._recording.record import Record, Recorder
 from splitbrain.harness.batch.campaign._search.chooser import Chooser
 from splitbrain.harness.batch.campaign._search.overloading import Overloading
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
-from splitbrain.harness.batch.campaign._situations.survey import SituationSurvey, Tour
+from splitbrain.harness.batch.campaign._situations.survey import SituationSurvey, Tour, failover_plans
 from splitbrain.harness.batch.campaign.runner import Runner
 
 
@@ -41,18 +41,20 @@ class Agenda:
 
 
 def run_phases(agenda: Agenda, runner: Runner, recorder: Recorder, end_measuring: Callable[[], None]) -> None:
-    """Executes the phases in turn. Each does nothing once the runner has reached a limit."""
+    """Executes the phases in turn. Each does nothing once the runner has reached a limit.
+
+    They are the overload, the measuring runs, a database's rows about its primary, its isolation table, and the search.
+    """
     spaces, isolation, before = agenda.spaces, agenda.isolation, agenda.before
     seeds, first_seed = before.seeds(agenda.from_seed), next(before.seeds(agenda.from_seed))
-    runner.defers_stop = bool(isolation)
-    runner.survey(seeds, isolation, isolation.without_faults())
-    runner.measure([] if agenda.is_blind else isolation.measuring_plans(first_seed), None)
     Overloading(runner, recorder, seeds).search(agenda.subjects, is_whole_campaign=not spaces)
     profiles = {} if agenda.is_blind else stored_profiles.completed(spaces, recorder, runner, first_seed)
+    runner.measure_situations(failover_plans(agenda.tours, profiles, [*before.runs, *runner.ended]))
     end_measuring()
     isolation.profiles = profiles
+    runner.survey(seeds, isolation, isolation.without_faults())
+    runner.measure([] if agenda.is_blind else isolation.measuring_plans(first_seed), None)
     runner.survey(seeds, isolation, isolation.with_faults())
-    runner.defers_stop = False
     chooser = Chooser(spaces, profiles, before.runs, call=len(before.calls))
     for scope in chooser.scopes():
         if scope != before.scopes.get(scope.target):

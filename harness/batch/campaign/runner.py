@@ -192,12 +192,10 @@ class Runner:
         self.runs_left = settings.runs_max
         self._errors = 0
         self._has_violation = False
-        self.defers_stop = False
-        """While this is true, a violation does not stop the campaign."""
 
     @property
     def _is_stopped(self) -> bool:
-        return self._settings.stop_on_violation and self._has_violation and not self.defers_stop
+        return self._settings.stop_on_violation and self._has_violation
 
     @property
     def _is_over(self) -> bool:
@@ -213,6 +211,11 @@ class Runner:
             seen[done.tag.seed] = _seen_by(observe, done)
         self.unfinished += seen.count(None) if observe else 0
         return seen
+
+    def measure_situations(self, plans: Sequence[Plan]) -> None:
+        """Executes plans of the table of situations. They use up no seed."""
+        for done in self._each(plans, None, self._settings):
+            self._record_measuring(done, situation_survey.SCHEDULE)
 
     def _record_measuring(self, done: Done, schedule: str) -> None:
         run = replace(self._summary(done), seed=done.tag.plan.seed, is_measuring=True, schedule=schedule)

@@ -37,6 +37,7 @@ from splitbrain.harness.batch.campaign._search.search_space import (
 from splitbrain.harness.batch.campaign._situations import claims_file
 from splitbrain.harness.batch.campaign._situations.survey import Tour
 from splitbrain.harness.cli._campaign import table as campaign_table
+from splitbrain.harness.cli._campaign.known_rows import KnownRows
 from splitbrain.harness.cli._campaign.page import with_page
 from splitbrain.harness.cli._campaign.progress import CampaignProgress
 from splitbrain.harness.cli._campaign.summary import show_summary
@@ -154,9 +155,10 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         if not survey.rows:
             del call["levels"]
         recorder.append({"call": call})
+        known_rows = KnownRows(recorder.read())
         try:
             with (
-                CampaignProgress(name, runs_max, budget_s) as progress,
+                CampaignProgress(name, runs_max, budget_s, known_rows) as progress,
                 runner.running(menus, recorder, settings, progress.watch) as running,
             ):
                 progress.follow(running, _measuring_runs([] if given["blind"] else menus, subjects, before))

@@ -11,7 +11,9 @@ from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.batch.campaign._results.findings import findings
 from splitbrain.harness.batch.campaign.runner import Runner
 from splitbrain.harness.cli._campaign import wording
+from splitbrain.harness.cli._campaign.known_rows import KnownRows
 from splitbrain.harness.cli._progress.time_left import share_and_time_left
+from splitbrain.harness.cli.output import echo
 from splitbrain.harness.cli.ticker import Ticker
 from splitbrain.harness.contracts.units import format_duration
 from splitbrain.harness.contracts.verdict import Verdict
@@ -24,8 +26,9 @@ _MEASURING_WEIGHT = 0.2
 class CampaignProgress(Ticker):
     """A context manager that shows a campaign's share done, time left, run counts, failures and current runs."""
 
-    def __init__(self, name: str, runs_max: float, budget_s: float) -> None:
+    def __init__(self, name: str, runs_max: float, budget_s: float, rows: KnownRows | None = None) -> None:
         super().__init__()
+        self._rows = rows
         self._name = name
         self._runs_max = runs_max
         self._budget_s = budget_s
@@ -46,6 +49,8 @@ class CampaignProgress(Ticker):
         self._share, self._status = 1, "writing the reports"
 
     def watch(self, ended: Sequence[Run], plans: Sequence[Plan]) -> None:
+        for line in self._rows.news(ended) if self._rows else ():
+            echo(line, err=True)  # on a terminal, it appears above the progress line
         searched = [run for run in ended if not run.is_measuring]
         measured = len(ended) - len(searched) + (self._runner.unrecorded if self._runner else 0)
         done = len(searched) + _MEASURING_WEIGHT * measured

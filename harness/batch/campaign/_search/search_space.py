@@ -85,7 +85,8 @@ class SearchSpace:
     caller has left open what a fault's options choose. `has_capacity` and `of_overload` say what the plans must leave
     to the search for a tipping point: the target's capacity, and its claims about a share. `has_programs` is false
     if the nodes are Python objects, and `has_promotion` is true if the target can promote a standby.
-    `deletions` has the workloads whose clients can delete keys.
+    `deletions` has the workloads whose clients can delete keys. `is_database` is true for a bundled real database, and
+    for a target whose client is a protocol.
     """
 
     target: PluginSpec
@@ -115,6 +116,7 @@ class SearchSpace:
     has_programs: bool = False
     has_promotion: bool = False
     deletions: Sequence[str] = ()
+    is_database: bool = False
 
     @property
     def runs_programs(self) -> bool:
@@ -221,6 +223,7 @@ def menu(
         has_programs=not isinstance(target.service, NodeService),
         deletions=OfTarget(target).deletions,
         has_promotion=OfTarget(target).promotion is not None,
+        is_database=OfTarget(target).is_database,
     )
 
 

@@ -97,6 +97,14 @@ class Tour:
         needed = [situation for situation in possible if self.has_scripts or situation.family in unclaimed]
         return sorted(needed, key=lambda situation: situation.family in unclaimed)
 
+    def failovers(self, profile: Profile) -> list[Situation]:
+        """Returns the situations that precede the search. Without replicas, each would wait for a failover in vain."""
+        may_have_replicas = profile.groups != () or profile.failover_ending is not None
+        if not (self.space.is_database and may_have_replicas and self.has_scripts):
+            return []
+        about_primary = [situation for situation in self.situations() if situation in catalogue.FAILOVERS]
+        return [situation for situation in about_primary if self._awaits_failover(situation)]
+
     def obstacle(self, situation: Situation) -> str:
         """Returns the reason why the campaign cannot have a situation, or "" if it can."""
         if not situation.family:
@@ -253,6 +261,16 @@ class SituationSurvey:
 
     def _next(self) -> _Stop:
         return min(self._stops, key=lambda stop: stop.runs)
+
+
+def failover_plans(tours: Sequence[Tour], profiles: Mapping[str, Profile], earlier: Sequence[Run]) -> list[Plan]:
+    """Returns a plan for each row about the primary of a replicated database that has had no run of its own yet."""
+    plans = []
+    for tour in tours:
+        profile = profiles.get(tour.target) or Profile()
+        stops = [_stop(tour, situation, earlier) for situation in tour.failovers(profile)]
+        plans += [tour.plan(stop.situation, profile, turn=0) for stop in stops if not stop.runs]
+    return plans
 
 
 def _stop(tour: Tour, situation: Situation, earlier: Sequence[Run]) -> _Stop:
