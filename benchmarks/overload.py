@@ -22,8 +22,8 @@ from typing import Any
 from benchmarks.common import MB, SPLITBRAIN, Parser, in_subprocess, one_of, positive
 from splitbrain import Budget, History, Verdict
 from splitbrain.checkers.recovery import Recovery
-from splitbrain.harness.batch._workers.cpu_time import process_cpu_s
 from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts._cost import process_cpu_s
 from splitbrain.harness.contracts._no_claim import NO_CLAIM
 from splitbrain.harness.judging._overload.service import SECOND_NS, Interval, Service
 from splitbrain.harness.judging.answers import client_answers

@@ -29,12 +29,12 @@ from splitbrain.harness.cli.completion import names, names_with_commas
     help=f"Number of seeds, one run each.  [default: {CAMPAIGN_RUNS}, or no limit with a budget]",
 )
 @click.option(
-    "--budget", metavar="DURATION", help="Start no more runs after this time, such as 8h.  [default: no limit]"
+    "--budget", metavar="DURATION", help="Wall time that the command may take, such as 8h.  [default: no limit]"
 )
 @click.option(
     "--cpu-budget",
     metavar="DURATION",
-    help="Stop after this much CPU time, such as 300s. Real nodes do not count.  [default: no limit]",
+    help="CPU time that the command may use, such as 300s. Real nodes may not count.  [default: no limit]",
 )
 @click.option("--stop-on-violation", is_flag=True, help="End the campaign at the first run that violates a claim.")
 @click.option(

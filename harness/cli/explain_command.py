@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import json
 import math
+import signal
 from pathlib import Path
 from typing import TYPE_CHECKING, cast
 
@@ -43,8 +44,7 @@ def command(
       splitbrain explain runs/shop/20261126T120000-7 --budget 20m
     """
     from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
-    from splitbrain.harness.contracts import plugins
-    from splitbrain.harness.contracts.foreign_text import printable
+    from splitbrain.harness.running.results.explanation import Explanation
     from splitbrain.harness.running.run_directory import RunFolder
 
     folder = RunFolder.find(run)
@@ -52,21 +52,32 @@ def command(
     budget_s, cpu_budget_s = limit_s(budget), limit_s(cpu_budget)
     try:
         found = explained(folder, failure, budget_s, jobs=jobs, cpu_budget_s=cpu_budget_s)
-    finally:
-        finding = plugins.load("reports", "markdown")(folder.path, wanted=failure.matches)
+    except KeyboardInterrupt:
+        if so_far := Explanation.read(folder):
+            _show(so_far, folder, failure, as_json, exit_code=128 + signal.SIGINT)
+        raise
+    _show(found, folder, failure, as_json, exit_code=1)
+    return 1
+
+
+def _show(found: Explanation, folder: RunFolder, failure: KnownFailure, as_json: bool, exit_code: int) -> None:
+    """Writes the Markdown report, and prints the explanation."""
+    from splitbrain.harness.contracts import plugins
+    from splitbrain.harness.contracts.foreign_text import printable
+
+    finding = plugins.load("reports", "markdown")(folder.path, wanted=failure.matches)
     if as_json:
         explanation = cast("ExplanationDocument", found.model_dump())
         document: ExplainDocument = {
             **explanation,
             "report": str(folder.report),
             "finding": str(finding),
-            "exit_code": 1,
+            "exit_code": exit_code,
         }
         echo(json.dumps(document))
     else:
         lines = (f"  {line.source}: {line.text}" for line in found.lines)
         echo("\n".join(map(printable, (*found.sentences, *lines, str(folder.report)))))
-    return 1
 
 
 def explained(

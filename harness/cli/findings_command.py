@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import json
+import math
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -18,9 +19,20 @@ from splitbrain.harness.cli.output import echo, saving
 from splitbrain.harness.contracts._checker_names import printed
 
 if TYPE_CHECKING:
+    from splitbrain.harness.batch._workers.budget import Budget
     from splitbrain.harness.batch.campaign._recording.record import Record
     from splitbrain.harness.batch.campaign._results.findings import Finding
+    from splitbrain.harness.contracts._cost import Cost
     from splitbrain.harness.contracts._documents.campaign import FindingDocument, FindingsDocument
+
+_STEP = "2m"
+"""The wall time for shrinking one failure, and again for explaining it, if the command has no `--budget`."""
+
+_STEP_S_MIN = 10.0
+"""A step gets this much if it is left, and later steps get nothing. With less, it would barely start its workers."""
+
+_USEFUL_S = 3.0
+"""With less than this, a step cannot start its workers, finish a run and write a report."""
 
 
 @click.command("findings")
@@ -32,13 +44,13 @@ if TYPE_CHECKING:
     show_default=True,
     help="Maximum number of runs for shrinking each failure, and again for explaining it; 0 disables both.",
 )
-@batch_options("2m", "It applies to each of these steps.")
+@batch_options(shown=f"{_STEP} for each step")
 @runs_option
 @json_option
 def command(
     campaign: str | None,
     tries: int,
-    budget: str,
+    budget: str | None,
     runs_root: Path,
     as_json: bool,
     jobs: int | None = None,
@@ -55,14 +67,16 @@ def command(
       splitbrain findings
       splitbrain findings nightly --budget 10m
     """
+    from splitbrain.harness.batch._workers.budget import Budget
     from splitbrain.harness.batch.campaign._results.findings import findings
     from splitbrain.harness.contracts.foreign_text import printable
 
-    budget_s, cpu_budget_s = limit_s(budget), limit_s(cpu_budget)
+    whole = Budget(limit_s(budget), limit_s(cpu_budget))
     name, record = _record(runs_root, campaign)
     reported = []
-    for finding in findings(record.runs):
-        reported.append(one := _report(finding, runs_root, tries, budget_s, cpu_budget_s, jobs))
+    distinct = findings(record.runs)
+    for place, finding in enumerate(distinct):
+        reported.append(one := _report(finding, runs_root, tries, whole, len(distinct) - place, jobs))
         if not as_json:
             where = one["report"] or f"no report: {one['problem']}"
             about = f" ({one['subject']})" if one["subject"] else ""
@@ -114,10 +128,22 @@ def _record(runs_root: Path, name: str | None) -> tuple[str, Record]:
         return name, record.Record.read(record.lines(file), str(files[name]))
 
 
+def _share(whole: Budget, steps: int, step: str) -> Cost | None:
+    """Returns the budget of the next of some steps, or None if too little is left for it."""
+    from splitbrain.harness.contracts._cost import Cost
+
+    left = whole.left
+    if not Cost(_USEFUL_S, _USEFUL_S).is_below(left):
+        echo(f"note: the budget left no time for {step}", err=True)
+        return None
+    share = Cost(max(left.wall_s / steps, _STEP_S_MIN), max(left.cpu_s / steps, _STEP_S_MIN)).at_most(left)
+    return share if math.isfinite(share.wall_s) else Cost(limit_s(_STEP), share.cpu_s)
+
+
 def _report(
-    finding: Finding, runs_root: Path, tries: int, budget_s: float, cpu_budget_s: float, jobs: int | None
+    finding: Finding, runs_root: Path, tries: int, whole: Budget, findings_left: int, jobs: int | None
 ) -> FindingDocument:
-    """Shrinks and explains one failure, and writes its report.
+    """Shrinks and explains one failure with its share of the budget, and writes its report.
 
     An error is returned instead of raised, so that the other failures still get reports.
     """
@@ -126,6 +152,7 @@ def _report(
     from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
     from splitbrain.harness.batch._shrink.scripting import scripted
     from splitbrain.harness.batch._shrink.tries import first_failing
+    from splitbrain.harness.batch._workers.budget import Budget
     from splitbrain.harness.batch.campaign import write_up
     from splitbrain.harness.cli._linux.stored_runs import announce_needs
     from splitbrain.harness.cli.explain_command import explained
@@ -153,17 +180,20 @@ def _report(
             plan, known = plan_file.to_repeat(folder), KnownFailure.of(folder, failure.claim, "shrink", failure.subject)
             announce_needs(plan)
             known = replace(known, cause=failure.cause, anomaly=failure.anomaly)
-            limits = shrink.Limits(
-                tries, budget_s, 1 if plan.cluster.name == "sim" else REPEATS, cpu_seconds=cpu_budget_s
-            )
-            with (
-                ShrinkProgress(limits) as progress,
-                attempts(jobs_for(plan, jobs), known, progress.tell) as pool,
-            ):
-                limits.used_cpu_s = lambda: pool.cpu_s
-                failing = partial(first_failing, pool)
-                folder = write_up.shrunk(finding, folder, runs_root, failing, limits, partial(scripted, pool))
-            explained(folder, known.in_run(folder), budget_s, tries, jobs=jobs, cpu_budget_s=cpu_budget_s)
+            if share := _share(whole, 2 * findings_left, f"shrinking {folder.path}"):
+                budget = Budget(share.wall_s, share.cpu_s)
+                limit = shrink.TryLimit(tries, budget.within, 1 if plan.cluster.name == "sim" else REPEATS)
+                with (
+                    ShrinkProgress(limit) as progress,
+                    attempts(jobs_for(plan, jobs), known, progress.tell) as pool,
+                ):
+                    pool.budget = budget
+                    failing = partial(first_failing, pool)
+                    folder = write_up.shrunk(
+                        finding, folder, runs_root, failing, limit, partial(scripted, pool), budget
+                    )
+            if share := _share(whole, 2 * findings_left - 1, f"explaining {folder.path}"):
+                explained(folder, known.in_run(folder), share.wall_s, tries, jobs=jobs, cpu_budget_s=share.cpu_s)
         return document | {"run": str(folder.path), "report": str(write_up.write_up(finding, folder))}
     except SplitbrainError as problem:
         return document | {"problem": str(problem)}

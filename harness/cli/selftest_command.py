@@ -54,7 +54,7 @@ if TYPE_CHECKING:
 @click.option(
     "--gate", is_flag=True, help="Give each store's claims to the default gate, instead of running its trials."
 )
-@batch_options(scope="A search for a bug that has begun is finished.")
+@batch_options()
 @click.option(
     "--report",
     "pages",
@@ -91,8 +91,8 @@ def command(
     """
     from splitbrain.harness.batch._selftest import default_gate, selftest
     from splitbrain.harness.batch._selftest.scorecard import Scorecard
+    from splitbrain.harness.batch._workers.budget import Budget
     from splitbrain.harness.batch._workers.parallel import processors
-    from splitbrain.harness.batch._workers.spending import perform_within
     from splitbrain.harness.cli.progress import Progress
     from splitbrain.harness.contracts import _placement, plugins
 
@@ -107,7 +107,7 @@ def command(
     if repeat and (skipped := selftest.unreachable(targets, nodes)):
         echo(f"note: skipped {', '.join(skipped)}: TCP never duplicates messages", err=True)
     results = []
-    performing = perform_within(tasks, jobs or processors(), limit_s(budget), limit_s(cpu_budget))
+    performing = Budget(limit_s(budget), limit_s(cpu_budget)).perform(tasks, jobs or processors())
     with Progress(tasks) as progress, closing(performing) as performed:
         for result in performed:
             results.append(result)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from splitbrain.harness.batch._shrink import Limits
+from splitbrain.harness.batch._shrink import TryLimit
 from splitbrain.harness.batch._shrink.scripting import listed_faults
 from splitbrain.harness.cli.ticker import Ticker
 from splitbrain.harness.running.planning.plan import Plan
@@ -11,7 +11,7 @@ from splitbrain.harness.running.planning.plan import Plan
 class ShrinkProgress(Ticker):
     """A context manager that shows the current shrinking attempt."""
 
-    def __init__(self, limits: Limits) -> None:
+    def __init__(self, limits: TryLimit) -> None:
         super().__init__()
         self._limits = limits
         self._plan: Plan | None = None

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import json
+import signal
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -16,9 +17,11 @@ from splitbrain.harness.cli.output import echo
 from splitbrain.harness.contracts._checker_names import printed
 
 if TYPE_CHECKING:
+    from splitbrain.harness.batch._known_failures.attempts import Attempts
     from splitbrain.harness.batch._verify.verification import Verification
     from splitbrain.harness.contracts._documents.failures import VerifyDocument
     from splitbrain.harness.contracts._documents.fields import Json
+    from splitbrain.harness.running.planning.plan import Plan
 
 
 @click.command("verify")
@@ -74,7 +77,6 @@ def command(
     from splitbrain.harness.batch._verify.verification import Verification
     from splitbrain.harness.cli._preparing import probed_plan
     from splitbrain.harness.cli.attempts_progress import AttemptsProgress
-    from splitbrain.harness.running._launch.run import execute
     from splitbrain.harness.running.execution._starting.admission import admit
     from splitbrain.harness.running.planning import plan_file
     from splitbrain.harness.running.planning._resolving.experiment import resolve, secrets_of
@@ -99,19 +101,38 @@ def command(
             verification.notes.append("the target file is not read again; if you edit it, name it as TARGET")
         if used := [name for name in unset if name in secrets_of(build).names]:
             verification.notes.append(f"variables that are not set kept their values from the run: {', '.join(used)}")
-        with (
-            AttemptsProgress("verifying", lambda: verification.stage, budget_s) as progress,
-            attempts(jobs_for(plan, jobs), failure, progress.tell, others=others) as pool,
-        ):
-            verification.run(pool, budget_s, cpu_budget_s)
+        try:
+            with (
+                AttemptsProgress("verifying", lambda: verification.stage, budget_s) as progress,
+                attempts(jobs_for(plan, jobs), failure, progress.tell, others=others) as pool,
+            ):
+                verification.run(pool, budget_s, cpu_budget_s)
+        except KeyboardInterrupt:
+            verification.obstacle = verification.obstacle or "the command was interrupted"
+            document = verification.to_json() | {"exit_code": 128 + signal.SIGINT}
+            echo(json.dumps(document) if as_json else _text(document))
+            raise
         regression = _add(claims, verification, named, others) if claims else ""
+        failing = verification.failing if verification.new.runs else None
+        report = _report(failing, pool, runs_root) if failing else ""
+        if failing and not report:
+            verification.notes.append("the budget left no time for a report of the failing run")
         document = verification.to_json()
         if regression:
             document["regression"] = regression
-        if verification.failing and verification.new.runs:
-            document["report"] = str(execute(resolve(verification.failing), runs_root).folder.report)
+        if report:
+            document["report"] = report
     echo(json.dumps(document) if as_json else _text(document))
     return verification.verdict.exit_code
+
+
+def _report(failing: Plan, pool: Attempts, runs_root: Path) -> str:
+    """Saves a run of a failing plan, and returns the path of its report, or "" if the budget has no room for it."""
+    from splitbrain.harness.batch._shrink import final_runs
+
+    pool.budget.release()
+    outcome = final_runs.saved(failing, pool.budget, runs_root)
+    return str(outcome.folder.report) if outcome else ""
 
 
 def _text(document: VerifyDocument) -> str:

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from splitbrain.harness.batch._workers.cpu_time import process_cpu_s
+from splitbrain.harness.contracts._cost import process_cpu_s
 from splitbrain.harness.running._launch import run as launcher
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan

@@ -145,7 +145,7 @@ def test_only_the_smallest_run_of_a_failure_is_replayed_for_its_messages(splitbr
     options = ("--workload", "cart", "--nemesis", "partition", "--nodes", "3", "--time", "3s", "--interval", "1s")
     found = splitbrain.json("campaign", "crdt", "--bug", "forgets-removals", *options, "--seeds", "3", "--blind")
     messages = {file.parent.name: file.read_text() for file in splitbrain.folder.glob("runs/*/*/messages.jsonl")}
-    replayed = {name for name, text in messages.items() if "did not replay" not in text}
+    replayed = {name for name, text in messages.items() if "was not replayed" not in text}
     assert replayed == {failure["run"].rpartition("/")[2] for failure in found["failures"]}
     assert 0 < len(replayed) < len(messages)
     assert all('"source"' in messages[name] for name in replayed)

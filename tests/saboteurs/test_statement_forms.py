@@ -11,7 +11,7 @@ from unittest.mock import patch
 import pytest
 
 from splitbrain import Verdict
-from splitbrain.harness.batch._shrink import Limits, aim, shrink
+from splitbrain.harness.batch._shrink import TryLimit, aim, shrink
 from splitbrain.harness.cli._preparing import probed_plan
 from splitbrain.harness.clusters.sim.cluster import SimCluster
 from splitbrain.harness.contracts._statements import FORMS
@@ -174,7 +174,7 @@ def test_shrinking_keeps_only_the_form_with_the_defect(bench: Bench) -> None:
     folder = bench.run(plan, "repeats").folder
     with _serving(""):
         aimed = aim(folder, None)
-    assert shrink(aimed, failing, Limits(12, 600)).statements == ["autocommit"]
+    assert shrink(aimed, failing, TryLimit(12)).statements == ["autocommit"]
 
 
 def test_the_seed_chooses_among_the_accepted_forms(bench: Bench) -> None:

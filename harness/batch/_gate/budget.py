@@ -1,14 +1,13 @@
 # mypy: disallow-any-explicit
-"""The budgets of a gate, and what has used them."""
+"""What has used the budget of a gate, for the sentence that says why runs are missing."""
 
 from __future__ import annotations
 
-import time
 from collections import defaultdict
 
 from splitbrain.harness.batch._gate.series import StartedRun
 from splitbrain.harness.batch._known_failures.run_results import JudgedRun
-from splitbrain.harness.batch._workers.cpu_time import CpuMeter
+from splitbrain.harness.batch._workers.budget import Budget
 
 _WALL, _CPU = "budget", "CPU budget"
 
@@ -16,32 +15,23 @@ _USERS_MAX = 3
 """The number of cases that fit into a message."""
 
 
-class Budget:
-    def __init__(self, wall_s: float, cpu_s: float) -> None:
-        self._began = time.monotonic()
-        self._meter = CpuMeter()
-        self._limits_s = {_WALL: wall_s, _CPU: cpu_s}
-        self._users_s = {kind: defaultdict[str, float](float) for kind in self._limits_s}
+class Charges:
+    def __init__(self, budget: Budget) -> None:
+        self._budget = budget
+        self._users_s = {kind: defaultdict[str, float](float) for kind in (_WALL, _CPU)}
 
-    def charge(self, started: StartedRun, result: JudgedRun) -> None:
+    def add(self, started: StartedRun, result: JudgedRun) -> None:
         case = started.series.standings[0].case.name
         user = f"the earlier failures of {case}" if started.planned.purpose.rechecks else case
         self._users_s[_WALL][user] += result.wall_s
         self._users_s[_CPU][user] += result.cpu_s
 
-    def allows(self, takes_s: float) -> bool:
-        """Returns whether a run may start. `takes_s` is the wall time that it certainly needs."""
-        return self._has_cpu and time.monotonic() - self._began + takes_s < self._limits_s[_WALL]
-
-    @property
-    def _has_cpu(self) -> bool:
-        return self._meter.used_s() < self._limits_s[_CPU]
-
     @property
     def ending(self) -> str:
-        """Names the budget that has ended, and the runs that took the most of it."""
-        kind = _WALL if self._has_cpu else _CPU
+        """Names the budget of which less is left, and the runs that took the most of it."""
+        limit, left = self._budget.limit, self._budget.left
+        kind, limit_s = (_CPU, limit.cpu_s) if left.cpu_s < left.wall_s else (_WALL, limit.wall_s)
         users_s = self._users_s[kind]
         users = sorted(users_s, key=users_s.__getitem__, reverse=True)[:_USERS_MAX]
         uses = ", ".join(f"{users_s[user]:.1f} s for {user}" for user in users)
-        return f"the {kind} of {self._limits_s[kind]:g} s ended" + (f" ({uses})" if uses else "")
+        return f"the {kind} of {limit_s:g} s ended" + (f" ({uses})" if uses else "")

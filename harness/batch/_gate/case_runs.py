@@ -76,6 +76,8 @@ class CaseRuns:
     """
     is_interrupted: bool = False
     """Whether the gate was interrupted before the case was decided."""
+    has_untried_failure: bool = False
+    """Whether the budget ended before the plan of an earlier failure. The case must not pass while that may fail."""
     refusals: str = ""
     """The first run's refusals that no fault explains, with its seed."""
     tests: TestTally = field(default_factory=TestTally)
@@ -159,4 +161,5 @@ class CaseRuns:
             return Verdict.PASS if self.shown else self.tally.verdict(is_enough=False)
         has_passes = self.clean + self.stand_ins >= self.case.wanted
         has_gaps = self.missed or self.untested_families or self.case.obstacle or self.acceptance.is_rate_in_doubt
-        return self.tally.verdict(is_enough=has_passes and not has_gaps and not self.is_interrupted)
+        is_cut_short = self.is_interrupted or self.has_untried_failure
+        return self.tally.verdict(is_enough=has_passes and not has_gaps and not is_cut_short)

@@ -20,7 +20,7 @@ from pathlib import Path
 
 from splitbrain.harness.batch._gate import demand, remembered, stopping
 from splitbrain.harness.batch._gate.baseline import Accepted
-from splitbrain.harness.batch._gate.budget import Budget
+from splitbrain.harness.batch._gate.budget import Charges
 from splitbrain.harness.batch._gate.case_status import CaseStatus
 from splitbrain.harness.batch._gate.claims_file import Case
 from splitbrain.harness.batch._gate.memory import Memory
@@ -32,9 +32,11 @@ from splitbrain.harness.batch._judged_runs import judged_run
 from splitbrain.harness.batch._judged_runs.judged_run import Keep, Observe
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun
+from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.batch._workers.worker_processes import Pool, WorkerPool
 from splitbrain.harness.batch.campaign._profiling.readings import Instruments
 from splitbrain.harness.batch.campaign._search.effects import EffectsObserver
+from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.results.outcome import Outcome
 
@@ -56,8 +58,7 @@ _OBSERVERS: Mapping[Purpose, Observe] = {
 class Settings:
     """The settings of a gate.
 
-    No run starts after `budget_s` seconds of wall time, except as `Series.outlasts_budget` says. A run on real nodes
-    starts only if enough of the budget is left to finish the run.
+    `budget_s` and `cpu_budget_s` are the wall time and the CPU time of the whole gate.
 
     `remembered` maps the names of cases to seeds that failed, in addition to those in `memory`.
     """
@@ -71,7 +72,6 @@ class Settings:
     today: date = field(default_factory=date.today)
     pool: Callable[[int], Pool] = WorkerPool
     cpu_budget_s: float = float("inf")
-    """No run starts after the gate has used this much CPU time."""
     collects: bool = False
     """Whether a case goes on after a violation, so that one update of the baseline can accept them all."""
     has_other_runs: bool = False
@@ -98,18 +98,19 @@ def run_cases(cases: Sequence[Case], settings: Settings, watch: Watch | None = N
     standings = [status_of(case, settings) for case in cases]
     every = series_of(standings)
     budget = Budget(settings.budget_s, settings.cpu_budget_s)
+    charges = Charges(budget)
     simulated, real = ([series for series in every if series.is_simulated is kind] for kind in (True, False))
     try:
         # The variations of simulated failures may have waited for the verdicts of real runs.
         for of_kind, at_once in ((simulated, settings.workers), (real, 1), (simulated, settings.workers)):
             if _next(of_kind, standings, budget):
-                _exhaust(of_kind, at_once, standings, budget, settings, lambda plans: watch and watch(standings, plans))
+                _exhaust(of_kind, at_once, standings, budget, charges, settings, watch)
     except KeyboardInterrupt:
         for standing in standings:
             standing.is_interrupted = standing.wants > 0
         _conclude(standings, settings, "the gate was interrupted")
         raise Interrupted(standings) from None
-    _conclude(standings, settings, budget.ending)
+    _conclude(standings, settings, charges.ending)
     return standings
 
 
@@ -138,6 +139,9 @@ def _conclude(standings: Sequence[CaseStatus], settings: Settings, ending: str) 
     for standing in standings:
         if demand.for_claim(standing) or standing.is_interrupted:
             standing.given_up = f"{ending} after {standing.tally.runs} of the required runs"
+        if standing.verdict is Verdict.PASS and any(recheck.purpose is Purpose.REPLAY for recheck in standing.rechecks):
+            standing.has_untried_failure = True
+            standing.given_up = f"{ending} before the plan of an earlier failure was tried"
         standing.conclude(ending=ending)
     _remember(standings, settings)
 
@@ -153,24 +157,34 @@ def _exhaust(
     at_once: int,
     standings: Sequence[CaseStatus],
     budget: Budget,
+    charges: Charges,
     settings: Settings,
-    watch: Callable[[Sequence[Plan]], object],
+    watch: Watch | None,
 ) -> None:
+    budget.release()
     with settings.pool(at_once) as workers:
 
         def begin_next() -> bool:
             upcoming = _next(every, standings, budget)
-            if upcoming:
-                series, run = upcoming
-                _begin(series.start(run), workers, settings)
-            return upcoming is not None
+            if upcoming is None or not budget.admits(upcoming[1].plan, workers):
+                return False
+            series, run = upcoming
+            _begin(series.start(run), workers, budget, settings)
+            return True
 
-        for done in workers.results(begin_next, lambda: watch([started.planned.plan for started in workers.tags])):
+        def waits() -> None:
+            if watch:
+                watch(standings, [started.planned.plan for started in workers.tags])
+
+        for done in budget.results(workers, begin_next, waits):
             started: StartedRun = done.tag
-            seed = started.planned.seed
-            result = replace(done.result, seed=seed) if done.result else JudgedRun.of_exception(seed, done)
-            budget.charge(started, result)
-            started.series.end(started, result)
+            if done.is_stopped or (done.result and done.result.is_abandoned):
+                started.series.drop(started)
+            else:
+                seed = started.planned.seed
+                result = replace(done.result, seed=seed) if done.result else JudgedRun.of_exception(seed, done)
+                charges.add(started, result)
+                started.series.end(started, result)
             _remember(started.series.standings, settings)
             if not any(series.wants for series in every):
                 return  # the runs in progress could change nothing
@@ -179,13 +193,8 @@ def _exhaust(
 def _next(every: Sequence[Series], standings: Sequence[CaseStatus], budget: Budget) -> tuple[Series, PlannedRun] | None:
     """Returns the next run of the most urgent series that has had the fewest. Ties go to the highest weight."""
     for series in sorted(every, key=lambda series: (-series.urgency, series.started, -series.weight)):
-        if (run := series.upcoming()) is None:
-            continue
-        takes_s = 0 if series.is_simulated else run.plan.time + run.plan.settle
-        if not budget.allows(takes_s):
-            if series.outlasts_budget:
-                return series, run
-        elif not any(map(series.waits_for, standings)):
+        run = series.upcoming()
+        if run and budget.fits(run.plan) and not any(map(series.waits_for, standings)):
             return series, run
     return None
 
@@ -210,7 +219,7 @@ class _Keeping:
         return self.policy.wants(outcome, new)
 
 
-def _begin(started: StartedRun, workers: Pool, settings: Settings) -> None:
+def _begin(started: StartedRun, workers: Pool, budget: Budget, settings: Settings) -> None:
     standings, run = started.series.standings, started.planned
     cases = [standing.case for standing in standings]
     plan = stopping.plan_to_execute(run, standings)
@@ -222,6 +231,5 @@ def _begin(started: StartedRun, workers: Pool, settings: Settings) -> None:
     keep = _Keeping(policy if settings.saves_runs else Keep.NONE, [case.name for case in cases], seen)
     observe = _OBSERVERS.get(run.purpose)
     execute = judged_run.measure_and_judge if run.purpose.measures else judged_run.run_and_judge
-    workers.begin(
-        started, execute, plan, expects, settings.runs_root, keep, observe, None, subjects if may_prove_fix else None
-    )
+    arguments = plan, expects, settings.runs_root, keep, observe, None, subjects if may_prove_fix else None
+    workers.begin(started, execute, *arguments, budget.begin(started, plan, workers))

@@ -34,7 +34,6 @@ from splitbrain.harness.batch.campaign._profiling.measuring import measuring_run
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.contracts.verdict import Verdict
 
 _Runs = Iterator[PlannedRun | None]
 """Yields None while the next plan depends on a run in progress."""
@@ -84,11 +83,6 @@ class Series(ABC):
         return False
 
     @property
-    def outlasts_budget(self) -> bool:
-        """Whether the upcoming run starts even after the budget has ended."""
-        return False
-
-    @property
     def is_simulated(self) -> bool:
         return self._case.plan.cluster.name == "sim"
 
@@ -107,6 +101,14 @@ class Series(ABC):
         started.result = result
         for standing in self.standings:
             standing.executed.add(started.number)
+        self._count_in_order()
+
+    def drop(self, started: StartedRun) -> None:
+        """Forgets a run that the budget has stopped. The later runs still count, since one may have failed."""
+        self._uncounted.remove(started)
+        self._count_in_order()
+
+    def _count_in_order(self) -> None:
         while self._uncounted and (oldest := self._uncounted[0].result):
             self._count(self._uncounted.popleft().planned, oldest)
 
@@ -132,11 +134,6 @@ class RecheckSeries(Series):
         """The first run may be the variation that last failed, so it also precedes the runs that have a stand-in."""
         lacks_own_runs = standing.clean < standing.case.wanted and demand.for_claim(standing) > 0
         return demand.awaits_verdict(standing) or (lacks_own_runs and self.started > 0)
-
-    @property
-    def outlasts_budget(self) -> bool:
-        """A case must not pass while the plan that is known to have failed is untried."""
-        return self._recheck.purpose is Purpose.REPLAY and self._standing.verdict is Verdict.PASS
 
     def _count(self, run: PlannedRun, result: JudgedRun) -> None:
         if self.wants and run.purpose is self._recheck.purpose:  # with one worker, it would not have started otherwise

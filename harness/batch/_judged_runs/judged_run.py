@@ -20,8 +20,9 @@ from splitbrain.harness.batch._known_failures.evidence import Shown, evidence
 from splitbrain.harness.batch._known_failures.failed_tests import without_failures
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure, subject_of
 from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun, Violation
-from splitbrain.harness.batch._workers.cpu_time import process_cpu_s
+from splitbrain.harness.batch._workers.worker_processes import spare_task
 from splitbrain.harness.contracts._checker_names import printed
+from splitbrain.harness.contracts._cost import process_cpu_s
 from splitbrain.harness.contracts._load.learning import OUTDATED
 from splitbrain.harness.contracts.checker import EXCUSED, Anomaly
 from splitbrain.harness.contracts.explaining import explaining
@@ -43,6 +44,9 @@ from splitbrain.harness.running.supervised._cache import recordings
 
 ANOMALIES_MAX = 10
 """The number of violations that are retained per claim and run, not counting later ones that show something new."""
+
+_WITH_REPLAY = 2.5
+"""The cost of a run and its replay, in runs. Recording the messages makes the replay slower."""
 
 
 class Keep(StrEnum):
@@ -116,11 +120,14 @@ def run_and_judge(
 
     With `subjects`, the run may count towards a fix, so its objections are collected. Each item makes one expectation
     a regression test, and is its failure or the subject of that failure.
-    A simulation that reaches `cpu_limit_s` without a violation is abandoned.
+    A simulation that reaches `cpu_limit_s` without a violation is abandoned. One that leaves too little of it is not
+    replayed.
     """
     began, began_cpu_s = time.monotonic(), process_cpu_s()
     checked = plan.model_copy(update={"expect": list(expects)})
     with _executed(checked, runs_root, observe, cpu_limit_s) as (run, observer, outcome, is_abandoned):
+        if outcome.verdict is Verdict.FAIL:
+            spare_task()
         negated = {claim.id: claim.expect.negated for claim in run.experiment.claims}
         seen = observer.seen(outcome) if observer else None
         judged = tuple(_judged(claim, negated.get(claim.id, False), outcome) for claim in outcome.claims)
@@ -134,7 +141,8 @@ def run_and_judge(
         others = () if subjects else _unclaimed(outcome)
         unexpected = [Judged("", False, Verdict.FAIL, "", others)] if others else []
         if not is_abandoned and keeping.wants(outcome, [*judged, *unexpected]):
-            outcome = _saved(run, outcome, replays=study is None)
+            has_time_to_replay = _WITH_REPLAY * (time.monotonic() - began) < cpu_limit_s
+            outcome = _saved(run, outcome, replays=study is None and has_time_to_replay)
             judged = _explained(judged, outcome)
     return replace(
         result,
@@ -159,7 +167,7 @@ def measure_and_judge(*arguments: Any) -> JudgedRun:
         has_failed = any(claim.verdict in (Verdict.FAIL, Verdict.ERROR) or claim.is_outage for claim in run.judged)
         if not (has_failed or run.problem or run.unclaimed):
             recorded.keep()
-    return replace(run, cpu_s=run.cpu_s + process_cpu_s() - judged_cpu_s)
+    return replace(run, cpu_s=run.cpu_s + process_cpu_s() - judged_cpu_s, is_cached=recorded.has_reused)
 
 
 @contextmanager
@@ -221,7 +229,7 @@ def _violating(violated: ClaimVerdict, test: Judged, outcome: Outcome) -> Judged
 
 def _saved(run: Launch, outcome: Outcome, *, replays: bool) -> Outcome:
     if not replays and needs_replay(outcome):
-        why = "the campaign did not replay this run; `splitbrain replay` does, and its report has the messages"
+        why = "this run was not replayed; `splitbrain replay` does, and its report has the messages"
         outcome.folder.write(outcome.folder.messages, "".join(messages.lines([], why)))
     outcome = run.keep(outcome)
     if replays:

@@ -13,10 +13,11 @@ from splitbrain.harness.batch._known_failures import log_patterns, objections
 from splitbrain.harness.batch._known_failures.evidence import Shown, evidence
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun
-from splitbrain.harness.batch._workers.cpu_time import CpuMeter, process_cpu_s
+from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.batch._workers.parallel import processors
 from splitbrain.harness.batch._workers.worker_processes import Done, WorkerPool
 from splitbrain.harness.contracts._checker_names import printed
+from splitbrain.harness.contracts._cost import process_cpu_s
 from splitbrain.harness.contracts._documents.fields import Json
 from splitbrain.harness.contracts._documents.run import FaultDocument
 from splitbrain.harness.contracts._load import own_faults
@@ -143,7 +144,8 @@ def jobs_for(plan: Plan, jobs: int | None = None) -> int:
 class Attempts:
     """A pool of workers that try plans. `begun` receives each plan before it runs.
 
-    `cpu_s` is the CPU time that counts towards a budget, and `last_failure` is the latest failing result of `of`.
+    Every plan goes through `budget`, which has no limit until the caller replaces it. `unfinished` counts the plans
+    that it has refused or stopped. `last_failure` is the latest failing result of `of`.
     """
 
     def __init__(
@@ -154,8 +156,8 @@ class Attempts:
         with_patterns: bool,
         others: Sequence[Json] | None = None,
     ) -> None:
-        self.cpu_s = 0.0
-        self._meter = CpuMeter()
+        self.budget = Budget()
+        self.unfinished = 0
         self.last_failure: Attempt | None = None
         self._workers = workers
         self._arguments = (failure, with_patterns, others)
@@ -166,20 +168,28 @@ class Attempts:
         """Yields the result of each plan, in the order of the plans. The caller may stop at any result.
 
         The order keeps conclusions independent of the number of cores, and of which runs end sooner. An attempt's
-        exception, such as `WorkerDied`, is re-raised.
+        exception, such as `WorkerDied`, is re-raised. The results end early if the budget has no room for a plan.
         """
         workers, waiting = self._workers, iter(plans)
         started: dict[int, Done | None] = {}
+        upcoming: Plan | None = None
         has_more = True
         while has_more or started:
             while has_more and workers.free and len(started) < _AHEAD * (workers.free + workers.busy):
-                plan = next(waiting, None)
-                has_more = plan is not None
-                if plan is not None:
-                    self._begun(plan)
-                    started[tag := next(self._tags)] = None
-                    workers.begin(tag, try_plan, plan, *self._arguments)
+                upcoming = upcoming or next(waiting, None)
+                if upcoming is None:
+                    has_more = False
+                elif self.budget.admits(upcoming, workers):
+                    started[self._begin(upcoming)], upcoming = None, None
+                elif workers.busy or started:  # the runs in progress may cost less than expected, or make it needless
+                    break
+                else:
+                    self._give_up(1)
+                    return
             if started and (done := started[first := next(iter(started))]):
+                if done.is_stopped:
+                    self._give_up(len(started) + (upcoming is not None))
+                    return
                 del started[first]
                 if done.failure is not None:
                     raise done.failure
@@ -187,9 +197,19 @@ class Attempts:
                     self.last_failure = done.result
                 yield done.result
             elif started or has_more:  # the workers may still be busy with plans that an earlier caller abandoned
-                ended = list(workers.done())
-                self.cpu_s = self._meter.used_s()
+                ended = list(self.budget.wait(workers))
                 started |= {done.tag: done for done in ended if done.tag in started}
+
+    def _begin(self, plan: Plan) -> int:
+        tag = next(self._tags)
+        self._begun(plan)
+        self.budget.begin(tag, plan, self._workers)
+        self._workers.begin(tag, try_plan, plan, *self._arguments)
+        return tag
+
+    def _give_up(self, plans: int) -> None:
+        self.unfinished += plans
+        self.budget.is_exhausted = True
 
     def first_failure(self, plans: Iterable[Plan]) -> Attempt | None:
         return next((one for one in self.of(plans) if one.failed), None)

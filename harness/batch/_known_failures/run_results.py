@@ -168,6 +168,8 @@ class JudgedRun:
     """The kinds of fault that the tests themselves have applied."""
     objections: Objections = field(default_factory=Objections)
     """They are collected only for a run that may count towards a fix."""
+    is_cached: bool = False
+    """True if the recording came from the cache, so that the run's cost says nothing about other runs."""
 
     @classmethod
     def of(cls, outcome: Outcome, judged: tuple[Judged, ...]) -> JudgedRun:

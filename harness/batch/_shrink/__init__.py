@@ -15,12 +15,13 @@ run. However, the parts that were removed may still have contributed to the orig
 nondeterministic, so each plan runs several times in sequence.
 
     ddmin.py        finds the necessary faults
+    final_runs.py   reserves the time for saving the result
     reductions.py   makes a plan smaller
     scripting.py    writes the remaining faults as a script
     tries.py        executes one attempt
 """
 
-from splitbrain.harness.batch._shrink.reductions import Limits, shrink
+from splitbrain.harness.batch._shrink.reductions import TryLimit, shrink
 from splitbrain.harness.batch._shrink.tries import aim, tries
 
-__all__ = ["Limits", "aim", "shrink", "tries"]
+__all__ = ["TryLimit", "aim", "shrink", "tries"]

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import math
-import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from itertools import islice, takewhile, tee
 from typing import Protocol
 
@@ -48,30 +46,26 @@ class Failing(Protocol):
 
 
 @dataclass(slots=True)
-class Limits:
-    """The limits on shrinking: the number of attempts, the wall time and the CPU time.
+class TryLimit:
+    """The limit on shrinking: at most `tries` runs, and only for as long as `has_time` returns true.
 
-    On a nondeterministic cluster, each plan runs up to `repeats` times. `used_cpu_s` returns the CPU time so far.
+    On a nondeterministic cluster, each plan runs up to `repeats` times.
     """
 
     tries: int
-    seconds: float
+    has_time: Callable[[], bool] = lambda: True
     repeats: int = 1
     made: int = 0
-    cpu_seconds: float = math.inf
-    used_cpu_s: Callable[[], float] = lambda: 0.0
-    _began: float = field(default_factory=time.monotonic)
 
     @property
     def reached(self) -> bool:
-        is_late = time.monotonic() - self._began >= self.seconds
-        return self.made >= self.tries or is_late or self.used_cpu_s() >= self.cpu_seconds
+        return self.made >= self.tries or not self.has_time()
 
 
 def shrink(
     plan: Plan,
     failing: Failing,
-    limits: Limits,
+    limits: TryLimit,
     clients: int | None = None,
     keep: Callable[[Plan], object] = lambda plan: None,
 ) -> Plan:
@@ -86,7 +80,7 @@ def shrink(
 class _Shrinking:
     """The state of a search: the smallest failing plan so far, and the plans already tried."""
 
-    def __init__(self, plan: Plan, failing: Failing, limits: Limits, keep: Callable[[Plan], object]) -> None:
+    def __init__(self, plan: Plan, failing: Failing, limits: TryLimit, keep: Callable[[Plan], object]) -> None:
         self._keep = keep
         self._plan = plan
         self._failing = failing

@@ -31,8 +31,7 @@ def with_named_nodes(rate: FailureRate, folder: RunFolder, build: Plan, pool: At
     faults: Sequence[FaultDocument]
     faults = [span.to_json() for span in spans(History.read(folder.history))] if plan.nodes == recorded.nodes else []
     if len(_injected(faults, ids)) < len(ids):
-        [attempt] = pool.of([plan])
-        faults = attempt.faults
+        faults = [fault for attempt in pool.of([plan]) for fault in attempt.faults]
     if len(found := _injected(faults, ids)) == len(ids):
         return rate.for_plan(timed(plan, found)), ""
     if build.names == recorded.names:

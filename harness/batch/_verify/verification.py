@@ -17,7 +17,7 @@ from splitbrain.harness.batch._shrink.tries import first_failing, keep_shrunk, k
 from splitbrain.harness.batch._verify import older_rates
 from splitbrain.harness.batch._verify.failure_rate import FAILURES_ENOUGH, FailureRate, is_futile
 from splitbrain.harness.batch._verify.new_build import identity
-from splitbrain.harness.batch._workers.spending import Spending
+from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.contracts._documents.failures import VerifyDocument
 from splitbrain.harness.contracts._load import own_faults
 from splitbrain.harness.contracts.errors import UsageError
@@ -76,9 +76,9 @@ class Verification:
 
     def run(self, pool: Attempts, budget_s: float, cpu_budget_s: float = math.inf) -> None:
         """Measures until there is a conclusion or a budget is spent. The state stays valid after an interrupt."""
-        spending = Spending(budget_s, cpu_budget_s, lambda: pool.cpu_s)
+        pool.budget = Budget(budget_s, cpu_budget_s)
         is_unchanged = identity(self.build) == identity(plan_file.to_repeat(self.folder))
-        for attempt in self._old_runs(pool, spending):
+        for attempt in self._old_runs(pool):
             if not attempt.failed and not attempt.passed:
                 self.why_undecided = attempt.why
             if attempt.failed and is_unchanged:
@@ -91,7 +91,7 @@ class Verification:
             self.obstacle = f"the faults of the failure do not fit the new build: {problem}"
             return
         self.stage = "new build"
-        for attempt in pool.of(takewhile(lambda _: spending.within(), self.old.variations(self.build))):
+        for attempt in pool.of(takewhile(lambda _: pool.budget.within(), self.old.variations(self.build))):
             self._note_new(attempt)
             is_hopeless = is_futile(self.passed, self.tried) or self._doubtful >= FAILURES_ENOUGH
             if self.verdict is Verdict.PASS or self.new.veto or is_hopeless:
@@ -107,7 +107,9 @@ class Verification:
         self.obstacle = "no variation that lasts as long as the recorded run has passed"
         lengthened = plan.model_copy(update={"time": recorded_s})
         for number in range(_FULL_LENGTH_TRIES):
-            [attempt] = pool.of([variation(lengthened, number)])
+            if (attempt := next(pool.of([variation(lengthened, number)]), None)) is None:
+                self.obstacle += ": give it a larger --budget"
+                return
             if attempt.passed:
                 self.obstacle = ""
                 return
@@ -133,14 +135,14 @@ class Verification:
             elif attempt.is_outage:
                 self.obstacle = "the failure may only have changed its form, so further passes would prove nothing"
 
-    def _old_runs(self, pool: Attempts, spending: Spending) -> Iterator[Attempt]:
+    def _old_runs(self, pool: Attempts) -> Iterator[Attempt]:
         """Measures the old build, unless the stored rate suffices or the run's plan no longer names that build."""
         recorded = plan_file.to_repeat(self.folder)
-        goes_on = partial(spending.within, _OLD_BUILD_SHARE)
+        goes_on = partial(pool.budget.within, _OLD_BUILD_SHARE)
         self.stage = "old build"
         stored = FailureRate.read(self.folder, self.failure)
         if stored is None:
-            self.old = FailureRate.of(self.failure, self._plan_to_vary(pool, spending))
+            self.old = FailureRate.of(self.failure, self._plan_to_vary(pool))
             self.stage = "old build"
         else:
             self.old, self.obstacle = older_rates.with_named_nodes(stored, self.folder, self.build, pool)
@@ -172,38 +174,32 @@ class Verification:
             self.notes.append(f"{earlier}; to measure it again, restore the old build and verify that")
         return False
 
-    def _plan_to_vary(self, pool: Attempts, spending: Spending) -> Plan:
+    def _plan_to_vary(self, pool: Attempts) -> Plan:
         """Returns the shrunk plan if its variations can tell two builds apart, and otherwise the recorded plan."""
         recorded = self.failure.checked_by(plan_file.to_repeat(self.folder))
         faults = own_faults.of_plan(span.to_json() for span in spans(History.read(self.folder.history)))
         can_shrink = faults or resolve(recorded).load.has_clients
-        shrunk = self._telling_shrunk(pool, spending) if can_shrink else None
+        shrunk = self._telling_shrunk(pool) if can_shrink else None
         return shrunk or timed(recorded, faults)
 
-    def _telling_shrunk(self, pool: Attempts, spending: Spending) -> Plan | None:
+    def _telling_shrunk(self, pool: Attempts) -> Plan | None:
         """Returns the shrunk plan, unless it fails only by luck, is too short to pass, or cannot be tried in time."""
         self.stage = "shrinking"
-        shrunk = self._shrunk(pool, spending)
-        if not spending.within(_PILOT_SHARE):
+        shrunk = self._shrunk(pool)
+        if not pool.budget.within(_PILOT_SHARE):
             return None
-        [smallest] = pool.of([shrunk])
-        if not smallest.failed:
+        if (smallest := pool.first_failure([shrunk])) is None:
             return None
         plan = timed(smallest.plan, smallest.faults)
-        numbers = takewhile(lambda _: spending.within(_PILOT_SHARE), range(_PILOT))
+        numbers = takewhile(lambda _: pool.budget.within(_PILOT_SHARE), range(_PILOT))
         pilot = list(pool.of(variation(plan, number) for number in numbers))
         failed, passed = sum(one.failed and one.is_covered for one in pilot), sum(one.passed for one in pilot)
         return plan if failed >= 2 and failed + passed >= _PILOT - 1 else None
 
-    def _shrunk(self, pool: Attempts, spending: Spending) -> Plan:
+    def _shrunk(self, pool: Attempts) -> Plan:
         if plan := kept_shrunk(self.folder, self.failure):
             return plan.model_copy(update={"target": plan_file.to_repeat(self.folder).target})
-        limits = shrink.Limits(
-            _TRIES,
-            spending.budget_s * _SHRINKING_SHARE,
-            cpu_seconds=spending.cpu_budget_s * _SHRINKING_SHARE,
-            used_cpu_s=spending.used_cpu_s,
-        )
+        limits = shrink.TryLimit(_TRIES, partial(pool.budget.within, _SHRINKING_SHARE))
         plan = shrink.aim(self.folder, self.failure.claim)
         return shrink.shrink(plan, partial(first_failing, pool), limits, keep=partial(keep_shrunk, self.folder))
 

@@ -52,9 +52,18 @@ def perform(tasks: Iterable[Task], workers: int) -> Generator[Any, None, None]:
     Leaves no process or temporary file behind, even if the generator is closed or interrupted. Raises `HarnessError` if
     more than `LOST_MAX` workers die.
     """
+    yield from performing(tasks, workers, WorkerPool.results)
+
+
+def performing(
+    tasks: Iterable[Task], workers: int, results: Callable[[WorkerPool, Callable[[], bool]], Iterable[Done]]
+) -> Generator[Any, None, None]:
+    """Works like `perform`, with a function in the place of `Pool.results` that may stop tasks."""
     deaths = 0
     with WorkerPool(workers, cleanup_s=CLEANUP_S) as pool:
-        for done in pool.results(_starter(tasks, pool)):
+        for done in results(pool, _starter(tasks, pool)):
+            if done.is_stopped:
+                continue
             lost = _lost(done)
             yield done.result if lost is None else lost
             deaths += isinstance(done.failure, WorkerDied)

@@ -7,6 +7,8 @@ receives one task at a time over its own socket.
 - If a worker dies, the closed socket identifies the lost task, and a new worker is started.
 - If the controller dies, the worker detects the closed socket even during a task. The worker interrupts the task as
   Ctrl-C would, so that a run destroys its cluster. The worker then removes the pool's temporary directory and exits.
+- At the end of a budget, the controller asks a worker to stop. The worker interrupts its task in the same way, unless
+  the task is in a preparation that others will reuse, or has a result that must not be lost.
 - Each worker has its own session, so Ctrl-C reaches only the controller.
 
 Workers are spawned, not forked, because a forked child would inherit the state of the Rust core's threads. Hash
@@ -29,7 +31,7 @@ import traceback
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from multiprocessing.connection import Connection, wait
 from queue import SimpleQueue
 from socket import socketpair
@@ -38,6 +40,7 @@ from typing import Any, NoReturn, Self
 
 from splitbrain.harness.batch._workers import cpu_time
 from splitbrain.harness.clusters.linux.interruption import repeat_lost_interrupts, undisturbed
+from splitbrain.harness.contracts import _steps
 from splitbrain.harness.contracts._signals import signal_name
 from splitbrain.harness.contracts.errors import HarnessError
 from splitbrain.harness.running.execution.gc_tuning import collect_rarely
@@ -55,6 +58,12 @@ Python misses a SIGINT that arrives just before a blocking system call, until an
 SIGINT would interrupt the cleanup instead.
 """
 
+_STOP = b"stop"
+"""The message that asks a worker to give up its task."""
+
+_SPARED_POLL_S = 0.05
+"""How often a worker that is to stop checks whether its task is still spared."""
+
 
 class WorkerDied(HarnessError):
     """The error for a worker process that exited during a task. The message gives the exit code or signal."""
@@ -62,12 +71,17 @@ class WorkerDied(HarnessError):
 
 @dataclass(frozen=True, slots=True)
 class Done:
-    """A finished task. A successful task has a `result`. A failed task has a `failure` and the worker's `traceback`."""
+    """A finished task. A successful task has a `result`. A failed task has a `failure` and the worker's `traceback`.
+
+    A task that `is_stopped` has neither. `steps` are the preparations that the task has made for others too.
+    """
 
     tag: Any
     result: Any = None
     failure: Exception | None = None
     traceback: str = ""
+    steps: _steps.Finished = field(default_factory=_steps.Finished)
+    is_stopped: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,6 +92,9 @@ class _Progress:
 
 class Pool(ABC):
     """A context manager that runs up to `count` tasks at a time. Leaving the block stops the tasks in progress."""
+
+    sees_cpu_time = False
+    """Whether `running_cpu_s` knows the CPU time of the tasks in progress."""
 
     def __init__(self, count: int) -> None:
         self._count = count
@@ -103,6 +120,13 @@ class Pool(ABC):
     def done(self, timeout_s: float | None = None) -> Iterator[Done]:
         """Waits up to `timeout_s` for an event, and yields the finished tasks."""
 
+    def stop(self) -> None:  # noqa: B027
+        """Asks the tasks in progress to stop. They still appear in `done`, some of them with their results."""
+
+    def running_cpu_s(self) -> float:
+        """Returns the CPU time that the tasks in progress have used so far, as far as it is known."""
+        return 0.0
+
     @property
     def busy(self) -> int:
         return len(self.tags)
@@ -124,9 +148,13 @@ class Pool(ABC):
             waits()
             if not self.busy:
                 return
-            for done in self.done():
-                self._count_cpu_time(done)
-                yield done
+            yield from self.finished()
+
+    def finished(self, timeout_s: float | None = None) -> Iterator[Done]:
+        """Works like `done`, and counts the CPU time of the tasks."""
+        for done in self.done(timeout_s):
+            self._count_cpu_time(done)
+            yield done
 
     def _count_cpu_time(self, done: Done) -> None:
         """Counts the CPU time that a result states. A pool whose workers are elsewhere has no other measure."""
@@ -141,6 +169,8 @@ class WorkerPool(Pool):
     reports. If `temporary_folder` is false, workers get no `TMPDIR` of their own, and tasks must remove their temporary
     files. If `shares_path` is false, workers search for modules as a new command would, not where this process does.
     """
+
+    sees_cpu_time = sys.platform == "linux"
 
     def __init__(
         self,
@@ -203,9 +233,19 @@ class WorkerPool(Pool):
                 assert self._on_progress is not None, "progress is sent only when a callback was given"
                 self._on_progress(message.tag, message.what)
                 continue
-            if isinstance(message.failure, WorkerDied):
+            if isinstance(message.failure, WorkerDied) or message.is_stopped:
                 self._workers.remove(worker)
             yield message
+
+    def stop(self) -> None:
+        for worker in self._workers:
+            worker.stop()
+
+    def running_cpu_s(self) -> float:
+        if not self.sees_cpu_time:
+            return 0.0
+        reported_s = sum(worker.reported_s for worker in self._workers)
+        return max(cpu_time.of_process_trees_s([worker.pid for worker in self._workers]) - reported_s, 0)
 
     def _count_cpu_time(self, done: Done) -> None:
         """Does nothing, because each worker has reported all of its CPU time, including its start."""
@@ -227,13 +267,21 @@ class _Worker:
         self.connection = Connection(ours.detach())
         self.busy = False
         self.tag: Any = None
-        self._reported_s = 0.0
+        self.pid = self._process.pid
+        self.reported_s = 0.0
+        self._is_stopping = False
 
     def begin(self, tag: Any, function: Callable[..., Any], args: tuple[Any, ...], *, with_progress: bool) -> None:
         """Sends a task to the worker. A dead worker is not detected until `receive` is called."""
-        self.tag, self.busy = tag, True
+        self.tag, self.busy, self._is_stopping = tag, True, False
         with suppress(OSError):
             self.connection.send((function, args, with_progress))
+
+    def stop(self) -> None:
+        if self.busy and not self._is_stopping:
+            self._is_stopping = True
+            with suppress(OSError):
+                self.connection.send_bytes(_STOP)
 
     def receive(self) -> Done | _Progress:
         """Waits for the worker's next message, which is a progress value or the task's result."""
@@ -242,13 +290,19 @@ class _Worker:
         except (EOFError, OSError):
             self.busy = False
             self.connection.close()
-            return Done(self.tag, failure=WorkerDied(_end(self._reap())))
+            code = self._reap()
+            return (
+                Done(self.tag, is_stopped=True) if self._is_stopping else Done(self.tag, failure=WorkerDied(_end(code)))
+            )
         if isinstance(message, _Progress):
             return _Progress(self.tag, message.what)
         self.busy = False
         answer, used_s = message
         self._report(used_s)
-        return Done(self.tag, *answer)
+        if answer.is_stopped:
+            self.connection.close()
+            self.end(GRACE_S)
+        return replace(answer, tag=self.tag)
 
     def end(self, patience_s: float) -> None:
         """Waits up to `patience_s` for the worker to exit, then kills it. The caller must close the socket first."""
@@ -265,8 +319,8 @@ class _Worker:
         return code
 
     def _report(self, used_s: float) -> None:
-        cpu_time.report(used_s - self._reported_s)
-        self._reported_s = used_s
+        cpu_time.report(used_s - self.reported_s)
+        self.reported_s = used_s
 
 
 def _start_python(code: str, descriptor: int, env: dict[str, str]) -> subprocess.Popen[bytes]:
@@ -292,6 +346,24 @@ def _end(code: int) -> str:
 # The worker side
 
 
+@dataclass(slots=True)
+class _State:
+    """What the two threads of a worker know of each other."""
+
+    is_busy: bool = False
+    is_spared: bool = False
+    is_stopping: bool = False
+    lock: threading.Lock = field(default_factory=threading.Lock)
+
+
+_state = _State()
+
+
+def spare_task() -> None:
+    """Declares that the task of this worker has a result that must not be lost. No budget stops the task any more."""
+    _state.is_spared = True
+
+
 def serve(number: int, folder: str | None, cleanup_s: float) -> NoReturn:
     """Executes tasks received on the socket with file descriptor `number`, and exits when the socket closes."""
     logging.disable(logging.WARNING)  # warnings from hundreds of tasks would be noise
@@ -307,32 +379,59 @@ def serve(number: int, folder: str | None, cleanup_s: float) -> NoReturn:
         threading.Thread(target=_listen, args=(connection, calls, folder, cleanup_s), daemon=True).start()
         while True:
             answer = _answer(calls.get(), connection)
+            with _state.lock:
+                if _state.is_stopping:
+                    signal.pause()  # the interrupt is on its way, and must not arrive during the exit
+                    raise KeyboardInterrupt
+                _state.is_busy = _state.is_spared = False
             connection.send((answer, cpu_time.total_s()))
     except (KeyboardInterrupt, OSError):
-        _remove(folder)
-        os._exit(1)  # cleanup is complete, so skip the traceback and interpreter shutdown
+        _exit(connection, folder)
 
 
-def _answer(call: bytes, connection: Connection) -> tuple[Any, Exception | None, str]:
+def _answer(call: bytes, connection: Connection) -> Done:
     try:
         function, args, with_progress = pickle.loads(call)
         report = [lambda what: connection.send(_Progress(None, what))] if with_progress else []
-        return function(*args, *report), None, ""
+        result = function(*args, *report)
     except Exception as failure:
-        return None, failure, "".join(traceback.format_exception(failure)).rstrip()
+        return Done(None, None, failure, "".join(traceback.format_exception(failure)).rstrip(), _steps.finished())
+    return Done(None, result, steps=_steps.finished())
 
 
 def _listen(connection: Connection, calls: SimpleQueue[bytes], folder: str | None, cleanup_s: float) -> None:
+    with suppress(EOFError, OSError):
+        while not _state.is_stopping:
+            if (message := connection.recv_bytes()) == _STOP:
+                _decide_on_stop(connection)
+            else:
+                _state.is_busy = True
+                calls.put(message)
+    # Signal the main thread directly, because a signal to another thread would not interrupt its system call.
+    main_thread = threading.main_thread().ident or 0
+    signal.pthread_kill(main_thread, signal.SIGINT)
+    deadline = time.monotonic() + cleanup_s
+    while (left_s := deadline - time.monotonic()) > 0:
+        time.sleep(min(left_s, _WAKE_INTERVAL_S))
+        signal.pthread_kill(main_thread, _WAKE)
+    _exit(connection, folder)
+
+
+def _decide_on_stop(connection: Connection) -> None:
+    """Sets `is_stopping` as soon as the task may be stopped. Returns without it if the task or the controller ends."""
+    while _state.is_busy and not connection.poll(_SPARED_POLL_S):
+        with _state.lock:
+            if _state.is_busy and not (_state.is_spared or _steps.current()):
+                _state.is_stopping = True
+                return
+
+
+def _exit(connection: Connection, folder: str | None) -> NoReturn:
+    """Ends the worker. One that was stopped leaves the directory to the others, unless the controller is gone."""
     try:
-        while True:
-            calls.put(connection.recv_bytes())
-    except (EOFError, OSError):
-        # Signal the main thread directly, because a signal to another thread would not interrupt its system call.
-        main_thread = threading.main_thread().ident or 0
-        signal.pthread_kill(main_thread, signal.SIGINT)
-        deadline = time.monotonic() + cleanup_s
-        while (left_s := deadline - time.monotonic()) > 0:
-            time.sleep(min(left_s, _WAKE_INTERVAL_S))
-            signal.pthread_kill(main_thread, _WAKE)
-        _remove(folder)
-        os._exit(1)
+        if _state.is_stopping and not connection.poll():
+            connection.send((Done(None, steps=_steps.finished(), is_stopped=True), cpu_time.total_s()))
+        else:
+            _remove(folder)
+    finally:
+        os._exit(1)  # cleanup is complete, so skip the traceback and interpreter shutdown

@@ -4,8 +4,6 @@
 from __future__ import annotations
 
 import math
-import time
-from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
@@ -15,11 +13,13 @@ from typing import Protocol, TypeVar, cast
 
 from splitbrain.harness.batch._judged_runs import judged_run
 from splitbrain.harness.batch._judged_runs.judged_run import Keep, Observe
+from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.batch._workers.parallel import processors
 from splitbrain.harness.batch._workers.worker_processes import Done, Pool, WorkerPool
-from splitbrain.harness.batch.campaign._costs.cpu_budget import CpuBudget
+from splitbrain.harness.batch.campaign._costs.sizing import cost_s
 from splitbrain.harness.batch.campaign._isolation.survey import Level, Survey
 from splitbrain.harness.batch.campaign._isolation.table import SCHEDULE
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._recording.observations import Derivation, Observations
 from splitbrain.harness.batch.campaign._recording.proofs import KeepProofs, proven_by
 from splitbrain.harness.batch.campaign._recording.record import Recorder, Run
@@ -36,7 +36,7 @@ from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.batch.campaign._search.stored import Attempt
 from splitbrain.harness.batch.campaign._situations import survey as situation_survey
 from splitbrain.harness.batch.campaign._situations.survey import SituationSurvey
-from splitbrain.harness.batch.campaign.replays import replay_smallest
+from splitbrain.harness.batch.campaign.replays import _reserve, replay_smallest
 from splitbrain.harness.contracts._documents.fields import Json
 from splitbrain.harness.contracts._no_claim import NO_CLAIM
 from splitbrain.harness.contracts.errors import HarnessError
@@ -91,8 +91,7 @@ class _FirstPlans(Protocol):
 class Settings:
     """The limits for one `splitbrain campaign` command, and the policy for saving runs.
 
-    No run starts after `budget_s` seconds of wall time, or after the campaign has used `cpu_budget_s` seconds of CPU
-    time. A run on real nodes starts only if enough of `budget_s` is left to finish the run. `recovery_s` is the
+    `budget_s` and `cpu_budget_s` are the wall time and the CPU time of the whole command. `recovery_s` is the
     `recovery` of every plan; by default, it depends on the target.
     """
 
@@ -155,9 +154,10 @@ def running(menus: Sequence[SearchSpace], recorder: Recorder, settings: Settings
     """
     with settings.pool(settings.workers if all(menu.bounds.cluster == "sim" for menu in menus) else 1) as workers:
         yield (runner := Runner(menus, recorder, settings, watch, workers))
-    if failed := {run.folder for run in runner.ended if run.failures and run.folder}:
+    if failed := {run.folder for run in runner.to_replay}:
+        runner.budget.release()
         jobs = min(settings.workers, processors())
-        replay_smallest(recorder.read(), failed, settings.runs_root, jobs)
+        replay_smallest(recorder.read(), failed, settings.runs_root, jobs, runner.budget)
 
 
 class Runner:
@@ -182,9 +182,12 @@ class Runner:
         self._proven = proven_by(earlier, settings.runs_root)
         self._reached = Reached()
         self.ended: list[Run] = []
-        self._deadline = time.monotonic() + settings.budget_s
-        self.cpu = CpuBudget(settings.cpu_budget_s, settings.workers)
-        self._has_abandoned = False
+        self.to_replay: list[Run] = []
+        """The saved simulations that have failed."""
+        self.profiles: Mapping[str, Profile] = {}
+        """The profiles that are known so far, by target. They improve the estimates of what a plan costs."""
+        self.budget = Budget(settings.budget_s, settings.cpu_budget_s)
+        self.budget.estimates.size_of = lambda plan: cost_s(plan, self.profiles.get(plan.target.name) or Profile())
         self.unfinished = 0
         """The number of measuring runs that yielded nothing, because of a limit or an error."""
         self.unrecorded = 0
@@ -200,8 +203,11 @@ class Runner:
     @property
     def _is_over(self) -> bool:
         """Whether a budget is used up, or the campaign has stopped at a violation."""
-        is_spent = self._has_abandoned or self.cpu.left_s <= 0
-        return self._is_stopped or is_spent or time.monotonic() >= self._deadline
+        return self._is_stopped or self.budget.is_spent
+
+    def fits(self, plan: Plan) -> bool:
+        """Returns whether a plan is expected to end within the budget, beside the runs in progress."""
+        return self.budget.fits(plan)
 
     def measure(self, plans: Sequence[Plan], observe: Observe[_Seen] | None) -> list[_Seen | None]:
         """Executes plans that use up no seed. Returns what `observe` saw of each, or None if the run did not end."""
@@ -243,7 +249,7 @@ class Runner:
         recorded.
         """
         settings = replace(self._settings, recovery_s=0, keeping=self._settings.keeping if accounted else Keep.NONE)
-        waiting = [StartedRun(plan.seed, plan, None, cpu_limit_s=self.cpu.left_s, expects=plan.expect)]
+        waiting = [StartedRun(plan.seed, plan, None, expects=plan.expect)]
         seen = None
         for done in self._results(lambda: bool(waiting) and self._begin(waiting.pop(), observe, settings)):
             run, seen = self._summary(done), _seen_by(observe, done)
@@ -257,8 +263,16 @@ class Runner:
         return seen
 
     def _each(self, plans: Sequence[Plan], observe: Observe | None, settings: Settings) -> Iterator[Done]:
-        waiting = deque(_measuring(plan, place) for place, plan in enumerate(plans))
-        return self._results(lambda: bool(waiting) and self._begin(waiting.popleft(), observe, settings))
+        waiting = [_measuring(plan, place) for place, plan in enumerate(plans)]
+
+        def begin_next() -> bool:
+            """Begins the first plan that fits. The others may still fit once the runs in progress have ended."""
+            begun = next((started for started in waiting if self._begin(started, observe, settings)), None)
+            if begun:
+                waiting.remove(begun)
+            return begun is not None
+
+        return self._results(begin_next)
 
     def survey(self, seeds: Iterator[int], survey: Survey, levels: Iterator[Level]) -> None:
         """Executes the next plan of each level, with a seed of its own."""
@@ -266,10 +280,9 @@ class Runner:
 
         def begin_next() -> bool:
             nonlocal level
-            cpu_limit_s = self.cpu.limit_s([running.cpu_limit_s for running in self._workers.tags])
-            if level is None or cpu_limit_s is None or self.runs_left < 1 or self._is_over:
+            if level is None or self.runs_left < 1 or self._is_over:
                 return False
-            if not self._begin_level(survey, level, next(seeds), cpu_limit_s):
+            if not self._begin_level(survey, level, next(seeds)):
                 return False
             self.runs_left -= 1
             level = next(levels, None)
@@ -278,9 +291,9 @@ class Runner:
         for done in self._results(begin_next):
             self._record(self._summary(done), done)
 
-    def _begin_level(self, survey: Survey, level: Level, seed: int, cpu_limit_s: float) -> bool:
+    def _begin_level(self, survey: Survey, level: Level, seed: int) -> bool:
         plan = survey.plan(level, seed)
-        started = StartedRun(seed, plan, None, is_searched=False, cpu_limit_s=cpu_limit_s, level=level)
+        started = StartedRun(seed, plan, None, is_searched=False, level=level)
         has_begun = self._begin(started, None, self._settings)
         level.runs += has_begun
         return has_begun
@@ -302,28 +315,25 @@ class Runner:
 
         def begin_next() -> bool:
             nonlocal seed, place
-            cpu_limit_s = self.cpu.limit_s([running.cpu_limit_s for running in self._workers.tags])
-            if cpu_limit_s is None or self._is_over:
+            if self._is_over:
                 return False
-            if situations and (plan := situations.due(seeded_before + place)):
+            if situations and (plan := situations.due(seeded_before + place)) and self.fits(plan):
                 situations.begin()
-                return self._begin(replace(_measuring(plan), cpu_limit_s=cpu_limit_s), None, self._settings)
+                return self._begin(_measuring(plan), None, self._settings)
             if place >= self.runs_left:
                 return False
             needed = choice.needs(seed)
             if any(running.seed < needed and not running.is_measuring for running in self._workers.tags):
                 return False
-            if survey and (level := survey.due(seed)):
-                has_begun = self._begin_level(survey, level, seed, cpu_limit_s)
-            else:
-                has_begun = begin_chosen(cpu_limit_s)
+            level = survey.due(seed) if survey else None
+            has_begun = bool(survey and level and self._begin_level(survey, level, seed)) or begin_chosen()
             if has_begun:
                 seed, place = next(seeds), place + 1
             return has_begun
 
-        def begin_chosen(cpu_limit_s: float) -> bool:
+        def begin_chosen() -> bool:
             plan, varied = (unplanned.plan(seed), None) if unplanned else choice.plan(seed)
-            started = StartedRun(seed, plan, varied, is_searched=not unplanned, place=place, cpu_limit_s=cpu_limit_s)
+            started = StartedRun(seed, plan, varied, is_searched=not unplanned, place=place)
             if not self._begin(started, choice.observe, self._settings):
                 return False
             if unplanned:
@@ -344,10 +354,9 @@ class Runner:
             choice.learn(started.seed, seen)
 
     def _begin(self, started: StartedRun, observe: Observe | None, settings: Settings) -> bool:
-        """Starts a run, unless the campaign is over or a run on real nodes would end after the deadline."""
+        """Starts a run, unless the campaign is over or the run does not fit into the budget."""
         plan = started.plan
-        takes_s = 0 if plan.cluster.name == "sim" else plan.time + plan.settle
-        if self._is_over or time.monotonic() + takes_s >= self._deadline:
+        if self._is_over:
             return False
         recovery_s = self._recovery_s(plan) if settings.recovery_s is None else _after_quiet(plan, settings.recovery_s)
         fields: dict[str, float | None] = {"value_size": settings.value_size or plan.value_size, "recovery": recovery_s}
@@ -361,7 +370,10 @@ class Runner:
         keeping = KeepProofs(settings.keeping, self._proven, has_situations)
         arguments = plan, started.expects, settings.runs_root, keeping, observer, study, None
         execute = judged_run.measure_and_judge if started.is_measuring else judged_run.run_and_judge
-        self._workers.begin(replace(started, plan=plan), execute, *arguments, started.cpu_limit_s)
+        if not self.budget.admits(plan, self._workers):
+            return False
+        started = replace(started, plan=plan)
+        self._workers.begin(started, execute, *arguments, self.budget.begin(started, plan, self._workers))
         return True
 
     def _recovery_s(self, plan: Plan) -> float:
@@ -372,10 +384,8 @@ class Runner:
         def waits() -> None:
             self._watch(self.ended, [one.plan for one in self._workers.tags])
 
-        for done in () if self._is_stopped else self._workers.results(begin_next, waits):
-            self.cpu.spend(done.result.cpu_s if done.result else 0)
-            if done.result and done.result.is_abandoned:
-                self._has_abandoned = True
+        for done in () if self._is_stopped else self.budget.results(self._workers, begin_next, waits):
+            if done.is_stopped or (done.result and done.result.is_abandoned):
                 continue
             yield done
             if self._is_stopped:
@@ -399,6 +409,9 @@ class Runner:
         self.ended.append(run)
         self._proven = proven_by([run], self._settings.runs_root, self._proven)
         self._has_violation |= bool(run.failures)
+        if run.failures and run.folder and done.tag.plan.cluster.name == "sim":
+            self.to_replay.append(run)
+            _reserve(self.to_replay, self.budget)
         is_nodes_doing = done.result is not None and done.result.has_exceeded_quota
         self._errors = self._errors + 1 if run.verdict is Verdict.ERROR and not is_nodes_doing else 0
         if self._errors >= ERRORS_MAX:

@@ -5,15 +5,16 @@ from __future__ import annotations
 import shutil
 import subprocess
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
-from splitbrain.harness.batch._shrink import Limits, aim, shrink
+from splitbrain.harness.batch._shrink import TryLimit, aim, final_runs, shrink
 from splitbrain.harness.batch._shrink.reductions import Failing
 from splitbrain.harness.batch._workers import fingerprint
+from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.batch.campaign._results.findings import Finding
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.running._launch.run import execute
 from splitbrain.harness.running.planning._resolving.experiment import packages_of, resolve
 from splitbrain.harness.running.planning.plan import Plan, load
 from splitbrain.harness.running.run_directory import RunFolder
@@ -33,18 +34,22 @@ def shrunk(
     folder: RunFolder,
     runs_root: Path,
     failing: Failing,
-    limits: Limits,
+    limits: TryLimit,
     finish: Callable[[Plan], Plan] = lambda plan: plan,
+    budget: Budget | None = None,
 ) -> RunFolder:
     """Shrinks the run in `folder`, and returns the smaller run's directory.
 
-    Returns `folder` itself if no smaller run shows the same kind of anomaly. `finish` rewrites the smallest plan.
+    Returns `folder` itself if no smaller run shows the same kind of anomaly, or if `budget` has no room for one.
+    `finish` rewrites the smallest plan.
     """
     plan = aim(folder, finding.failure.claim)
-    smallest = finish(shrink(plan, failing, limits))
-    if smallest == plan:
+    budget = budget or Budget()
+    smallest = finish(shrink(plan, failing, limits, keep=partial(final_runs.reserve, budget=budget)))
+    budget.release()
+    outcome = None if smallest == plan else final_runs.saved(smallest, budget, runs_root)
+    if outcome is None:
         return folder
-    outcome = execute(resolve(smallest), runs_root)
     if any(finding.failure.matches(one) for claim in outcome.claims for one in claim.anomalies):
         return outcome.folder
     shutil.rmtree(outcome.folder.path)

@@ -13,7 +13,7 @@ from splitbrain.harness.batch._known_failures.attempts import Attempt, Attempts
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._shrink.ddmin import fewest_of
 from splitbrain.harness.batch._verify.failure_rate import FailureRate
-from splitbrain.harness.batch._workers.spending import Spending
+from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.batch.explain._contrast import Contrast
 from splitbrain.harness.batch.explain.sentences import sentences
 from splitbrain.harness.contracts._documents import reading
@@ -75,7 +75,7 @@ class Experiments:
         self._lines = log_patterns.of_run(folder, self._history)
         self._hide = resolve(self._plan).confidential.hide
         self._contrast = Contrast()
-        self._spending = Spending(budget_s, cpu_budget_s, lambda: self._pool.cpu_s)
+        self._budget = Budget(budget_s, cpu_budget_s)
         run_s = reading.read(RunDocument, folder.verdict)["stats"].get("wall_s") or budget_s
         affordable = min(runs_max, min(budget_s * jobs, cpu_budget_s) / run_s)
         self._samples = max(_SAMPLES[0], min(_SAMPLES[-1], int(affordable / _MEASUREMENTS)))
@@ -84,6 +84,7 @@ class Experiments:
 
     def run(self, pool: Attempts) -> None:
         self._pool = pool
+        pool.budget = self._budget
         self._faults()
         if self._plan.cluster.name == "sim" and self._is_repeatable():
             self._moment()
@@ -192,7 +193,7 @@ class Experiments:
                 yield one
 
     def _within(self, share: float) -> bool:
-        return self._spending.within(share) and self.found.runs < share * self._runs_max
+        return self._budget.within(share) and self.found.runs < share * self._runs_max
 
     def _note(self, one: Attempt) -> None:
         self.found.runs += 1

@@ -5,15 +5,15 @@ from __future__ import annotations
 
 import math
 import time
+from collections import deque
 from collections.abc import Generator, Iterable, Iterator
 from contextlib import closing
 from dataclasses import dataclass, replace
-from itertools import takewhile
 from pathlib import Path
 
 from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
 from splitbrain.harness.batch._known_failures.run_results import Judged
-from splitbrain.harness.batch._workers.spending import Spending
+from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.batch._workers.worker_processes import WorkerPool
 from splitbrain.harness.batch.published.catalog import PublishedBug, Release
 from splitbrain.harness.contracts._documents.self_checks import ReproductionDocument, SeedDocument
@@ -110,12 +110,8 @@ def reproduce(
     tried: dict[str, list[SeedResult]] = {"broken": [], "repaired": []}
     _download(bug, bug.broken)
     began = time.monotonic()
-    spending = Spending(budget_s, cpu_budget_s)
-
-    def affordable(seeds: range) -> Iterator[int]:
-        return takewhile(lambda _: spending.within(), seeds)
-
-    with closing(_runs(bug, bug.broken, affordable(range(seeds_max)), jobs, runs)) as results:
+    budget = Budget(budget_s, cpu_budget_s)
+    with closing(_runs(bug, bug.broken, range(seeds_max), jobs, runs, budget)) as results:
         for one in results:
             tried["broken"].append(one)
             yield bug.broken, one
@@ -125,7 +121,7 @@ def reproduce(
     first = tried["broken"][-1].seed if tried["broken"] else 0
     if clean_seeds:
         _download(bug, bug.repaired)
-    for one in _runs(bug, bug.repaired, affordable(range(first, first + clean_seeds)), jobs, runs):
+    for one in _runs(bug, bug.repaired, range(first, first + clean_seeds), jobs, runs, budget):
         tried["repaired"].append(one)
         yield bug.repaired, one
     is_searched = len(tried["broken"]) == seeds_max or any(run.shown for run in tried["broken"])
@@ -142,19 +138,24 @@ def _download(bug: PublishedBug, release: Release) -> None:
 
 
 def _runs(
-    bug: PublishedBug, release: Release, seeds: Iterable[int], jobs: int, runs: Path
+    bug: PublishedBug, release: Release, seeds: Iterable[int], jobs: int, runs: Path, budget: Budget
 ) -> Generator[SeedResult, None, None]:
     """Executes one run per seed in parallel, and yields the results in order of completion."""
-    waiting = iter(seeds)
+    waiting = deque(seeds)
+    budget.release()
     with WorkerPool(jobs) as workers:
 
         def begin_next() -> bool:
-            if (seed := next(waiting, None)) is None:
+            if not (waiting and budget.admits(plan := bug.plan_of(release, waiting[0]), workers)):
                 return False
+            seed = waiting.popleft()
+            budget.begin(seed, plan, workers)
             workers.begin(seed, _run, bug, release, seed, runs)
             return True
 
-        for done in workers.results(begin_next):
+        for done in budget.results(workers, begin_next):
+            if done.is_stopped:
+                continue
             if isinstance(done.failure, SplitbrainError):
                 raise done.failure
             yield done.result or SeedResult(done.tag, Verdict.ERROR, None, done.traceback or str(done.failure), "", 0.0)

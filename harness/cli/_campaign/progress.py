@@ -55,7 +55,7 @@ class CampaignProgress(Ticker):
         measured = len(ended) - len(searched) + (self._runner.unrecorded if self._runner else 0)
         done = len(searched) + _MEASURING_WEIGHT * measured
         total = self._runs_max + _MEASURING_WEIGHT * max(measured, self._measuring_expected)
-        self._share = max(done / total, self._runner.cpu.used_share if self._runner else 0)
+        self._share = max(done / total, self._runner.budget.used_share if self._runner else 0)
         is_measuring = self._measuring_expected > 0 and not searched
         distinct = len(findings(ended))
         parts = [

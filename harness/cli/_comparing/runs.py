@@ -13,7 +13,7 @@ from splitbrain.harness.batch._comparing import comparison, extra_runs, tipping
 from splitbrain.harness.batch._comparing.all_runs import ExtraRuns
 from splitbrain.harness.batch._overload.tipping_point import TippingPoint
 from splitbrain.harness.batch._workers import parallel
-from splitbrain.harness.batch._workers.spending import Spending
+from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.cli.live import Live, Overview
 from splitbrain.harness.contracts._documents.comparison import RunFigures
 from splitbrain.harness.running._launch.run import execute
@@ -34,7 +34,7 @@ class Runner:
         self._runs_root = runs_root
         self._jobs = jobs
         self._is_simulated = all(plan.cluster.name == "sim" for plan in plans.values())
-        self._spending = Spending(budget_s, cpu_budget_s)
+        self._budget = Budget(budget_s, cpu_budget_s)
 
     def measure(self, seeds: Sequence[int]) -> dict[str, list[RunFigures]]:
         """Measures each target with each seed.
@@ -70,7 +70,7 @@ class Runner:
         needs = [label for label, plan in self._plans.items() if extra_runs.needed(plan, runs[label])]
         if omitted:
             return dict.fromkeys(needs, ExtraRuns(omitted=omitted))
-        if not self._spending.within():
+        if not self._budget.within():
             return dict.fromkeys(needs, ExtraRuns(omitted="the budget ended before the extra runs"))
         work = {
             label: partial(extra_runs.execute, self._plans[label], planned, self._runs_root)
@@ -83,14 +83,15 @@ class Runner:
         limited = {label: plan for label, plan in plans.items() if tipping.subject_of(plan)}
         if not is_wanted:
             return dict.fromkeys(limited, TippingPoint(gap="--no-extra-runs omitted the search"))
-        if not (limited and self._spending.within()):
+        if not (limited and self._budget.within()):
             return dict.fromkeys(limited, TippingPoint(gap="the budget ended before the search"))
         return self._for_each("loads", {label: partial(tipping.search, plan) for label, plan in limited.items()})
 
     def _turns(self, seeds: Sequence[int]) -> Iterator[tuple[str, Plan]]:
-        for seed in seeds:
+        before = self._budget.used
+        for begun, seed in enumerate(seeds, start=1):
             yield from ((label, plan.model_copy(update={"seed": seed})) for label, plan in self._plans.items())
-            if not self._spending.within():
+            if not self._budget.affords((self._budget.used - before) * (1 / begun)):
                 return
 
     def _is_parallel(self, tasks: int) -> bool:

@@ -10,10 +10,11 @@ import click
 from splitbrain.harness.cli._options.options import Command
 
 
-def batch_options(budget: str | None = None, scope: str = "") -> Callable[[Command], Command]:
+def batch_options(budget: str | None = None, scope: str = "", shown: str = "") -> Callable[[Command], Command]:
     """Adds `--jobs`, `--budget` and `--cpu-budget`.
 
-    `budget` is the default of `--budget`, and `scope` is a sentence that says to what the budgets apply.
+    `budget` is the default of `--budget`, and `scope` is a sentence that says to what the budgets apply. `shown`
+    describes a default that the command chooses by itself.
     """
     options = (
         click.option("--jobs", type=click.IntRange(1), help="Number of parallel runs.  [default: number of cores]"),
@@ -21,12 +22,12 @@ def batch_options(budget: str | None = None, scope: str = "") -> Callable[[Comma
             "--budget",
             metavar="DURATION",
             default=budget,
-            help=f"Start no more runs after this time. {scope} [default: {budget or 'no limit'}]",
+            help=f"Wall time that the command may take. {scope} [default: {shown or budget or 'no limit'}]",
         ),
         click.option(
             "--cpu-budget",
             metavar="DURATION",
-            help="Start no more runs after the command has used this much CPU time, such as 300s. "
+            help="CPU time that the command may use, such as 300s. "
             f"Real nodes may not count. {scope} [default: no limit]",
         ),
     )

@@ -35,15 +35,17 @@ Shrinking = TypedDict(
         "from": PlanSize,
         "to": PlanSize,
         "errors": int,
+        "plan": NotRequired[str],
     },
 )
 
 
 class ShrinkDocument(RunDocument):
-    """The smallest failing run."""
+    """The smallest failing run, or the original run if the command was stopped before it had saved another."""
 
     shrunk: Shrinking
-    """`stopped` is true if a limit ended the search, and `errors` counts the tries that ended in one."""
+    """`stopped` is true if a limit ended the search, and `errors` counts the tries that ended in one. `plan` is the
+    file with the smallest plan, if that has no run of its own."""
 
 
 class FailingShare(TypedDict):

@@ -1,9 +1,35 @@
-"""The function with which earlier releases tried a smaller plan."""
+"""The function with which earlier releases tried a smaller plan, and their limits on shrinking."""
 
 from __future__ import annotations
 
+import math
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, field
+
 from splitbrain.harness.batch._known_failures.attempts import try_plan
 from splitbrain.harness.running.planning.plan import Plan
+
+
+@dataclass(slots=True)
+class Limits:
+    """The limits on shrinking: the number of attempts, the wall time and the CPU time.
+
+    On a nondeterministic cluster, each plan runs up to `repeats` times. `used_cpu_s` returns the CPU time so far.
+    """
+
+    tries: int
+    seconds: float
+    repeats: int = 1
+    made: int = 0
+    cpu_seconds: float = math.inf
+    used_cpu_s: Callable[[], float] = lambda: 0.0
+    _began: float = field(default_factory=time.monotonic)
+
+    @property
+    def reached(self) -> bool:
+        is_late = time.monotonic() - self._began >= self.seconds
+        return self.made >= self.tries or is_late or self.used_cpu_s() >= self.cpu_seconds
 
 
 def failed_faults(plan: Plan) -> list[str] | None:

@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from splitbrain.harness.batch._workers.cpu_time import CpuMeter
+from splitbrain.harness.batch._workers.cpu_time import Meter
 from splitbrain.harness.batch._workers.worker_processes import WorkerPool
 
 TICKS_S = 0.05
@@ -20,7 +20,7 @@ WORK = "import time\nwhile time.process_time() < 0.3: pass\n"
 COMMAND = f"""{WORK}
 from splitbrain.harness.batch._workers import cpu_time
 cpu_time.begin_command()
-print(cpu_time.CpuMeter().used_s(), cpu_time.CpuMeter().used_s(), time.process_time())
+print(cpu_time.Meter().used().cpu_s, cpu_time.Meter().used().cpu_s, time.process_time())
 """
 
 
@@ -31,14 +31,14 @@ def counted_by_the_kernel_s() -> float:
 
 @pytest.mark.spawned_workers
 def test_a_worker_counts_while_it_lives_and_not_again_when_it_ends() -> None:
-    meter, began_s = CpuMeter(), counted_by_the_kernel_s()
+    meter, began_s = Meter(), counted_by_the_kernel_s()
     with WorkerPool(1) as pool:
         for _ in range(2):
             pool.begin("work", exec, WORK, {})
             [done] = pool.results(lambda: False)
             assert done.failure is None
-            assert meter.used_s() > 0.3 - TICKS_S
-    assert meter.used_s() == pytest.approx(counted_by_the_kernel_s() - began_s, abs=TICKS_S)
+            assert meter.used().cpu_s > 0.3 - TICKS_S
+    assert meter.used().cpu_s == pytest.approx(counted_by_the_kernel_s() - began_s, abs=TICKS_S)
 
 
 def test_the_first_budget_pays_for_the_start_but_not_for_the_earlier_commands_of_a_shell() -> None:

@@ -16,6 +16,7 @@ from splitbrain.harness.batch._known_failures.attempts import Attempt, try_plan
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._verify import failure_rate, new_build
 from splitbrain.harness.batch._verify.verification import Verification
+from splitbrain.harness.batch._workers import cpu_time
 from splitbrain.harness.contracts.errors import PlanError
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
@@ -44,11 +45,10 @@ class Pool:
 
     def __init__(self, results: str) -> None:
         self._results = cycle(results.split())
-        self.cpu_s = 0.0
 
     def of(self, plans: Iterable[Plan]) -> Iterator[Attempt]:
         for plan in plans:
-            self.cpu_s += 1
+            cpu_time.report(1)
             yield Attempt(plan, **RESULTS[next(self._results)])
 
 

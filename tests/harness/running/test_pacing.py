@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch._shrink import Limits, shrink
+from splitbrain.harness.batch._shrink import TryLimit, shrink
 from splitbrain.harness.contracts.faults import phases
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.verdict import Verdict
@@ -140,7 +140,7 @@ def test_shrinking_replaces_the_extension_by_a_fixed_duration() -> None:
     def failing(plans: Any) -> tuple[Plan, list[str]] | None:
         return next(((one, []) for one in plans if one.time + one.extend >= 7), None)
 
-    smallest = shrink(plan(extend="10s"), failing, Limits(1000, 600))
+    smallest = shrink(plan(extend="10s"), failing, TryLimit(1000))
     assert smallest.extend == 0 and 7 <= smallest.time < 8.5
 
 

@@ -57,7 +57,7 @@ def _settings(menu: SearchSpace) -> str:
 
 def completed(menus: Sequence[SearchSpace], recorder: Recorder, runner: Runner, first_seed: int) -> dict[str, Profile]:
     """Returns the stored profiles, after measuring the other targets. An incomplete profile is not stored."""
-    profiles = stored(menus, recorder.read())
+    runner.profiles = profiles = stored(menus, recorder.read())
     for menu in (one for one in menus if one.target.name not in profiles):
         unfinished = runner.unfinished
         profiles[menu.target.name] = profile = measure(menu, first_seed, runner.measure, runner.try_out)

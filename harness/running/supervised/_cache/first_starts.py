@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from math import ceil
 from pathlib import Path
 
+from splitbrain.harness.contracts import _steps
 from splitbrain.harness.contracts.errors import ClusterError
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
@@ -47,6 +48,8 @@ class Disks:
 def plan_for(experiment: Experiment) -> Plan:
     """Returns the plan of the first start of a run's system."""
     fields = {name: getattr(experiment.plan, name) for name in _OF_FIRST_START}
+    # The quota of CPU time may be what is left of a budget. A first start is finished anyway, since it is cached.
+    fields["quotas"] = experiment.plan.quotas.model_copy(update={"cpu": None})
     return Plan.model_construct(
         **fields, workload=PluginSpec(name=experiment.offer.workloads[0]), statements=[], seed=0
     )
@@ -57,8 +60,9 @@ def disks_of(simulation: Simulation, supervise: Supervise) -> Disks:
     entry = Entry(simulation)
     with ExitStack() as stack:
         if (result := entry.find(stack)) is None:
-            result = Result(entry.simulate(supervise), _copy(simulation))
-            entry.save(result.files)
+            with _steps.step("simulating the first start"):
+                result = Result(entry.simulate(supervise), _copy(simulation))
+                entry.save(result.files)
     end_s = simulation.configuration["epoch_s"] + ceil(result.report["virtual_ns"] / 1e9)
     return Disks(result.report["paths"], result.files, end_s)
 

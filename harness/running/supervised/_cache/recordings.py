@@ -25,6 +25,7 @@ class Recordings:
     def __init__(self, stack: ExitStack) -> None:
         self._stack = stack
         self._new: list[tuple[Entry, DiskCopy]] = []
+        self.has_reused = False
 
     def keep(self) -> None:
         """Adds the runs to the cache. A failure must not be kept, because a full disk or the like may be its cause."""
@@ -34,6 +35,7 @@ class Recordings:
     def record(self, simulation: Simulation, supervise: Supervise, outputs: Sequence[Path]) -> dict[str, Any]:
         entry, run = Entry(simulation), simulation.home / inner_harness.RUN
         if result := entry.find(self._stack):
+            self.has_reused = True
             _restore(result.files, simulation.home)
             return _without_cpu_time(result.report)
         given = set(run.iterdir())

@@ -7,6 +7,8 @@ RENAMED: dict[str, dict[str, str]] = {
         "POLL_S_MAX": "_compat.constants:COMMAND_POLL_S_MAX",
         "POLL_SHARE": "_compat.constants:COMMAND_POLL_SHARE",
     },
+    "harness.batch._shrink": {"Limits": "_compat.shrinking:Limits"},
+    "harness.batch._shrink.reductions": {"Limits": "_compat.shrinking:Limits"},
     "harness.batch._shrink.tries": {"failed": "_compat.shrinking:failed_faults"},
     "targets.compose.fields": {
         "host_path": "targets.compose.normalizing:host_path",

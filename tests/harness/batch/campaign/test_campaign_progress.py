@@ -18,7 +18,7 @@ MEASURED = [ran(seed, PASS, is_measuring=True) for seed in range(4)]
 def after_a_minute(monkeypatch: pytest.MonkeyPatch, runs_max: float, cpu_share: float = 0) -> CampaignProgress:
     monkeypatch.setattr(time, "monotonic", lambda: 0.0)
     progress = CampaignProgress("nightly", runs_max, math.inf)
-    runner: Any = SimpleNamespace(unrecorded=1, cpu=SimpleNamespace(used_share=cpu_share))
+    runner: Any = SimpleNamespace(unrecorded=1, budget=SimpleNamespace(used_share=cpu_share))
     progress.follow(runner, measuring_expected=10)
     monkeypatch.setattr(time, "monotonic", lambda: 60.0)
     return progress

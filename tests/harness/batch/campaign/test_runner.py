@@ -6,15 +6,12 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from itertools import count
 from pathlib import Path
-from random import Random
 from typing import Any, Self
 
 import pytest
 
 from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun, Violation
-from splitbrain.harness.batch._workers import cpu_time
 from splitbrain.harness.batch._workers.worker_processes import Done, Pool
-from splitbrain.harness.batch.campaign._costs.cpu_budget import CpuBudget
 from splitbrain.harness.batch.campaign._recording.record import Record, Recorder
 from splitbrain.harness.batch.campaign._results.findings import findings
 from splitbrain.harness.batch.campaign._search.account import accounts
@@ -46,8 +43,8 @@ class Cycle:
 class Scripted(Pool):
     """A pool in which each run takes 10 s of CPU time, and breaks two invariants if it has a power loss."""
 
-    def __init__(self) -> None:
-        super().__init__(1)
+    def __init__(self, workers: int = 1) -> None:
+        super().__init__(workers)
         self.plans: list[Plan] = []
         self.cpu_s = 0.0
         self._done: list[Done] = []
@@ -88,12 +85,37 @@ def campaign(folder: Path, measured: tuple[int, ...] = (), **limits: Any) -> tup
         return recorder.read(), pool
 
 
-def test_a_run_that_would_overshoot_the_cpu_budget_is_abandoned(tmp_path: Path) -> None:
+def test_a_run_that_would_overshoot_the_cpu_budget_is_not_begun(tmp_path: Path) -> None:
     record, pool = campaign(tmp_path, measured=(0,), cpu_budget_s=25)
     assert [(run.seed, run.is_measuring) for run in record.runs] == [(0, True), (0, False)]
-    assert (len(pool.plans), next(record.seeds(0))) == (3, 1)
-    assert 25 < pool.cpu_s < 27.5
+    assert (len(pool.plans), next(record.seeds(0))) == (2, 1)
     assert {plan.recovery for plan in pool.plans} == {90}
+
+
+def test_a_measuring_run_is_abandoned_at_the_end_of_the_budget(tmp_path: Path) -> None:
+    record, pool = campaign(tmp_path, measured=(0, 4), cpu_budget_s=8)
+    assert (list(record.runs), len(pool.plans)) == ([], 1)
+    assert pool.cpu_s <= 8
+
+
+def test_a_plan_that_does_not_fit_is_passed_over(tmp_path: Path) -> None:
+    pool = Scripted()
+    short, long = (Plan.build({"target": "raft", "time": time_s}) for time_s in (10, 100))
+    settings = Settings(tmp_path, 1, pool=lambda _: pool, cpu_budget_s=35)
+    with Recorder(tmp_path, "x") as recorder, running([], recorder, settings, lambda *_: None) as runner:
+        runner.measure([short, long, short], None)
+        assert runner.fits(short) and not runner.fits(long)
+    assert [plan.time for plan in pool.plans] == [10, 10]
+
+
+def test_an_abandoned_run_does_not_end_a_campaign_that_has_budget_left(tmp_path: Path) -> None:
+    pool = Scripted(workers=16)  # the first runs get too small a share of the budget
+    settings = Settings(tmp_path, 16, pool=lambda _: pool, cpu_budget_s=100)
+    with Recorder(tmp_path, "x") as recorder, running([], recorder, settings, lambda *_: None) as runner:
+        runner.measure([Cycle().plan(0)[0]], None)
+        assert (len(pool.plans), runner.ended) == (1, [])
+        runner.search(count(0), Cycle())
+    assert runner.ended and pool.cpu_s <= 100
 
 
 @pytest.mark.parametrize(("given_s", "expected"), [(30, [30, 660]), (0, [0, 0])])
@@ -104,22 +126,6 @@ def test_the_given_recovery_time_follows_a_quiet_time(tmp_path: Path, given_s: f
     with Recorder(tmp_path, "x") as recorder, running([], recorder, settings, lambda *_: None) as runner:
         runner.measure(plans, lambda _: None)  # type: ignore[arg-type, return-value]
     assert [plan.recovery for plan in pool.plans] == expected
-
-
-def test_parallel_runs_of_any_cost_stay_within_a_tenth_of_the_cpu_budget() -> None:
-    for seed in range(200):
-        random = Random(seed)
-        workers, reserved_s = random.randint(1, 16), []
-        budget = CpuBudget(100, workers)
-        while True:
-            while len(reserved_s) < workers and budget.left_s > 0 and (limit_s := budget.limit_s(reserved_s)):
-                reserved_s.append(limit_s)
-            if not reserved_s:
-                break
-            run_s = min(reserved_s.pop(random.randrange(len(reserved_s))), random.expovariate(1 / 15))
-            cpu_time.report(run_s)
-            budget.spend(run_s)
-        assert 100 <= budget.used_s < 110, seed
 
 
 def test_it_stops_at_the_first_violation(tmp_path: Path) -> None:

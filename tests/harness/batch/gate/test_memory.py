@@ -14,7 +14,7 @@ from splitbrain.harness.batch._gate.remembered import VARIATIONS
 from splitbrain.harness.batch._gate.wording import earlier_failure
 from splitbrain.harness.batch._known_failures.failed_tests import Identification
 from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun, Violation
-from splitbrain.harness.batch._workers import cpu_time, machines
+from splitbrain.harness.batch._workers import cpu_time, estimates, machines
 from splitbrain.harness.batch._workers.worker_processes import Done, Pool
 from splitbrain.harness.cli.gate_command import command
 from splitbrain.harness.cli.gate_progress import GateProgress
@@ -103,6 +103,7 @@ def gate(build, tmp_path, monkeypatch):
     # Only the scripted runs cost CPU time, so a budget is an exact number of runs.
     monkeypatch.setattr(cpu_time, "process_cpu_s", lambda: 0.0)
     monkeypatch.setattr(cpu_time, "_account", cpu_time._Account())
+    monkeypatch.setattr(estimates, "size_by_duration", lambda _plan: 1)
     Path("claims.yaml").write_text(CLAIMS)
     Path("known.yaml").write_text("accepted: []\n")
 
@@ -404,7 +405,7 @@ def test_many_fixed_failures_take_one_run_each_and_do_not_block_the_gate(gate, b
     assert len(remembered()) == 4
     if is_accepted:
         Path("known.yaml").write_text("accepted: [{claim: crashes, anomaly: stale-read, reason: rare}]")
-    fixed = gate("--only", "crashes", "--cpu-budget", f"{runs}s")
+    fixed = gate("--only", "crashes", "--cpu-budget", f"{runs + 4}s")
     assert (fixed["exit_code"], len(remembered())) == (0, 4)
     assert {100, 101, 102, 103} <= {plan.seed for plan in build.plans}
     assert fixed["runs"] <= runs + 4
@@ -416,7 +417,10 @@ def test_a_claim_does_not_pass_because_the_budget_has_ended_before_the_plan_that
     stale = Judged("linearizable", False, Verdict.FAIL, "stale", (Violation("stale-read", "stale", ()),))
     build.run = lambda plan, _: stale if plan.seed == 100 else Judged("", False, Verdict.PASS, "")
     gate("--only", "crashes", "--seed", 100, "--cpu-budget", "1s")
-    assert gate("--only", "crashes", "--cpu-budget", f"{runs}s")["exit_code"] == 1
+    answer = gate("--only", "crashes", "--cpu-budget", f"{runs}s")
+    assert (answer["exit_code"], answer["runs"]) == (3, runs)
+    assert "before the plan of an earlier failure was tried" in answer["cases"][0]["why"]
+    assert gate("--only", "crashes", "--cpu-budget", f"{runs + 1}s")["exit_code"] == 1
 
 
 def test_the_plan_of_an_earlier_failure_does_not_stand_in_for_itself(gate, build):
