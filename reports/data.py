@@ -25,6 +25,7 @@ from splitbrain.harness.contracts._documents.run import (
     RunImpact,
     RunIsolation,
     RunStats,
+    UnconnectedDocument,
 )
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.errors import UsageError
@@ -210,6 +211,7 @@ class RunData:
     isolation: ClaimRecord | None = None
     """The requested isolation level, as if it were a claim, with an example of each anomaly of any level."""
     impact: _ImpactRecord | None = None
+    unconnected: UnconnectedDocument | None = None
 
     @classmethod
     def of(
@@ -243,6 +245,7 @@ class RunData:
             notes=_notes(verdict, history),
             isolation=_isolation(verdict.get("isolation")),
             impact=_impact(verdict.get("impact")),
+            unconnected=verdict.get("unconnected"),
         )
 
     @classmethod

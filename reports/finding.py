@@ -85,6 +85,8 @@ def _lines(run: RunData, plan: Plan, folder: Path, versions: Mapping[str, str], 
     opening = stories.most_telling([anomaly for claim, anomaly in shown if claim is shown[0][0]])
     claim, anomaly = (shown[0][0], opening or shown[0][1]) if shown else (violated[0], None)
     yield f"# {_escaped(run.subject)}: {_escaped(anomaly.type if anomaly else printed(claim.id))}\n"
+    if run.unconnected:
+        yield f"**Warning:** {_escaped(run.unconnected['message'])}. {_escaped(run.unconnected['remedy'])}\n"
     yield f"{_escaped(sentence(run.history, anomaly) if anomaly else claim.why)}\n"
     expected = _plain(printed_expectation(claim.expect))
     yield f"This violates the claim {_code(printed(claim.id))}, which expects {_code(expected)}.\n"

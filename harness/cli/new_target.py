@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -72,6 +73,17 @@ claims:
   - works-again
 """
 
+_SINGLE_CLAIMS = CLAIMS.replace("[partition], ", "")
+"""The claims of a single node, which no partition can separate from another."""
+
+_PEER = re.compile(r"\{(?:peers|nodes|first|lists\.[^}]+)\}|\$\{?(?:PEERS|NODES)\b|(?<![^\s=,@/'\"])n[1-9](?![\w.-])")
+"""Matches what refers to another node in a command: a placeholder, a variable, or a host name such as `n1`."""
+
+_ONE_NODE = """\
+# The command names no peers. For a cluster, remove `count`, and pass {peers} or read the variable PEERS.
+count: 1
+"""
+
 COMPOSE = """
 # Every run reports crashes, violated assertions, and services that do not become healthy again after the faults.
 # Antithesis test templates run by themselves. A run can pass only if it has a load: an API, a test command or a
@@ -123,13 +135,17 @@ def write(folder: Path, language: str, client: str, own: str | None, *, with_tes
     stand_ins = StandIns([{"command": start}])
     start = stand_ins.in_settings({"command": start})["command"]
     test = fault_test.for_server(folder, language, start) if with_test else None
-    claims = CLAIMS.format(name=folder.name)
+    is_cluster = bool(_PEER.search(start))
+    claims = (CLAIMS if is_cluster else _SINGLE_CLAIMS).format(name=folder.name)
     if client in plugins.names(database.KIND):
-        deployment = Deployment([Configured({}, [start])] * Plan.model_fields["nodes"].default)
-        claims = COMPOSE_CLAIMS.format(name=folder.name) + database.claims(client, ["partition", "kill"], deployment)
+        deployment = Deployment([Configured({}, [start])] * (Plan.model_fields["nodes"].default if is_cluster else 1))
+        faults = ["partition", "kill"] if is_cluster else ["kill"]
+        claims = COMPOSE_CLAIMS.format(name=folder.name) + database.claims(client, faults, deployment)
     elif test and test.target:
         claims += "".join(f"  {line}\n" for line in _fault_test_claims(f"target: {test.target}, "))
-    return _advice(stand_ins) + _write(folder, as_yaml(command=start) + described, claims, sources, builds, test=test)
+    settings = as_yaml(command=start) + ("" if is_cluster else _ONE_NODE) + described
+    told = "" if is_cluster else "the command names no peers, so the target has one node: see `count`\n"
+    return _advice(stand_ins) + told + _write(folder, settings, claims, sources, builds, test=test)
 
 
 def write_for_compose(
@@ -168,8 +184,7 @@ def _write_for_starter(
         claims = COMPOSE_CLAIMS.format(name=folder.name) + database.claims(tested.protocol, faults, tested.deployment)
         told = f"the system is taken to be a database, which clients reach with the protocol {tested.protocol}\n"
         told += database.questions(tested, kept)
-        campaign = f"splitbrain campaign {folder.name}.yaml"
-        return told + _write(folder, settings, claims, {}, [], compose, faults=faults, test=test, last=[campaign])
+        return told + _write(folder, settings, claims, {}, [], compose, test=test)
     has_other_load = client or any(kept.get(name) for name in ("test", "client", "api"))
     if test and test.target and not has_other_load:
         return database.hints(starter) + _write_fault_test(folder, test, test.target, compose)
@@ -192,7 +207,7 @@ def _write_for_starter(
         contents = {f"{folder.name}.yaml": settings, "claims.yaml": claims, **test.files}
         written = _create(folder, contents, _job_steps(test, claims), compose)
         return hints + _instructions(folder, written, [test.run])
-    return guessed + hints + _write(folder, settings, claims, sources, builds, compose, faults=faults, test=test)
+    return guessed + hints + _write(folder, settings, claims, sources, builds, compose, test=test)
 
 
 def _write_fault_test(folder: Path, test: FaultTest, target: str, compose: Path) -> str:
@@ -281,13 +296,11 @@ def _write(
     builds: list[str],
     compose: Path | None = None,
     *,
-    faults: Sequence[str] = ("partition", "kill"),
     test: FaultTest | None = None,
-    last: Sequence[str] = (),
 ) -> str:
-    run = f"splitbrain run {folder.name}.yaml --nemesis {','.join(faults)} --interval 2s --time 20s"
+    search = f"splitbrain test {shlex.quote(f'{folder.name}.yaml')}"
     contents = {
-        f"{folder.name}.yaml": "".join(f"# {line}\n" for line in (*builds, run)) + target,
+        f"{folder.name}.yaml": "".join(f"# {line}\n" for line in (*builds, search)) + target,
         "claims.yaml": claims,
     }
     contents |= {name: template(source) for name, source in sources.items()}
@@ -298,7 +311,7 @@ def _write(
     if test:
         written.append("`tests` has a first fault test; after the next steps, run it with:")
         written += [f"    {step}" for step in [*test.builds, test.run]]
-    return _instructions(folder, written, [*builds, run, *last])
+    return _instructions(folder, written, [*builds, search])
 
 
 def _job_steps(test: FaultTest, claims: str) -> list[str]:

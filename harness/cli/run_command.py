@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import json
+import shlex
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -13,6 +14,9 @@ from splitbrain.harness.cli._options.options import json_option, plan_options, r
 from splitbrain.harness.cli.completion import names
 from splitbrain.harness.cli.output import echo
 from splitbrain.harness.contracts._checker_names import printed
+
+if TYPE_CHECKING:
+    from splitbrain.harness.running.results.outcome import Outcome
 
 
 @click.command("run", cls=GroupedCommand)
@@ -28,6 +32,9 @@ from splitbrain.harness.contracts._checker_names import printed
 @json_option
 def command(target: str | None, plan_file: Path | None, runs_root: Path, as_json: bool, **given: Any) -> int:
     """Make one run of TARGET with the faults that you name, and check its claims.
+
+    By default, a run has no faults. To search for a failure with faults that splitbrain chooses, use
+    `splitbrain test TARGET`.
 
     TARGET is a compose file, a target file, or a name from `splitbrain list targets`, optionally followed by
     :OPTION=VALUE,... It can also be a pytest scenario, as FILE.py::TEST. A file with the setting `api` is tested from
@@ -67,10 +74,13 @@ def command(target: str | None, plan_file: Path | None, runs_root: Path, as_json
         echo(f"note: {note}", err=True)
     with Live(experiment.plan) as live:
         outcome = execute(experiment, runs_root, live, with_replay=False)
+    without_faults = _without_faults(outcome, target)
     if as_json:
+        if without_faults:
+            echo(f"note: {without_faults}", err=True)
         echo(json.dumps(outcome.to_json()))
     else:
-        show.outcome(outcome)
+        show.outcome(outcome, without_faults=without_faults)
         if (stopped := outcome.stats.get("stopped")) and not stopped.get("unconfirmed"):
             violated = printed(stopped["claim"])
             echo(f"  the load was stopped after {stopped['event']:,} events: {violated} was violated")
@@ -78,3 +88,18 @@ def command(target: str | None, plan_file: Path | None, runs_root: Path, as_json
     if not as_json:
         show_story(outcome)
     return outcome.verdict.exit_code
+
+
+def _without_faults(outcome: Outcome, target: str | None) -> str:
+    """Returns the note on a run in which neither the plan nor a test had a fault, or else an empty string."""
+    from splitbrain.harness.running.advice import faults_to_try
+
+    experiment = outcome.experiment
+    if experiment.nemeses or experiment.prepared or outcome.faults or not outcome.history:
+        return ""
+    # The options of a target may hold a password.
+    typed = shlex.quote(target) if target and "=" not in target else "TARGET"
+    return (
+        f"this run had no faults. To search with faults, use `splitbrain test {typed}`; "
+        f"to choose them, add --fault {faults_to_try(experiment)}"
+    )

@@ -85,17 +85,24 @@ def _truncated(whole: str) -> str:
     return whole
 
 
-def outcome(result: Outcome) -> None:
-    """Prints a run's result: the verdict, each claim with its reason, the faults and the report path."""
+def outcome(result: Outcome, *, without_faults: str = "") -> None:
+    """Prints a run's result: the verdict, each claim with its reason, the faults and the report path.
+
+    A warning about unconnected nodes and the note `without_faults` come first: they change what the verdict means.
+    """
     with saving():
-        _outcome(result)
+        out = console()
+        if result.unconnected:
+            out.print(f"[bold yellow]warning:[/] {plain(result.unconnected.message)}.")
+            out.print(f"  {plain(result.unconnected.remedy)}")
+        if without_faults:
+            out.print(f"[bold yellow]note:[/] {plain(without_faults)}")
+        _outcome(out, result, has_note=bool(without_faults))
 
 
-def _outcome(result: Outcome) -> None:
-    from splitbrain.harness.running._launch.run import needs_replay
-    from splitbrain.harness.running.advice import faults_to_try  # slow to import, and needed only for runs
+def _outcome(out: Console, result: Outcome, *, has_note: bool) -> None:
+    from splitbrain.harness.running._launch.run import needs_replay  # slow to import, and needed only for runs
 
-    out = console()
     plan = result.experiment.plan
     counted = "1 node" if plan.nodes == 1 else f"{plan.nodes} nodes"
     out.print(
@@ -128,8 +135,8 @@ def _outcome(result: Outcome) -> None:
         out.print(f"  isolation: {plain(sentence)}")
     if result.faults:
         out.print(f"  faults: {faults(result.faults)}")
-    elif not plan.families and result.verdict is not Verdict.FAIL:
-        out.print(f"  faults: none injected; add --nemesis {faults_to_try(result.experiment)} to test under faults")
+    elif not (plan.families or has_note) and result.verdict is not Verdict.FAIL:
+        out.print("  faults: none injected")
     if result.impact and (line := wording.line(result.impact.figures, result.impact.doubts)):
         out.print(f"  impact: {plain(line)}")
     has_only_test_faults = result.faults and not own_faults.of_plan(result.faults)

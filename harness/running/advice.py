@@ -40,13 +40,15 @@ def before_run(experiment: Experiment) -> str:
 
 
 def faults_to_try(experiment: Experiment) -> str:
-    """Returns a `--nemesis` value to suggest after a run without faults.
+    """Returns a `--fault` value to suggest after a run without faults.
 
     Faults that the target's claims cover are preferred.
     """
     workload, claims = experiment.plan.workload.name, experiment.offer.claims
     promised = [claim.nemeses for claim in claims if claim.workload == workload and not claim.expect.negated]
     most = max(promised, key=len, default=frozenset())
+    if len(experiment.system.nodes) == 1:  # no network lies between nodes
+        return ",".join(family for family in ("kill", "pause") if family in most) or "kill"
     usual = [family for family in PACKAGES["standard"] if family in most]
     return ",".join(usual[:FAMILIES_MAX] or sorted(most)[:FAMILIES_MAX] or ["partition"])
 

@@ -61,7 +61,7 @@ def generated(folder: Path, services: dict[str, Any], client: str | None = None)
 def test_a_database_gets_its_protocol(tmp_path: Path, services: dict[str, Any], expected: tuple[Any, ...]) -> None:
     printed, settings = generated(tmp_path, services)
     assert (settings["client"], settings["clients"], settings["port"]) == expected
-    assert printed.endswith("splitbrain campaign new.yaml") and "please check" not in printed
+    assert printed.endswith("splitbrain test new.yaml") and "please check" not in printed
 
 
 def test_a_port_that_is_a_guess_is_asked_about(tmp_path: Path) -> None:

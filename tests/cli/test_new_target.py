@@ -30,7 +30,7 @@ def test_a_template_builds_runs_and_gets_a_verdict(splitbrain: Splitbrain, langu
     splitbrain.folder /= "kv"
     for build in builds:
         subprocess.run(shlex.split(build), cwd=splitbrain.folder, check=True)
-    assert run.startswith("splitbrain run kv.yaml ")
+    assert run == "splitbrain test kv.yaml"
     small = ("--nodes", "3", "--concurrency", "3", "--time", "4s", "--seed", "1")
     done = splitbrain("run", "kv.yaml", "--nemesis", "partition", "--interval", "1s", *small)
     assert done.returncode == 0, done.stdout + done.stderr
@@ -60,6 +60,35 @@ def test_a_server_of_ones_own_gets_the_other_files(splitbrain: Splitbrain) -> No
     assert written["command"] == "../server --listen {address}:{port}"
     names = sorted(path.name for path in (splitbrain.folder / "kv").iterdir())
     assert names == [".github", ".gitignore", ".schemas", "claims.yaml", "kv.yaml"]
+
+
+@pytest.mark.parametrize(
+    ("arguments", "count"),
+    [
+        ("{port} {data}/notes.db", 1),
+        ("--id {number} --name {name} --listen {address}:{port}", 1),
+        ("--log {data}/n1.log --region eu-n1", 1),
+        ("--peers {peers}", None),
+        ("--members={nodes}", None),
+        ("--join {first}", None),
+        ("--join n1:7000", None),
+        ("--join=http://n1:7000", None),
+        ("--peers ${PEERS}", None),
+    ],
+)
+def test_only_a_command_that_names_peers_gets_a_cluster(tmp_path: Path, arguments: str, count: int | None) -> None:
+    printed = write(tmp_path / "kv", "python", "http", f"server {arguments}")
+    assert yaml.safe_load((tmp_path / "kv" / "kv.yaml").read_text()).get("count") == count
+    assert ("partition" in (tmp_path / "kv" / "claims.yaml").read_text()) == (count is None)
+    assert ("one node" in printed) == (count == 1)
+    assert printed.endswith("splitbrain test kv.yaml")
+
+
+@pytest.mark.parametrize("client", ["http", "redis"])
+def test_the_claims_of_a_single_server_are_valid(splitbrain: Splitbrain, client: str) -> None:
+    assert splitbrain("new", "target", "kv", "--command", "sleep {port}", "--client", client).returncode == 0
+    done = splitbrain("lint", "kv/claims.yaml", "kv/kv.yaml")
+    assert done.returncode == 0, done.stderr
 
 
 def test_a_command_arrives_in_the_target_file_as_typed(tmp_path: Path) -> None:

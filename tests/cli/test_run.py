@@ -123,12 +123,26 @@ def test_a_load_too_short_for_its_faults_is_reported_before_it_starts(splitbrain
 def test_a_run_without_faults_says_how_to_inject_some(splitbrain: Splitbrain) -> None:
     done = splitbrain("run", "raft", "--time", "1s", "--settle", "0s", "--seed", "1")
     assert done.returncode == 0
-    assert "faults: none injected; add --nemesis partition,kill,pause to test under faults" in done.stdout
+    note, verdict, *_ = done.stdout.splitlines()
+    assert note.startswith("note: this run had no faults.") and verdict.startswith("✓ pass  raft")
+    assert "`splitbrain test raft`" in note and note.endswith("add --fault partition,kill,pause")
+
+
+def test_the_note_on_a_run_without_faults_stays_out_of_its_json(splitbrain: Splitbrain) -> None:
+    done = splitbrain("run", "raft", "--nodes", "1", "--time", "1s", "--settle", "0s", "--seed", "1", "--json")
+    assert json.loads(done.stdout)["faults"] == []
+    assert "this run had no faults" in done.stderr and "add --fault kill,pause" in done.stderr
+
+
+def test_a_run_with_scripted_faults_has_no_such_note(splitbrain: Splitbrain) -> None:
+    (splitbrain.folder / "plan.yaml").write_text("script: [{at: 200ms, lasts: 200ms, kill: {targets: [n1]}}]")
+    done = splitbrain("run", "raft", "--plan", "plan.yaml", "--time", "1s", "--settle", "0s", "--seed", "1")
+    assert "kill 1 applied" in done.stdout and "no faults" not in done.stdout + done.stderr
 
 
 def test_a_planted_bug_is_named_with_its_target(splitbrain: Splitbrain) -> None:
     done = splitbrain("run", "raft", "--bug", "stale-leader-reads", "--time", "1s", "--settle", "0s", "--seed", "1")
-    assert "raft with the planted bug stale-leader-reads · " in done.stdout.splitlines()[0]
+    assert "raft with the planted bug stale-leader-reads · " in done.stdout.splitlines()[1]
 
 
 @pytest.mark.parametrize("format", ["jsonl", "edn", "csv"])

@@ -40,6 +40,7 @@ from splitbrain.harness.running._timeline.diagnosis.selection import PRINTED_MAX
 from splitbrain.harness.running._timeline.story.telling import Stories
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.results._unconnected import HEADLINE
 from splitbrain.harness.running.supervised._cache import recordings
 
 ANOMALIES_MAX = 10
@@ -243,7 +244,9 @@ def _explained(judged: tuple[Judged, ...], outcome: Outcome) -> tuple[Judged, ..
         return judged
     stories = Stories(outcome.folder, outcome.history)
     diagnosis = cache(partial(Diagnosis, outcome.folder, outcome.history))
-    anomalies = {anomaly.message: anomaly for claim in outcome.claims for anomaly in claim.anomalies[:ANOMALIES_MAX]}
+    anomalies = {
+        _message(anomaly, outcome): anomaly for claim in outcome.claims for anomaly in claim.anomalies[:ANOMALIES_MAX]
+    }
 
     def told(violation: Violation) -> Violation:
         lines = list(violation.witness)
@@ -320,7 +323,17 @@ def _lacking_restart(claim: ClaimVerdict, outcome: Outcome) -> RunResult | None:
 
 
 def _violation(anomaly: Anomaly, outcome: Outcome) -> Violation:
-    return replace(Violation.of(anomaly), witness=_witness(outcome, anomaly), complete_s=_complete_s(outcome, anomaly))
+    return replace(
+        Violation.of(anomaly),
+        message=_message(anomaly, outcome),
+        witness=_witness(outcome, anomaly),
+        complete_s=_complete_s(outcome, anomaly),
+    )
+
+
+def _message(anomaly: Anomaly, outcome: Outcome) -> str:
+    is_unconnected = outcome.unconnected and outcome.unconnected.may_explain(anomaly)
+    return f"{HEADLINE}; {anomaly.message}" if is_unconnected else anomaly.message
 
 
 def _complete_s(outcome: Outcome, anomaly: Anomaly) -> float | None:

@@ -154,6 +154,9 @@ class HostNetwork:
         """See `harness.contracts.dependencies.DisruptsDependencies`."""
         return await self._dependencies.in_use()
 
+    async def contacts(self) -> None:
+        """Returns None, because the nodes filter packets only during faults. Only a bridge counts all of them."""
+
     async def disrupt(self, fault: str, links: Sequence[Dependency], disruption: Disruption) -> Mapping[str, Evidence]:
         """See `harness.contracts.dependencies.DisruptsDependencies`."""
         if any(caller == CLIENTS for caller, _ in links):

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 
-from splitbrain.harness.clusters.linux import nft
+from splitbrain.harness.clusters.linux import _contacts, nft
 from splitbrain.harness.clusters.linux.host_network import HostNetwork
 from splitbrain.harness.clusters.linux.work import to_its_end
 from splitbrain.harness.contracts.cluster import Drops, Shape
 from splitbrain.harness.contracts.dependencies import Dependency, Disruption
-from splitbrain.harness.contracts.errors import UsageError, check_nodes
+from splitbrain.harness.contracts.errors import ClusterError, UsageError, check_nodes
 from splitbrain.harness.contracts.faults import Evidence, Status
 
 
@@ -38,6 +39,8 @@ class BridgeNetwork:
         self._addresses = addresses
         self._names = {address: name for name, address in addresses.items()}
         nft.run(nft.create(self._table))
+        with suppress(ClusterError):  # partitions work without these counters
+            nft.run(_contacts.counting(self._table, self._names))
 
     async def cut(self, fault: str, drops: Drops) -> Mapping[str, Evidence]:
         """Cuts links atomically. Raises `UsageError` if the fault is already active. If `ClusterError` is raised, no
@@ -62,6 +65,12 @@ class BridgeNetwork:
 
     async def dependencies(self) -> Sequence[Dependency]:
         return await self._inside.dependencies()
+
+    async def contacts(self) -> Sequence[tuple[str, str]] | None:
+        """See `harness.contracts._abilities.contacts.CountsContacts`."""
+        async with self._lock:
+            pairs = _contacts.counted(await to_its_end(self._read), self._names)
+        return None if pairs is None else [(self._names[source], self._names[dest]) for source, dest in pairs]
 
     async def disrupt(self, fault: str, links: Sequence[Dependency], disruption: Disruption) -> Mapping[str, Evidence]:
         """Injects a fault on dependencies inside the nodes, which know their own connections."""

@@ -91,6 +91,10 @@ class SimNetwork:
         """Returns the links that have carried a message. A node sends all of its messages on its own connections."""
         return sorted((link.source, link.dest) for link in self._pairs() if link.sent)
 
+    async def contacts(self) -> Sequence[tuple[str, str]]:
+        """See `harness.contracts._abilities.contacts.CountsContacts`."""
+        return await self.dependencies()
+
     async def disrupt(self, fault: str, links: Sequence[Dependency], disruption: Disruption) -> Mapping[str, Evidence]:
         """Degrades or drops the messages from each caller to its callee. The `replies` are those that go back."""
         if disruption.kind in ("stall", "cut"):

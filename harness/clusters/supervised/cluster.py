@@ -228,6 +228,7 @@ class ProgramsCluster(Cluster):
         for sender, delays_ms in self._delays.items():
             for receiver, delay_ms in delays_ms.items():
                 self._control.ask("distance", links=[(sender, receiver)], delay_ms=delay_ms)
+        self.network.count_contacts()
         if not has_system(target):
             await self.processes.start(self.nodes)
 

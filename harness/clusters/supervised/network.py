@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass
+from itertools import permutations
 from typing import Any
 
 from splitbrain.harness.clusters.supervised._aiming import Aiming
@@ -15,6 +16,9 @@ from splitbrain.harness.contracts.faults import Evidence, Status
 
 Link = tuple[str, str]
 """A (source, destination) pair of nodes."""
+
+_COUNTING = "contacts"
+"""The id of a packet fault without any effect, whose counters show which nodes contact each other."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,6 +41,15 @@ class Network(Dependencies, Aiming):
         super().__init__(control, nodes)
         self._cut: dict[str, _Cut] = {}
         self._shaped: dict[str, list[Link]] = {}
+
+    def count_contacts(self) -> None:
+        """Begins to count the packets for `contacts`. Call it before the nodes start."""
+        self._control.ask("shape", fault=_COUNTING, links=list(permutations(self._nodes, 2)), **asdict(Shape()))
+
+    async def contacts(self) -> Sequence[Link] | None:
+        """See `harness.contracts._abilities.contacts.CountsContacts`."""
+        counted = self._control.ask("mend", fault=_COUNTING)["links"]
+        return [(source, dest) for source, dest, packets in counted if packets] if counted else None
 
     async def cut(self, fault: str, drops: Drops) -> Mapping[str, Evidence]:
         """See `harness.contracts.cluster.Network`."""

@@ -265,6 +265,17 @@ class RunImpact(ImpactFigures):
     """Why a figure is missing, undecided, or a lower bound."""
 
 
+class UnconnectedDocument(TypedDict):
+    """The finding that no node of a run contacted another. It changes no verdict."""
+
+    message: str
+    remedy: str
+    nodes: list[str]
+    """The nodes of the system, without those that only run tests or a setup step."""
+    are_copies: bool
+    """Whether several of them have one role, or serve the same clients. No fault is then blamed, except for a crash."""
+
+
 def _known_format(version: Json) -> Json:
     if type(version) is not int or not 0 <= version <= FORMAT:
         raise ValueError(
@@ -306,6 +317,7 @@ class RunDocument(TypedDict):
     stats: RunStats
     command: str
     """The command that repeats the run."""
+    unconnected: NotRequired[UnconnectedDocument]
     impact: NotRequired[RunImpact]
     isolation: NotRequired[RunIsolation]
     notes: NotRequired[list[str]]

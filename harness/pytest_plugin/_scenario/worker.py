@@ -71,6 +71,8 @@ def execute(fields: Mapping[str, Any], runs_root: Path | None, keeps_all: bool) 
         ]
         if result and result["ending"] == "undecided" and outcome.verdict is Verdict.INCONCLUSIVE:
             lines = [f"inconclusive: {result['text']}"]
+        if outcome.unconnected and outcome.verdict is not Verdict.PASS:
+            lines.insert(0, f"warning: {outcome.unconnected.text}")
         with explaining("the exchanges cannot be listed", lines.append):
             lines += first_story(folder, outcome.history, outcome.claims)
         lines += [f"error: {outcome.problem}"] if outcome.problem else []

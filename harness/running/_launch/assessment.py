@@ -29,6 +29,7 @@ from splitbrain.harness.running.execution._settling.patience import patience_s
 from splitbrain.harness.running.execution._settling.waited import with_time_waited
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.results import likely_mistakes, node_errors
+from splitbrain.harness.running.results._unconnected import Unconnected
 from splitbrain.harness.running.results.heal_failures import heal_failures
 from splitbrain.harness.running.results.outcome import Outcome
 from splitbrain.harness.running.run_directory import RunFolder
@@ -80,7 +81,9 @@ def assess(
         claims = node_errors.explained(claims, folder.logs)
         claims = [_with_test_times(claim, folder, history) for claim in claims]
         notes += likely_mistakes.notes(experiment.plan.workload.name, claims, spans, folder.logs)
-    outcome = Outcome(experiment, folder, claims, spans, run_stats, history, problem, notes)
+    outcome = Outcome(
+        experiment, folder, claims, spans, run_stats, history, problem, notes, unconnected=Unconnected.read(folder)
+    )
     if experiment.load.has_clients and not (unfaithful or flaws):
         with explaining("the impact of the faults could not be measured", notes.append):
             outcome = _with_impact(outcome, history)

@@ -79,7 +79,8 @@ def with_warnings(outcome: Outcome) -> Outcome:
 def warnings_of(outcome: Outcome) -> dict[tuple[str, str], str]:
     """Returns the warnings about a run by its target and their kind, for `warn_once`."""
     target = outcome.experiment.plan.target.name
-    return {(target, kind): text for kind, text in outcome.stats.get("warnings", {}).items()}
+    first = {"unconnected": outcome.unconnected.text} if outcome.unconnected else {}
+    return {(target, kind): text for kind, text in (first | outcome.stats.get("warnings", {})).items()}
 
 
 def warn_once(warnings: Mapping[tuple[str, str], str]) -> None:

@@ -42,6 +42,7 @@ RUN_FILES = (
     "verdict.json",
     "simulation.json",
     "epoch.json",
+    "unconnected.json",
     "statements.jsonl",
     "messages.jsonl",
     "output.tsv",

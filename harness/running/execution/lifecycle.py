@@ -42,6 +42,7 @@ from splitbrain.harness.running.execution._faults.takeover import Takeovers
 from splitbrain.harness.running.execution._loads.clients import load_class
 from splitbrain.harness.running.execution._loads.load import HARNESS, Load, Stage, mark_of
 from splitbrain.harness.running.execution._loads.load_phase import injectors_of
+from splitbrain.harness.running.execution._observing.contacts import record_if_unconnected
 from splitbrain.harness.running.execution._observing.copies import compare_copies, copies_of
 from splitbrain.harness.running.execution._observing.monitors import Monitors
 from splitbrain.harness.running.execution._observing.quotas import within
@@ -148,6 +149,7 @@ class _Lifecycle:
                 for injector in injectors:
                     await injector.nemesis.setup(self.cluster)
                 await self._run_phases(injectors, running.in_force, primaries)
+            await record_if_unconnected(self.experiment, self.cluster, self.folder)
         finally:
             await running.stop_restarting()
             await self._tear_down(injectors)

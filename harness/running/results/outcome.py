@@ -15,6 +15,7 @@ from splitbrain.harness.judging._pass_rule.tally import RunResult, result_of
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running.planning import command_line
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
+from splitbrain.harness.running.results._unconnected import Unconnected
 from splitbrain.harness.running.run_directory import FORMAT, RunFolder
 
 
@@ -24,7 +25,8 @@ class Outcome:
 
     `problem` describes a harness failure, if any. `history` is None if no history was recorded. `notes` are remarks to
     show with the verdict. `isolation` is None unless the clients request an isolation level. `impact` is None
-    unless the load has clients, and the history is faithful.
+    unless the load has clients, and the history is faithful. `unconnected` is None unless it was observed that no node
+    contacted another.
     """
 
     experiment: Experiment
@@ -37,6 +39,7 @@ class Outcome:
     notes: Sequence[str] = ()
     isolation: Isolation | None = None
     impact: Measurement | None = None
+    unconnected: Unconnected | None = None
 
     @property
     def verdict(self) -> Verdict:
@@ -64,6 +67,8 @@ class Outcome:
             "stats": {**self.stats},
             "command": command_line.command(plan),
         }
+        if self.unconnected:
+            document["unconnected"] = self.unconnected.to_json()
         if self.impact:
             document["impact"] = self.impact.to_json()
         if self.isolation:

@@ -32,7 +32,7 @@ from splitbrain.harness.contracts.service import Daemon
 from splitbrain.harness.contracts.system import Command, Exit, Finished
 
 METHODS: Mapping[str, tuple[str, ...]] = {
-    "network": ("cut", "reject", "shape", "dependencies", "disrupt", "mend", "set_distances"),
+    "network": ("cut", "reject", "shape", "dependencies", "contacts", "disrupt", "mend", "set_distances"),
     "processes": ("kill", "signal", "replace", "start", "pause", "resume", "alive"),
     "clocks": ("skew", "drift", "offsets", "prepare", "flaws"),
     "limits": ("limit", "lift"),

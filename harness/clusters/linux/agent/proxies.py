@@ -32,6 +32,10 @@ class RemoteNetwork:
     async def dependencies(self) -> Sequence[Dependency]:
         return [(caller, callee) for caller, callee in await self._agent.call("network.dependencies")]
 
+    async def contacts(self) -> Sequence[tuple[str, str]] | None:
+        pairs = await self._agent.call("network.contacts")
+        return None if pairs is None else [(sender, receiver) for sender, receiver in pairs]
+
     async def disrupt(self, fault: str, links: Sequence[Dependency], disruption: Disruption) -> Mapping[str, Evidence]:
         return await self._agent.evidence("network.disrupt", fault, links, disruption)
 

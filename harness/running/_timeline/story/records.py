@@ -127,6 +127,18 @@ class Records:
         return exchanges.read(self.run) if self.run else ([], [])
 
 
+class RecordsWithoutFaults(Records):
+    """The records of a run whose faults and their losses must not appear in a story."""
+
+    @cached_property
+    def faults(self) -> list[FaultSpan]:
+        return []
+
+    @cached_property
+    def losses(self) -> list[DiskLoss]:
+        return []
+
+
 def nodes_of(fault: FaultSpan) -> list[str]:
     return affected(fault.resolved, fault.nodes)
 

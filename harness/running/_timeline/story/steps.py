@@ -12,6 +12,7 @@ from splitbrain.harness.running._timeline.diagnosis.disk_losses import DiskLoss
 from splitbrain.harness.running._timeline.disk_calls import DiskCall
 from splitbrain.harness.running._timeline.entries import Entry, seconds
 from splitbrain.harness.running._timeline.history_entries import fault_words
+from splitbrain.harness.running.results._unconnected import HEADLINE
 
 _NEAR_MAX = 3
 _CHARS_MAX = 130
@@ -59,7 +60,8 @@ class Story:
     """The steps that concern `subject`, in order. `omitted` counts the calls that mention it but have no step.
 
     `near` has sentences about the faults and losses that nothing connects to the subject. A failure that has no subject
-    has only those. `has_faults` is false if no fault of the whole run took effect.
+    has only those. `has_faults` is false if no fault of the whole run took effect. `remedy` is set instead of a cause
+    if the nodes never contacted each other.
     """
 
     subject: str
@@ -68,11 +70,14 @@ class Story:
     cause: Cause | None = None
     near: Sequence[str] = ()
     has_faults: bool = True
+    remedy: str = ""
 
     near_title = "Near in time, but not known to be connected"
 
     @property
     def conclusion(self) -> str:
+        if self.remedy:
+            return f"No fault is blamed, because {HEADLINE}. {self.remedy}"
         if self.cause is None:
             advice = "; `splitbrain explain` tests which faults the failure needs" if self.has_faults else ""
             return f"The cause is unknown{advice}."

@@ -19,7 +19,7 @@ from splitbrain.harness.running._timeline.story.clues import clues_of
 from splitbrain.harness.running._timeline.story.crashes import crash_story
 from splitbrain.harness.running._timeline.story.headline import ANOMALIES_MAX
 from splitbrain.harness.running._timeline.story.operations import operations_story
-from splitbrain.harness.running._timeline.story.records import Records
+from splitbrain.harness.running._timeline.story.records import Records, RecordsWithoutFaults
 from splitbrain.harness.running._timeline.story.requests import request_story
 from splitbrain.harness.running._timeline.story.steps import Story, near
 from splitbrain.harness.running._timeline.story.value.accesses import sample_write
@@ -27,6 +27,7 @@ from splitbrain.harness.running._timeline.story.value.doubled import doubled_sto
 from splitbrain.harness.running._timeline.story.value.missed import IS_LOST, missed_value
 from splitbrain.harness.running._timeline.story.value.telling import value_story
 from splitbrain.harness.running._timeline.value_search import Sought
+from splitbrain.harness.running.results._unconnected import Unconnected
 from splitbrain.harness.running.run_directory import RunFolder
 
 _TESTS_MAX = 3
@@ -38,13 +39,16 @@ class Stories:
 
     def __init__(self, run: RunFolder | None, history: History) -> None:
         self._records = Records(run, history)
+        self._without_faults = RecordsWithoutFaults(run, history)
+        self._unconnected = Unconnected.read(run)
         self._told: dict[tuple[object, ...], Story | None] = {}
 
     def of(self, anomaly: Anomaly) -> Story | None:
         """Returns the story of a violation, or None if the run has recorded nothing that adds to its proof."""
         identity = anomaly.type, anomaly.message, *anomaly.ops
         if identity not in self._told:
-            story = self._with_subject(anomaly) or self._without_subject(anomaly)
+            story = self._of_separate_copies(anomaly) or self._with_subject(self._records, anomaly)
+            story = story or self._without_subject(anomaly)
             self._told[identity] = story and replace(story, has_faults=bool(self._records.faults))
         return self._told[identity]
 
@@ -65,8 +69,15 @@ class Stories:
                 others.append((anomaly, story))
         return max(others, key=lambda pair: (bool(pair[1].cause), bool(pair[1].steps)))[0] if others else None
 
-    def _with_subject(self, anomaly: Anomaly) -> Story | None:
-        records = self._records
+    def _of_separate_copies(self, anomaly: Anomaly) -> Story | None:
+        """Tells a story without faults if the nodes never talked. They then disagree under any fault, or none."""
+        if not (self._unconnected and self._unconnected.may_explain(anomaly)):
+            return None
+        story = self._with_subject(self._without_faults, anomaly) or Story("", ())
+        return replace(story, cause=None, remedy=self._unconnected.remedy)
+
+    @staticmethod
+    def _with_subject(records: Records, anomaly: Anomaly) -> Story | None:
         if anomaly.type in (CRASH, FAILED_RESTART):
             return crash_story(records, anomaly)
         if records.run and anomaly.type in counters.TYPES:

@@ -1,0 +1,157 @@
+"""Nodes that never contact each other: every output says so first and blames no fault, and only if it is true."""
+
+from __future__ import annotations
+
+import json
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+
+from splitbrain.harness.contracts.checker import Anomaly
+from splitbrain.harness.contracts.observations import CRASH
+from splitbrain.harness.running.results._unconnected import FILE, HEADLINE, Unconnected
+from splitbrain.harness.running.run_directory import RunFolder
+from splitbrain.reports.finding import write_finding
+from tests import images, selftest_stores
+from tests.cli.conftest import Splitbrain
+from tests.schemas.validation import defect
+from tests.supervised import needs_namespaces, needs_supervisor
+
+SHORT = ("--time", "1s", "--settle", "0s", "--seed", "1")
+KILLS = ("--nemesis", "kill", "--interval", "200ms")
+
+PEER = """\
+import socket, sys
+how, peer = sys.argv[1:]
+server = socket.create_server(("", 8080))
+if how == "datagram":
+    socket.socket(type=socket.SOCK_DGRAM).sendto(b"nobody listens", (peer, 9))
+if how == "broadcast":
+    sender = socket.socket(type=socket.SOCK_DGRAM)
+    sender.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
+    sender.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, b"eth0")
+    sender.sendto(b"anybody?", ("255.255.255.255", 9))
+if how == "connection":
+    socket.socket().connect_ex((peer, 9))
+while True:
+    with server.accept()[0] as client:
+        if client.recv(1):
+            client.sendall(b"!")
+"""
+
+
+@pytest.fixture
+def stores(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
+    """The environment in which `honest` is a target: a correct store for one node."""
+    return {"PYTHONPATH": str(selftest_stores.install(tmp_path_factory.mktemp("stores")))}
+
+
+def result_of(splitbrain: Splitbrain, fields: dict[str, Any], *options: str) -> Any:
+    """Runs a target file whose only load is a test command, and returns the result."""
+    (splitbrain.folder / "peer.py").write_text(PEER)
+    (splitbrain.folder / "system.yaml").write_text(yaml.safe_dump({"test": [{"command": "sleep 0.5"}], **fields}))
+    done = splitbrain("run", "system.yaml", *SHORT, *options, "--json")
+    assert done.returncode == 0, done.stdout + done.stderr
+    return json.loads(done.stdout)
+
+
+def peer(how: str) -> str:
+    return f"{sys.executable} -S peer.py {how} {{first}}"
+
+
+def test_every_output_of_a_run_says_it_first_and_blames_no_fault(
+    splitbrain: Splitbrain, stores: dict[str, str]
+) -> None:
+    done = splitbrain("run", "honest", "--nodes", "3", "--expect", "linearizable", *KILLS, *SHORT, **stores)
+    warning, remedy, verdict, *_, report = done.stdout.splitlines()
+    assert done.returncode == 1 and verdict.startswith("✗ fail")
+    assert warning.startswith(f"warning: {HEADLINE}, so these 3 nodes") and "add --nodes 1" in remedy
+    assert "No fault is blamed" in done.stdout and "kill-" not in done.stdout
+
+    folder = splitbrain.folder / Path(report.strip()).parent
+    stored = json.loads((folder / "verdict.json").read_text())
+    assert stored["unconnected"]["nodes"] == ["n1", "n2", "n3"] and not defect("run", stored)
+    page = (folder / "report.html").read_text()
+    assert page.index(HEADLINE) < page.index('id="headline"') and "Likely cause" not in page
+    markdown = write_finding(folder).read_text()
+    assert markdown.splitlines()[2].startswith(f"**Warning:** {HEADLINE}") and "Likely cause" not in markdown
+    assert splitbrain("check", str(folder), **stores).stdout.startswith(warning)
+
+
+def test_a_gate_begins_the_failure_with_it(splitbrain: Splitbrain, stores: dict[str, str]) -> None:
+    defaults = {"target": "honest", "nodes": 3, "time": "1s", "seeds": 1, "nemeses": []}
+    (splitbrain.folder / "claims.yaml").write_text(yaml.safe_dump({"defaults": defaults, "claims": ["linearizable"]}))
+    done = splitbrain("gate", "claims.yaml", "--jobs", "1", "--json", **stores)
+    [case] = json.loads(done.stdout)["cases"]
+    assert case["verdict"] == "fail" and case["shown"]["message"].startswith(HEADLINE)
+    assert any(line.startswith("No fault is blamed") for line in case["shown"]["witness"])
+    assert done.stderr.count(f"warning: honest: {HEADLINE}") == 1
+
+
+def test_a_single_node_is_not_warned_of(splitbrain: Splitbrain, stores: dict[str, str]) -> None:
+    done = splitbrain("run", "honest", "--nodes", "1", *SHORT, **stores)
+    assert done.returncode == 0 and HEADLINE not in done.stdout
+
+
+def test_nodes_that_a_partition_keeps_apart_have_tried_to_talk(splitbrain: Splitbrain) -> None:
+    (splitbrain.folder / "plan.yaml").write_text("script: [{at: 0s, lasts: 1s, partition: {}}]")
+    result = splitbrain.json("run", "multi-leader", "--nodes", "2", "--plan", "plan.yaml", *SHORT)
+    assert result["faults"][0]["status"] == "applied" and "unconnected" not in result
+
+
+@pytest.mark.parametrize(
+    ("cluster", "how"),
+    [
+        *(pytest.param("sim", how, marks=needs_supervisor) for how in ("silent", "datagram", "connection")),
+        *(pytest.param("process", how, marks=pytest.mark.process) for how in ("silent", "datagram", "broadcast")),
+    ],
+)
+def test_any_packet_between_programs_is_a_contact(splitbrain: Splitbrain, cluster: str, how: str) -> None:
+    result = result_of(splitbrain, {"command": peer(how), "count": 2}, "--cluster", cluster)
+    assert ("unconnected" in result) == (how == "silent")
+    if how == "silent":
+        assert "set `count: 1` in the target file" in result["unconnected"]["remedy"]
+
+
+@needs_supervisor
+@pytest.mark.parametrize(("count", "nodes"), [(1, None), (2, ["store1", "store2"])])
+def test_a_node_that_runs_the_tests_is_a_client(splitbrain: Splitbrain, count: int, nodes: list[str] | None) -> None:
+    roles = {"store": {"count": count, "port": 8080, "command": peer("silent")}, "tests": {"idle": True}}
+    ask = "import socket; store = socket.create_connection(('store1', 8080)); store.sendall(b'?'); store.recv(1)"
+    connect = [sys.executable, "-S", "-c", ask]
+    result = result_of(splitbrain, {"roles": roles, "test": [{"node": "tests", "command": connect, "when": "once"}]})
+    assert result.get("unconnected", {}).get("nodes") == nodes
+
+
+@needs_supervisor
+def test_different_services_are_not_taken_for_copies(splitbrain: Splitbrain) -> None:
+    roles = {role: {"port": 8080, "command": peer("silent")} for role in ("orders", "cache")}
+    unconnected = result_of(splitbrain, {"roles": roles})["unconnected"]
+    assert not unconnected["are_copies"] and "check the addresses" in unconnected["remedy"]
+
+
+@needs_namespaces
+def test_the_replicas_of_a_compose_service_are_copies(splitbrain: Splitbrain, tmp_path: Path) -> None:
+    image = images.oci_archive(tmp_path / "image.tar", images.programs("sh", "sleep"))
+    app = {"image": image, "command": ["sh", "-c", "sleep 1000"], "deploy": {"replicas": 2}}
+    settings = {"test": [{"node": "app-1", "command": "sleep 0.5"}]}
+    (splitbrain.folder / "compose.yaml").write_text(
+        yaml.safe_dump({"services": {"app": app}, "x-splitbrain": settings})
+    )
+    done = splitbrain("run", "compose.yaml", *SHORT, XDG_CACHE_HOME=str(tmp_path / "cache"))
+    assert done.stdout.startswith(f"warning: {HEADLINE}") and "run one replica of its service" in done.stdout
+
+
+@pytest.mark.parametrize(
+    ("are_copies", "type", "expected"), [(True, "stale-read", True), (True, CRASH, False), (False, "stale-read", False)]
+)
+def test_a_fault_is_still_blamed_where_no_copies_can_disagree(are_copies: bool, type: str, expected: bool) -> None:
+    assert Unconnected(("a", "b"), are_copies, "").may_explain(Anomaly(type, "", ())) is expected
+
+
+def test_a_damaged_finding_is_ignored(tmp_path: Path) -> None:
+    (tmp_path / FILE).write_text("[")
+    assert Unconnected.read(RunFolder(tmp_path)) is None
