@@ -1,0 +1,11 @@
+command: ./server
+count: 1
+environment: {TWIN: bad}
+operator:
+  compact: {request: POST /admin/compact}
+client:
+  http:
+    read-write:
+      read: {request: "GET /kv/{key}", done: {200: body, 404: null}}
+      write: {request: "PUT /kv/{key}", body: "{value}", done: 200}
+      delete: {request: "DELETE /kv/{key}", done: 200}
