@@ -81,9 +81,7 @@ class OutageBound:
             why = (
                 f"the longest outage lasted at least {_extent(worst)}, but the writes that ended it may have been lost"
             )
-            return Result(
-                Verdict.INCONCLUSIVE, OUTAGE, (), stats, f"{why}: use the workload `set` or `append`; {allowed}"
-            )
+            return Result(Verdict.INCONCLUSIVE, OUTAGE, (), stats, f"{why}: use a workload of sets or lists; {allowed}")
         why = f"the longest outage of writes lasted {_extent(worst)}; {allowed}"
         return Result(Verdict.PASS, OUTAGE, (), stats, why)
 

@@ -27,6 +27,7 @@ from splitbrain.harness.contracts.suggestions import did_you_mean
 from splitbrain.harness.running.planning._secrets.password_patterns import redacted
 
 _COMMON = {
+    "test": "Search a system for bugs for about a minute.",
     "new": "Generate the files that describe your system.",
     "explain": "Find the faults and the moment behind the latest failure.",
     "verify": "Tell whether a change has fixed the latest failure.",
@@ -44,7 +45,7 @@ _OTHERS = {
 
 _COMMANDS = [*_COMMON, *(name for names in _OTHERS.values() for name in names)]
 
-_PRIVATE_MODULES = {"docs": "_manual.docs_command", "linux": "_linux.linux_command"}
+_PRIVATE_MODULES = {"test": "_campaign.test_command", "docs": "_manual.docs_command", "linux": "_linux.linux_command"}
 """The modules of commands that are in a private package. Any other command is in `NAME_command`."""
 
 _INTERRUPTED = 130

@@ -47,6 +47,7 @@ PRINTED: Mapping[str, Any] = {
     "run": run.RunDocument,
     "selftest": self_checks.SelftestDocument,
     "shrink": failures.ShrinkDocument,
+    "test": campaign.CampaignDocument,
     "verify": failures.VerifyDocument,
 }
 """What each command prints with `--json`."""

@@ -10,11 +10,14 @@ from splitbrain.harness.batch._overload.subject import Subject
 from splitbrain.harness.batch.campaign._isolation.survey import Survey
 from splitbrain.harness.batch.campaign._profiling import stored_profiles
 from splitbrain.harness.batch.campaign._recording.record import Record, Recorder
+from splitbrain.harness.batch.campaign._search import last_failures
 from splitbrain.harness.batch.campaign._search.chooser import Chooser
 from splitbrain.harness.batch.campaign._search.overloading import Overloading
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
+from splitbrain.harness.batch.campaign._situations.survey import SCHEDULE as SITUATION
 from splitbrain.harness.batch.campaign._situations.survey import SituationSurvey, Tour, failover_plans
 from splitbrain.harness.batch.campaign.runner import Runner
+from splitbrain.harness.running.planning.plan import Plan
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,6 +32,7 @@ class Agenda:
         before: The record of the earlier invocations.
         from_seed: The seed from which unused seeds are taken.
         is_blind: Whether the targets are searched without measuring them.
+        failed_plans: The plans of earlier failures, which are repeated before anything else.
     """
 
     spaces: Sequence[SearchSpace]
@@ -38,24 +42,28 @@ class Agenda:
     before: Record
     from_seed: int
     is_blind: bool = False
+    failed_plans: Sequence[Plan] = ()
 
 
 def run_phases(agenda: Agenda, runner: Runner, recorder: Recorder, end_measuring: Callable[[], None]) -> None:
     """Executes the phases in turn. Each does nothing once the runner has reached a limit.
 
-    They are the overload, the measuring runs, a database's rows about its primary, its isolation table, and the search.
+    They are the earlier failures, the overload, the first runs, a database's rows about its primary, its isolation
+    table, and the search.
     """
     spaces, isolation, before = agenda.spaces, agenda.isolation, agenda.before
     seeds, first_seed = before.seeds(agenda.from_seed), next(before.seeds(agenda.from_seed))
+    runner.measure_for(last_failures.SCHEDULE, agenda.failed_plans)
     Overloading(runner, recorder, seeds).search(agenda.subjects, is_whole_campaign=not spaces)
     profiles = {} if agenda.is_blind else stored_profiles.completed(spaces, recorder, runner, first_seed)
-    runner.measure_situations(failover_plans(agenda.tours, profiles, [*before.runs, *runner.ended]))
+    runner.measure_for(SITUATION, failover_plans(agenda.tours, profiles, [*before.runs, *runner.ended]))
     end_measuring()
     isolation.profiles = profiles
     runner.survey(seeds, isolation, isolation.without_faults())
     runner.measure([] if agenda.is_blind else isolation.measuring_plans(first_seed), None)
     runner.survey(seeds, isolation, isolation.with_faults())
-    chooser = Chooser(spaces, profiles, before.runs, call=len(before.calls))
+    first_runs = [run for run in runner.ended if run.is_measuring]
+    chooser = Chooser(spaces, profiles, [*before.runs, *first_runs], call=len(before.calls), fits=runner.fits)
     for scope in chooser.scopes():
         if scope != before.scopes.get(scope.target):
             recorder.append_scope(scope)

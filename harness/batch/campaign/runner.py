@@ -19,6 +19,7 @@ from splitbrain.harness.batch._workers.worker_processes import Done, Pool, Worke
 from splitbrain.harness.batch.campaign._costs.sizing import cost_s
 from splitbrain.harness.batch.campaign._isolation.survey import Level, Survey
 from splitbrain.harness.batch.campaign._isolation.table import SCHEDULE
+from splitbrain.harness.batch.campaign._profiling.first_plans import Intent
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._recording.observations import Derivation, Observations
 from splitbrain.harness.batch.campaign._recording.proofs import KeepProofs, proven_by
@@ -46,6 +47,9 @@ from splitbrain.harness.running.planning.plan import Plan
 
 ERRORS_MAX = 5
 """The number of consecutive harness failures after which a campaign stops, since later runs would also fail."""
+
+_REPLACEMENTS_MAX = 3
+"""The number of runs by which a campaign may exceed its number of seeds. More would hardly meet a fault that works."""
 
 _MEASURING = "measuring"
 """What the record calls the schedule of a measuring run, and the variant of its faults."""
@@ -188,11 +192,10 @@ class Runner:
         """The profiles that are known so far, by target. They improve the estimates of what a plan costs."""
         self.budget = Budget(settings.budget_s, settings.cpu_budget_s)
         self.budget.estimates.size_of = lambda plan: cost_s(plan, self.profiles.get(plan.target.name) or Profile())
-        self.unfinished = 0
-        """The number of measuring runs that yielded nothing, because of a limit or an error."""
         self.unrecorded = 0
         """The number of measuring runs that ended, but are not in the record."""
         self.runs_left = settings.runs_max
+        self._replacements_left = _REPLACEMENTS_MAX
         self._errors = 0
         self._has_violation = False
 
@@ -209,25 +212,32 @@ class Runner:
         """Returns whether a plan is expected to end within the budget, beside the runs in progress."""
         return self.budget.fits(plan)
 
-    def measure(self, plans: Sequence[Plan], observe: Observe[_Seen] | None) -> list[_Seen | None]:
-        """Executes plans that use up no seed. Returns what `observe` saw of each, or None if the run did not end."""
+    def measure(
+        self, plans: Sequence[Plan], observe: Observe[_Seen] | None, intents: Sequence[Intent | None] = ()
+    ) -> list[_Seen | None]:
+        """Executes plans that use up no seed. Returns what `observe` saw of each, or None if the run did not end.
+
+        The run of a plan that has one of `intents` makes experiments, like a run of the search.
+        """
         seen: list[_Seen | None] = [None] * len(plans)
         for done in self._each(plans, observe, self._settings):
-            self._record_measuring(done, _MEASURING)
+            self._record_measuring(done, _MEASURING, intents[done.tag.seed] if intents else None)
             seen[done.tag.seed] = _seen_by(observe, done)
-        self.unfinished += seen.count(None) if observe else 0
         return seen
 
-    def measure_situations(self, plans: Sequence[Plan]) -> None:
-        """Executes plans of the table of situations. They use up no seed."""
+    def measure_for(self, schedule: str, plans: Sequence[Plan]) -> None:
+        """Executes plans that use up no seed, and records their runs under the name of a schedule."""
         for done in self._each(plans, None, self._settings):
-            self._record_measuring(done, situation_survey.SCHEDULE)
+            self._record_measuring(done, schedule)
 
-    def _record_measuring(self, done: Done, schedule: str) -> None:
+    def _record_measuring(self, done: Done, schedule: str, intent: Intent | None = None) -> None:
         run = replace(self._summary(done), seed=done.tag.plan.seed, is_measuring=True, schedule=schedule)
         if done.tag.expects:
             run = without_verdicts(run, done)
-        if run.failures:
+        if intent:
+            attempt = Attempt.of(0, intent.claims, intent.aims.counted(_effects(done)), _effects(done).rare)
+            run = replace(run, schedule=intent.schedule, attempt=attempt)
+        elif run.failures:
             aims = Aims(() if run.nemeses else (USUAL_LOAD,), default=_MEASURING)
             run = replace(run, attempt=Attempt.of(0, (), aims.counted(_effects(done))))
         self._record(run, done)
@@ -352,6 +362,14 @@ class Runner:
             seen = observed.of(started.varied) if started.is_searched and observed else None
             self._record(run, done, seen)
             choice.learn(started.seed, seen)
+            self._replace_if_in_vain(run)
+
+    def _replace_if_in_vain(self, run: Run) -> None:
+        """Allows one more run in place of one whose fault had no effect, unless the user has chosen the faults."""
+        is_own_choice = all(space.bounds.families is None for space in self._menus)
+        if run.is_in_vain and is_own_choice and self._replacements_left:
+            self._replacements_left -= 1
+            self.runs_left += 1
 
     def _begin(self, started: StartedRun, observe: Observe | None, settings: Settings) -> bool:
         """Starts a run, unless the campaign is over or the run does not fit into the budget."""

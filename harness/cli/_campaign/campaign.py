@@ -23,10 +23,10 @@ from splitbrain.harness.batch.campaign._phases import Agenda, run_phases
 from splitbrain.harness.batch.campaign._profiling import stored_profiles
 from splitbrain.harness.batch.campaign._recording.record import Record, Recorder, Run
 from splitbrain.harness.batch.campaign._results import findings
-from splitbrain.harness.batch.campaign._search import overloading
+from splitbrain.harness.batch.campaign._search import last_failures, overloading
 from splitbrain.harness.batch.campaign._search.candidates import any_plan
 from splitbrain.harness.batch.campaign._search.named_faults import named_faults
-from splitbrain.harness.batch.campaign._search.owed_claims import required_claims
+from splitbrain.harness.batch.campaign._search.owed_claims import first_claims, required_claims
 from splitbrain.harness.batch.campaign._search.search_space import (
     Bounds,
     NothingClaimed,
@@ -37,6 +37,7 @@ from splitbrain.harness.batch.campaign._search.search_space import (
 from splitbrain.harness.batch.campaign._situations import claims_file
 from splitbrain.harness.batch.campaign._situations.survey import Tour
 from splitbrain.harness.cli._campaign import table as campaign_table
+from splitbrain.harness.cli._campaign.brief import show_brief
 from splitbrain.harness.cli._campaign.known_rows import KnownRows
 from splitbrain.harness.cli._campaign.page import with_page
 from splitbrain.harness.cli._campaign.progress import CampaignProgress
@@ -91,6 +92,9 @@ class _Options(TypedDict):
     value_size: NotRequired[str | None]
     stop_on_violation: NotRequired[bool]
     verbose: NotRequired[bool]
+    is_brief: NotRequired[bool]
+    """True for `splitbrain test`. It first repeats the failures of the last invocation, makes tables only for
+    databases, and passes once the claims of one workload are checked. It lists the others as untried."""
 
 
 def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given: Unpack[_Options]) -> int:
@@ -131,7 +135,9 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         stop_on_violation=bool(given.get("stop_on_violation")),
     )
     families = None if bounds.families is None else expanded_families(bounds.families)
-    tours = [tour for space in menus if (tour := Tour.of(space, families))]
+    is_brief = bool(given.get("is_brief"))
+    tabulated = [space for space in menus if space.is_database or not is_brief]
+    tours = [tour for space in tabulated if (tour := Tour.of(space, families))]
     faults = named_faults(bounds.families, menus, subjects, [tour.target for tour in tours])
     ending, running = None, None
     with Recorder(runs_root, name) as recorder:
@@ -140,7 +146,9 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         bounds = menus[0].bounds if menus else bounds
         from_seed = given["from_seed"] if given["from_seed"] is not None else first
         survey = Survey(menus, before.runs)
-        claims = list(dict.fromkeys([*required_claims(menus), *overloading.claims_of(subjects), *survey.claims()]))
+        claims = [*required_claims(menus), *overloading.claims_of(subjects), *survey.claims()]
+        claims = (is_brief and first_claims(menus)) or list(dict.fromkeys(claims))
+        failed_plans = list(last_failures.plans(menus, before, runs_root)) if is_brief else []
         call: CallEntry = {
             "at_s": round(time.time(), 3),
             "targets": list(targets),
@@ -162,7 +170,7 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
                 runner.running(menus, recorder, settings, progress.watch) as running,
             ):
                 progress.follow(running, _measuring_runs([] if given["blind"] else menus, subjects, before))
-                agenda = Agenda(menus, subjects, tours, survey, before, from_seed, is_blind=given["blind"])
+                agenda = Agenda(menus, subjects, tours, survey, before, from_seed, given["blind"], failed_plans)
                 run_phases(agenda, running, recorder, progress.end_measuring)
                 progress.end_search()
         except (KeyboardInterrupt, HarnessError) as stop:
@@ -193,7 +201,7 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
     else:
         show = campaign_table.show_answer if given.get("verbose", True) else show_summary
         with saving():
-            show(found, runs_root)
+            (show_brief if is_brief else show)(found, runs_root)
     if ending is not None:
         if found["verdict"] != "fail":
             raise ending

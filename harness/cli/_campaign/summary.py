@@ -30,7 +30,7 @@ _LOADS_MAX = 3
 def show_summary(found: CampaignDocument, runs_root: Path) -> None:
     """Prints the summary of a campaign's JSON document."""
     failures = [failure for failure in found["failures"] if failure["here"]]
-    remarks = [*_obstacles(found), *_failovers(found), *_loads(found)]
+    remarks = [*map(show.plain, obstacles(found)), *_failovers(found), *_loads(found)]
     table = list(tables.table_lines(found, runs_root))
     room = max(_FAILURE_LINES_MAX - len(remarks) - len(table), _FAILURE_LINES_MIN)
     lines = [*_failures(failures, runs_root, room), *remarks]
@@ -40,7 +40,7 @@ def show_summary(found: CampaignDocument, runs_root: Path) -> None:
         lines.append(f"page:     {show.plain(found['page'])}")
     if path := found.get("claims_file"):
         lines.append(f"claims:   {show.plain(wording.gate_command(path, found.get('claims_variables', ())))}")
-    lines.append(f"next:     {show.plain(_next_step(found, failures, runs_root))}")
+    lines.append(f"next:     {show.plain(next_step(found, failures, runs_root))}")
     lines.append(wording.totals(found, with_experiments=False))
     out = show.console()
     for line in lines:
@@ -65,32 +65,32 @@ def _gravest(failures: Sequence[CampaignFailure], count: int) -> list[CampaignFa
 def _failure(failure: CampaignFailure, runs_root: Path, room: int) -> list[str]:
     report = [f"  report:   {show.plain(runs_root / failure['run'])}/report.html"] if failure["run"] else []
     room -= 1 + len(report)
-    message = [f"  {show.plain(_first_line(failure['message']))}"]
+    message = [f"  {show.plain(first_line(failure['message']))}"]
     evidence = [f"    {show.plain(line)}" for line in failure.get("story") or wording.evidence(failure)]
     best_run = [f"  best run: {wording.best_run(failure)}"]
     symptoms = dict.fromkeys(
         f"{printed(symptom['claim'])}: {symptom['anomaly']}" for symptom in failure.get("also", ())
     )
-    also = [f"  also:     {show.plain(_first_line('; '.join(symptoms)))}"] if symptoms else []
+    also = [f"  also:     {show.plain(first_line('; '.join(symptoms)))}"] if symptoms else []
     if len(message + evidence + best_run + also) > room:
         has_room = len(message + best_run + also) < room
         evidence = [line for line in evidence[:1] if has_room and line.lstrip().startswith("Likely cause")]
     return [wording.heading(failure), *(message + evidence + best_run + also)[:room], *report]
 
 
-def _obstacles(found: CampaignDocument) -> Iterator[str]:
-    """Yields the first reason of each kind, other than a failure, for which the campaign cannot pass."""
+def obstacles(found: CampaignDocument) -> Iterator[str]:
+    """Yields the first reason of each kind, other than a failure, for which the campaign cannot pass, as plain text."""
     for is_error, runs in ((True, found["problems"]), (False, found["unproven"])):
         if runs:
             label, why = blame(runs[0]["why"]) if is_error else ("not proven", runs[0]["why"])
             run = f"{runs[0]['target']}, seed {runs[0]['seed']}"
-            yield show.plain(f"{label}: {run}: {_first_line(why)}{_others(runs)}")
+            yield f"{label}: {run}: {first_line(why)}{_others(runs)}"
     if claims := found["unchecked"]:
-        yield show.plain(f"not checked: {claims[0]['target']}: {printed(claims[0]['claim'])}{_others(claims)}")
+        yield f"not checked: {claims[0]['target']}: {printed(claims[0]['claim'])}{_others(claims)}"
     if faults := wording.uninjected(found):
-        yield show.plain(wording.not_injected(faults[0]) + _others(faults))
+        yield wording.not_injected(faults[0]) + _others(faults)
     if targets := wording.undisturbed(found):
-        yield show.plain(wording.not_disturbed(targets[0]) + _others(targets))
+        yield wording.not_disturbed(targets[0]) + _others(targets)
 
 
 def _failovers(found: CampaignDocument) -> Iterator[str]:
@@ -123,7 +123,7 @@ def _coverage(found: CampaignDocument) -> str:
     return "; ".join(parts)
 
 
-def _next_step(found: CampaignDocument, failures: Sequence[CampaignFailure], runs_root: Path) -> str:
+def next_step(found: CampaignDocument, failures: Sequence[CampaignFailure], runs_root: Path) -> str:
     if any(failure["run"] for failure in failures):
         return f"{wording.findings_command(found, runs_root)}  # shrinks and explains each failure"
     if broken := [problem["run"] for problem in found["problems"] if problem["run"]]:
@@ -141,7 +141,7 @@ def _others(items: Sequence[object]) -> str:
     return f" (and {len(items) - 1} more)" if items[1:] else ""
 
 
-def _first_line(text: str) -> str:
+def first_line(text: str) -> str:
     line = text.partition("\n")[0]
     if len(line) > _MESSAGE_CHARS_MAX:
         line = line[:_MESSAGE_CHARS_MAX].rsplit(" ", 1)[0]

@@ -20,6 +20,8 @@ class SimClock:
 
     def __init__(self, loop: SimLoop) -> None:
         self.ppm = 0
+        self.is_wall_read = False
+        """Whether the node has read its wall clock."""
         self._offset_ns = 0
         self._since_ns = 0
         self._loop = loop
@@ -35,6 +37,7 @@ class SimClock:
         return self._offset_ns + (self._loop.now_ns - self._since_ns) * self.ppm // 1_000_000
 
     def wall(self) -> int:
+        self.is_wall_read = True
         if self.ppm:
             return EPOCH_NS + self._loop.now_ns + self.offset_ns
         return EPOCH_NS + self._loop.now_ns + self._offset_ns
@@ -75,4 +78,4 @@ class SimClocks:
         return self._clocks[node]
 
     def _read_ms(self, node: str) -> float:
-        return (self._clocks[node].wall() - EPOCH_NS - self._loop.now_ns) / MS_NS
+        return self._clocks[node].offset_ns / MS_NS

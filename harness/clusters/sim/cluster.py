@@ -201,6 +201,11 @@ class SimCluster(Cluster):
         """How often the nodes have set a timer or a request timeout of each duration."""
         return sum((machine.timers_s for machine in self._machines.values()), Counter())
 
+    @property
+    def is_wall_clock_read(self) -> bool:
+        """Whether any node has read its wall clock."""
+        return any(machine.clock.is_wall_read for machine in self._machines.values())
+
     def count_activity(self, period_ns: int, periods: int) -> Sequence[int]:
         """Returns a list that gains the number of messages and timers of each period of the run, up to `periods`."""
         counts: list[int] = []

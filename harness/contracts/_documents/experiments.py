@@ -55,6 +55,10 @@ class ProfileDocument(TypedDict):
     costs: dict[str, float] | None
     start_s: float | None
     start_calls: int
+    reads_wall_clock: NotRequired[bool]
+    """False if no node was seen to read its wall clock. Real programs always count as reading it."""
+    pending: NotRequired[list[str]]
+    """The first runs that did not end, and with which the next invocation begins."""
     lines: list[str]
     """The measurements as sentences."""
     notes: list[str]

@@ -18,9 +18,9 @@ RUN_MAX = 30.0
 """The most that a run may cost. That is a fifth of a short campaign, so the estimate may be wrong by a factor of two
 before one run takes half of it."""
 
-MEASURING_MAX = 25.0
-"""The most that the measuring runs may cost together: half of the third that they may take of a short campaign. The one
-that measures the failover comes on top."""
+MEASURING_MAX = 30.0
+"""The most that the first runs may cost together, which leaves half of the first minute to the search. The one that
+measures the failover comes on top."""
 
 _LOAD_FIRST, _LOAD_LATER = 6.0, 12.0
 """What a load may cost in the first round, and later. A target that is dear to start gets more (`Allowance.of`)."""

@@ -19,6 +19,8 @@ _GUESSED_RESTART_S_MAX = 10
 
 _SERVED = "after the loss of a node, the first write succeeds within"
 
+_SHOWN_BY_FAULTS = ("failover_s", "failover_ending", "no_failover", "restart_s", "timers_s", "syncing", "renaming")
+
 _Seconds = Annotated[float, Field(gt=0, le=86_400)]
 _Name = Annotated[str, Field(max_length=200)]
 _Names = Annotated[tuple[_Name, ...], Field(max_length=_ITEMS_MAX)]
@@ -71,6 +73,8 @@ class Profile(_Stored):  # type: ignore[explicit-any]
         start_calls: At most how many calls one node made in a row during that start.
         load_s: The time after which the test commands end the load, if they ignore the plan's `time`.
         large_values: The workloads for which large values were seen to work.
+        reads_wall_clock: False if no node read its wall clock. Only those of a Python store can show that.
+        pending: The steps of the first runs (`measuring.Step`) that a limit or an error has kept from their results.
     """
 
     first_seed: int = Field(default=1, ge=0, lt=1 << 63)
@@ -92,6 +96,24 @@ class Profile(_Stored):  # type: ignore[explicit-any]
     costs: Costs | None = None
     start_s: _Seconds | None = None
     start_calls: int = Field(default=0, ge=0)
+    reads_wall_clock: bool = True
+    pending: _Names = ()
+
+    def completed_by(self, later: Profile) -> Profile:
+        """Returns this profile with what only `later` has measured. Its runs all had faults, and show no usual load."""
+        timed = {(link.caller, link.callee): link for link in later.dependencies if link.timeout_s or link.is_unbounded}
+
+        def with_timeout(link: RoleDependency) -> RoleDependency:
+            observed = timed.get((link.caller, link.callee), link)
+            return observed.model_copy(update={"is_quiet": link.is_quiet})
+
+        lacking = {name: getattr(later, name) for name in _SHOWN_BY_FAULTS if not getattr(self, name)}
+        return self.model_copy(update={**lacking, "dependencies": tuple(map(with_timeout, self.dependencies))})
+
+    @property
+    def has_elections(self) -> bool:
+        """False if no node took over from a primary that was taken away, or if the system did not miss that node."""
+        return self.failover_ending not in (Ending.TIME_UP, Ending.SERVED)
 
     @property
     def expected_restart_s(self) -> float:
@@ -150,7 +172,9 @@ class Profile(_Stored):  # type: ignore[explicit-any]
             "in real time, a short run took": None if self.costs else self.run_cost_s,
         }
         lines += [f"{what} {format_duration(seconds)}" for what, seconds in durations.items() if seconds]
+        lines += [] if self.reads_wall_clock else ["no node reads the wall clock"]
         lines += [self.costs.line()] if self.costs else []
+        lines += [f"first runs that are still to come: {', '.join(self.pending)}"] if self.pending else []
         return lines + [f"large values work for {name}" for name in self.large_values]
 
     def notes(self) -> list[str]:

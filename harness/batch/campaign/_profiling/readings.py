@@ -55,6 +55,9 @@ _OUTAGE_S_MIN = 0.5
 _HANDSHAKE_NS = 250_000_000
 """The beginning of a load, whose requests may still belong to the start. A replica subscribes just after its setup."""
 
+_LATENCIES_MIN = 10
+"""The number of operations from which a latency is derived. Fewer may all be reads."""
+
 _TIMERS_MAX = 4
 _ITEMS_MAX = 200
 
@@ -81,6 +84,7 @@ class Readings:
     failover_wait: Wait | None = None
     busy_links: Collection[Dependency] = ()
     """The links, also of clients, that carried requests under the load and before any fault. Empty if unknown."""
+    reads_wall_clock: bool = True
 
 
 class Instruments:
@@ -92,6 +96,7 @@ class Instruments:
         self._events: Sequence[int] = ()
         self._links: list[LinkDocument] | None = None
         self._timers_s: Mapping[float, int] = {}
+        self._reads_wall_clock = True
 
     def _counted_cluster(self, run_id: str) -> Cluster:
         cluster = self._make_cluster(run_id)
@@ -104,6 +109,8 @@ class Instruments:
         if isinstance(network, DisruptsDependencies):
             self._links = [{"caller": caller, "callee": callee} for caller, callee in await network.dependencies()]
         self._timers_s = getattr(cluster, "timers_s", {})
+        # The runtime of a real program reads the wall clock for its logs, whether or not the program depends on it.
+        self._reads_wall_clock = not isinstance(cluster, SimCluster) or cluster.is_wall_clock_read
 
     def seen(self, outcome: Outcome) -> Readings | None:
         """Returns the readings, or None if the run recorded nothing."""
@@ -125,6 +132,7 @@ class Instruments:
             failovers(outcome.history) is not None,
             next(iter(waits(outcome.history)), None),
             _busy_links(outcome, outcome.history, report),
+            self._reads_wall_clock,
         )
 
     def _spent(self, outcome: Outcome, history: History, calls: Sequence[int] | None) -> counting.Spent | None:
@@ -169,11 +177,14 @@ def _start_s(outcome: Outcome) -> dict[str, float]:
 def _durations_s(experiment: Experiment, history: History) -> dict[str, float]:
     if experiment.plan.failover_waits:
         return {}
-    crashes = [span for span in spans(history) if span.applied and span.has(Effect.RESTARTS)]
+    faults = [span for span in spans(history) if span.applied]
+    crashes = [span for span in faults if span.has(Effect.RESTARTS)]
     if not experiment.load.has_clients:
         found = _durations_of_commands(experiment, history, crashes)
     else:
-        found = _durations_of_clients(experiment, client_answers(history), crashes)
+        answers = client_answers(history)
+        first_fault_ns = min((span.injected_at_ns for span in faults), default=history[len(history) - 1].time)
+        found = {"latency_s": _latency_ns(answers, first_fault_ns), "restart_s": _restarts_ns(answers, crashes)}
     return {name: max(times_ns) / 1e9 for name, times_ns in found.items() if times_ns}
 
 
@@ -195,18 +206,19 @@ def _durations_of_commands(
     return {"restart_s": restarts_ns, "load_s": [load_ns] if has_ended_early else []}
 
 
-def _durations_of_clients(
-    experiment: Experiment, answers: Answers, crashes: Sequence[FaultSpan]
-) -> dict[str, list[int]]:
-    """Returns the times of restarts, or the latency in a run without faults."""
-    if not experiment.nemeses:
-        served = compress(range(len(answers)), answers.served)
-        latencies_ns = sorted(answers.completed_ns[row] - answers.invoked_ns[row] for row in served)
-        return {"latency_s": [latencies_ns[len(latencies_ns) * 95 // 100]]} if latencies_ns else {}
+def _latency_ns(answers: Answers, until_ns: int) -> list[int]:
+    """Returns the 95th percentile of the operations that were served before a time, unless they are too few."""
+    served = (row for row in compress(range(len(answers)), answers.served) if answers.completed_ns[row] <= until_ns)
+    latencies_ns = sorted(answers.completed_ns[row] - answers.invoked_ns[row] for row in served)
+    return [latencies_ns[len(latencies_ns) * 95 // 100]] if len(latencies_ns) >= _LATENCIES_MIN else []
+
+
+def _restarts_ns(answers: Answers, crashes: Sequence[FaultSpan]) -> list[int]:
+    """Returns the time from each restart to the next successful write."""
     # The other nodes serve while a leader restarts, so the next write says nothing about that restart.
     restarts = (crash for crash in crashes if not is_led(crash.draw))
     writes_ns = ((crash.end_ns, _first_write_ns(answers, crash.end_ns)) for crash in restarts)
-    return {"restart_s": [written_ns - since_ns for since_ns, written_ns in writes_ns if written_ns is not None]}
+    return [written_ns - since_ns for since_ns, written_ns in writes_ns if written_ns is not None]
 
 
 def _first_write_ns(answers: Answers, since_ns: int) -> int | None:
@@ -257,6 +269,8 @@ def profile_of(readings: Sequence[Readings], first_seed: int) -> Profile:
     fixed_s |= {one.timeout_s for one in between_peers if one.timeout_s}
     names = {name for one in readings for name in one.durations_s}
     durations_s = {name: _rounded(max(one.durations_s.get(name, 0) for one in readings)) for name in names}
+    if latencies_s := [run.durations_s["latency_s"] for run in readings if "latency_s" in run.durations_s]:
+        durations_s["latency_s"] = _rounded(min(latencies_s))  # under contention, operations mostly wait for each other
 
     def roles_that(event: str) -> list[str]:
         disks = [(node, counts) for one in readings for node, counts in (one.disks or {}).items()]
@@ -275,6 +289,7 @@ def profile_of(readings: Sequence[Readings], first_seed: int) -> Profile:
             "groups": groups,
             "syncing": roles_that("syncs") if readings[0].disks else None,
             "renaming": roles_that("renames"),
+            "reads_wall_clock": any(run.reads_wall_clock for run in readings),
             "timers_s": sorted(fixed_s)[-_TIMERS_MAX:],
             "run_cost_s": _rounded(readings[0].wall_s),
             "costs": counting.costs_of([run.spent for run in readings if run.spent]),

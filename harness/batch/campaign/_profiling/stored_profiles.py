@@ -7,8 +7,10 @@ import hashlib
 import re
 from collections.abc import Sequence
 
-from splitbrain.harness.batch.campaign._profiling.measuring import measure
+from splitbrain.harness.batch._experiments import conduct
+from splitbrain.harness.batch.campaign._profiling.measuring import Batch, first_runs
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
+from splitbrain.harness.batch.campaign._profiling.readings import Instruments, Readings
 from splitbrain.harness.batch.campaign._recording.record import Record, Recorder
 from splitbrain.harness.batch.campaign._schedules import groups_of
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
@@ -56,12 +58,21 @@ def _settings(menu: SearchSpace) -> str:
 
 
 def completed(menus: Sequence[SearchSpace], recorder: Recorder, runner: Runner, first_seed: int) -> dict[str, Profile]:
-    """Returns the stored profiles, after measuring the other targets. An incomplete profile is not stored."""
+    """Returns the profiles, after those of the targets' first runs that no earlier invocation has finished."""
+
+    def readings_of(batch: Batch) -> Sequence[Readings | None]:
+        if batch.is_trial:
+            return runner.try_out(batch.plans, Instruments)
+        return runner.measure(batch.plans, Instruments, batch.intents)
+
     runner.profiles = profiles = stored(menus, recorder.read())
-    for menu in (one for one in menus if one.target.name not in profiles):
-        unfinished = runner.unfinished
-        profiles[menu.target.name] = profile = measure(menu, first_seed, runner.measure, runner.try_out)
-        if runner.unfinished == unfinished:
+    for menu in menus:
+        known = profiles.get(menu.target.name)
+        if known and not known.pending:
+            continue
+        profile = conduct(first_runs(menu, known or Profile(first_seed=first_seed)), readings_of)
+        profiles[menu.target.name] = profile
+        if profile.services and profile != known:
             entry: ProfileEntry = {
                 "target": menu.target.name,
                 "bounds": menu.bounds.to_json(),

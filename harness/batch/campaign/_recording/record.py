@@ -123,7 +123,8 @@ class Run:
     `properties` are the target's assertions and test commands about which this run showed something new. `excused`
     lists the claims that passed only because indeterminate operations may explain missing data. `logged` has the
     errors in the nodes' logs (`harness.batch.campaign._results.log_notes`). `skipped` lists the seeds that version
-    0.3.0 passed over before this run. A measuring run uses up no seed, and counts only with a violation or an error.
+    0.3.0 passed over before this run. A measuring run uses up no seed. Unless it `searches` too, it counts only with a
+    violation or an error.
     """
 
     seed: int
@@ -178,8 +179,22 @@ class Run:
     """Whether the target's tests have injected a fault themselves."""
 
     @property
+    def searches(self) -> bool:
+        """Whether the run was meant to check claims, as are those with a seed, and most of a target's first runs."""
+        return not self.is_measuring or bool(self.attempt and self.attempt.claims)
+
+    @property
     def is_evidence(self) -> bool:
-        return not self.is_measuring or self.verdict in (Verdict.FAIL, Verdict.ERROR)
+        """Whether the run bears on the verdict. A first run was planned blindly, so its doubts are not the system's."""
+        if not self.is_measuring or self.verdict in (Verdict.FAIL, Verdict.ERROR):
+            return True
+        return self.searches and (self.verdict is Verdict.PASS or self.is_outage)
+
+    @property
+    def is_in_vain(self) -> bool:
+        """Whether the run decided nothing because one of its faults had no effect. That says nothing of the system."""
+        lacks_fault = not set(self.nemeses) <= set(self.applied) or bool(self.attempt and self.attempt.lacks_failover)
+        return lacks_fault and self.verdict is Verdict.INCONCLUSIVE and not self.is_outage
 
     @property
     def is_broken(self) -> bool:

@@ -271,7 +271,7 @@ def promises(runs: Iterable[Run], call: int) -> list[ClaimSummary]:
             is_judged = run.verdict is not Verdict.INCONCLUSIVE
             results.setdefault(NO_CRASH, run.result_for(Verdict.PASS) if is_judged else RunResult(run.verdict))
         for claim, result in results.items():
-            if run.is_measuring and result.verdict is not Verdict.FAIL:
+            if not (run.searches and run.is_evidence) and result.verdict is not Verdict.FAIL:
                 continue
             promise = found.setdefault((run.target, claim), ClaimSummary(run.target, claim))
             promise.count[result.verdict] += 1
@@ -370,14 +370,18 @@ def verdict(here: Sequence[Run], call: int, left: Sequence[object] = ()) -> Verd
 
     A pass needs a pass of every claim, no unproven run, and nothing in `left`, such as an unchecked claim.
     """
-    claims = Verdict.worst(promise.verdict for promise in promises(here, call))
+    telling = [run for run in here if not run.is_in_vain]
+    claims = Verdict.worst(promise.verdict for promise in promises(telling, call))
     tally = Tally.of(run for run in here if run.is_evidence)
     return tally.verdict(is_enough=claims is Verdict.PASS and not left and not _unproven(here))
 
 
 def _unproven(runs: Sequence[Run]) -> list[Run]:
-    """Returns the runs that ended in an outage, and those with a kind of fault that took effect in no decided run."""
-    searched = [run for run in runs if not run.is_measuring]
+    """Returns the runs that ended in an outage, and those with a kind of fault that took effect in no decided run.
+
+    A run in vain is none of them: the search has chosen badly, and its experiments stay untried.
+    """
+    searched = [run for run in runs if run.searches and run.is_evidence and not run.is_in_vain]
     decided = [run for run in searched if run.verdict in (Verdict.PASS, Verdict.FAIL)]
     tested = {(system_of(run), family) for run in decided for family in run.applied}
     return [

@@ -15,6 +15,13 @@ def unchecked(required: Iterable[ClaimKey], runs: Iterable[Run], call: int) -> l
         for run in runs
         for claim, verdict in run.verdicts.items()
         if (run.call == call or (run.call < call and verdict is Verdict.PASS))
-        and (verdict is Verdict.FAIL or not run.is_measuring)
+        and (verdict is Verdict.FAIL or _can_check(run))
     }
     return [key for key in required if key not in checked]
+
+
+def _can_check(run: Run) -> bool:
+    """A first run without faults does not, or a campaign could pass before a claim has met any."""
+    if run.is_measuring:
+        return run.is_evidence and run.searches and bool(run.applied)
+    return not run.is_in_vain

@@ -14,15 +14,16 @@ from splitbrain.harness.contracts.verdict import Verdict
 def uninjected(record: Record, call: int) -> list[MissingFault]:
     """Returns the items of `uninjected` in the JSON document of invocation number `call`.
 
-    As for claims, an earlier invocation counts with its passing runs. The runs that measure count only for a fault that
-    the search does not have, because no claim covers it.
+    As for claims, an earlier invocation counts with its passing runs. The runs that only measure count just for a fault
+    that the search does not have, because no claim covers it.
     """
     counted = [
         run
         for run in record.runs
-        if not run.is_measuring and (run.call == call or (run.call < call and run.verdict is Verdict.PASS))
+        if run.searches and run.is_evidence
+        if run.call == call or (run.call < call and run.verdict is Verdict.PASS)
     ]
-    injected = {(run.target, family) for run in counted for family in run.applied}
+    injected = {(run.target, family) for run in counted if not run.is_in_vain for family in run.applied}
     searched = {(target, planned.family) for target, scope in record.scopes.items() for planned in scope.planned}
     measured = {
         (run.target, family) for run in record.runs if run.call <= call and not run.claims for family in run.applied

@@ -39,4 +39,4 @@ def catalogue(space: SearchSpace, profile: Profile, depth: int, random: Random) 
     of the schedules depend on neither `depth` nor `random`.
     """
     subject = Subject(space, profile, depth, random)
-    return [schedule for module in _MODULES for schedule in module.schedules(subject)]
+    return [clocks.added_to(schedule, subject) for module in _MODULES for schedule in module.schedules(subject)]

@@ -46,10 +46,10 @@ _CRASH_UNDER_LOAD = RandomSchedule(
 
 def schedules(subject: Subject) -> list[Schedule]:
     stragglers = [_stragglers(subject)] if len(subject.system.nodes) > 1 else []
-    return [_contention(subject), *stragglers, _commands(subject), _CRASH_UNDER_LOAD, SWARM]
+    return [contention(subject), *stragglers, _commands(subject), _CRASH_UNDER_LOAD, SWARM]
 
 
-def _contention(subject: Subject) -> Schedule:
+def contention(subject: Subject) -> Schedule:
     """Has many clients race for few, fresh keys. Races need no fault, and faults would only lower the throughput."""
     # Requests race on the node that takes the writes, so replicas would mostly add to the cost.
     nodes = 1 if subject.space.is_standalone else 3

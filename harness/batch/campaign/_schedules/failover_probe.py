@@ -26,7 +26,15 @@ def failover_probes(space: SearchSpace, profile: Profile) -> list[ScriptedSchedu
     return [
         ScriptedSchedule(
             "probe",
-            [Episode(within(roles, family, targets=ONE_PRIMARY), warm_up_s(space), HELD_S, until_failover=True)],
+            [
+                Episode(
+                    within(roles, family, targets=ONE_PRIMARY),
+                    warm_up_s(space),
+                    HELD_S,
+                    variant="until a failover",
+                    until_failover=True,
+                )
+            ],
             about=family,
             load=Load(rates=(_RATE,), crowds=0, is_impatient=True, symptom=LOST_WRITES, reveals=0),
             conditions=Conditions(nodes=(USUAL_NODES,), variants=0, is_harsh=True),

@@ -34,7 +34,8 @@ _MOSTLY_LEADERS = ["primaries", "primaries", "one"]
 
 def schedules(subject: Subject) -> list[Schedule]:
     own = given(subject.space.schedules)
-    return [_within(group, schedule) for group in subject.groups for schedule in (OF_A_GROUP if own is None else own)]
+    usual = OF_A_GROUP if subject.profile.has_elections else _WITHOUT_ELECTIONS
+    return [_within(group, schedule) for group in subject.groups for schedule in (usual if own is None else own)]
 
 
 def _within(group: Sequence[str], schedule: Schedule) -> Schedule:
@@ -204,4 +205,19 @@ OF_A_GROUP = (
         load=Load(rates=(50,), crowds=0, patience=1, symptom=LOST_WRITES),
         conditions=Conditions(nodes=(3,), slow=[LATENCY], is_harsh=True),
     ),
+)
+
+# A node that is cut off or paused misses writes, and may answer from its old state, or accept writes of its own.
+_ABSENT_MEMBER = RandomSchedule(
+    "absent-member",
+    [[fault("partition", grudges=["one", "one", "primaries", "halves"]), fault("pause", targets=["one", "primaries"])]],
+    others=0.1,
+    likely=["clock"],
+    paces=(0.5, 1, 2),
+    load=Load(crowds=0.75, symptom=STALE_READS),
+)
+
+_WITHOUT_ELECTIONS = (
+    _ABSENT_MEMBER,
+    *(replace(schedule, elects=False) for schedule in OF_A_GROUP if not schedule.needs_failover),
 )

@@ -1,7 +1,8 @@
-"""The script of the measuring run that finds out when callers give up, and how long a restart takes."""
+"""The script of the first run with crashes. It also finds out when callers give up, and how long a restart takes."""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from random import Random
 
 from splitbrain.harness.batch.campaign._costs.model import USUAL
@@ -23,6 +24,12 @@ _ABSENT_S_MAX = 20.0
 _AFTERWARDS_S = 10.0
 """About the time for which a run goes on after its last fault."""
 
+_OUTAGE = "short outage"
+_DOWNTIME_S = 0.1
+
+_SERVICE_S = 2.0
+"""The time before a power loss, in which the system acknowledges writes that it can lose."""
+
 _RESTART_S_MAX = 3.0
 """The time between the restarts of two roles. A longer restart of the first shows in that of the second."""
 
@@ -41,7 +48,7 @@ def probe(space: SearchSpace, profile: Profile, budget: float = MEASURING_MAX / 
         "probe",
         in_turn([*stalls, *crashes]),
         load=Load(rates=(_RATE,), crowds=0, is_impatient=True),
-        conditions=Conditions(nodes=(USUAL_NODES,), variants=0, is_harsh=True),
+        conditions=Conditions(nodes=(USUAL_NODES,), variants=0, is_harsh=True, synced_setups=1),
     )
 
 
@@ -54,15 +61,25 @@ def _stalls(subject: Subject) -> list[Step]:
 def _absences(subject: Subject) -> list[Step]:
     """Returns a crash of each group's leader. It returns with stale data, unlike after a restart of all nodes."""
     lasts_s = min(_ABSENT_RECOVERIES * subject.recovery_s, _ABSENT_S_MAX)
-    return [Step(within(group, "kill", targets="primaries"), lasts_s) for group in subject.groups]
+    return [Step(within(group, "kill", targets="primaries"), lasts_s, _OUTAGE) for group in subject.groups]
 
 
 def _restarts(subject: Subject) -> list[Step]:
-    """Returns restarts of an application's outermost caller and of its most called role, or of a whole group."""
+    """Returns a kill of an application's outermost caller, and a power loss of its most called role.
+
+    Any other system loses power as a whole. Without a leader to kill, it is killed afterwards, because a recovery may
+    leave files that only the next one cannot read.
+    """
     callees = [link.callee for link in subject.dependencies]
     if not callees:
         group = subject.system.select(subject.groups[0]) if subject.groups and subject.has_roles else "all"
-        return [Step(fault("kill", targets=group), 0.1)]
+        kill = Step(fault("kill", targets=group), _DOWNTIME_S, _OUTAGE, after_s=_RESTART_S_MAX)
+        return [_power_loss(group, after_s=_SERVICE_S), *([] if subject.groups else [kill])]
     callers = [role for role in subject.crashing_roles if any(link.caller == role for link in subject.dependencies)]
-    roles = dict.fromkeys([*callers[:1], max(callees, key=callees.count)])
-    return [Step(fault("kill", targets=subject.system.roles[role]), 0.1, after_s=_RESTART_S_MAX) for role in roles]
+    nodes = subject.system.roles
+    kills = [Step(fault("kill", targets=nodes[role]), _DOWNTIME_S, _OUTAGE, _RESTART_S_MAX) for role in callers[:1]]
+    return [*kills, _power_loss(nodes[max(callees, key=callees.count)], after_s=_RESTART_S_MAX)]
+
+
+def _power_loss(targets: str | Sequence[str], after_s: float) -> Step:
+    return Step(fault("power", targets=targets), _DOWNTIME_S, _OUTAGE, after_s)

@@ -83,11 +83,11 @@ class Account:
         return places
 
     def add(self, run: Run) -> None:
-        """Counts a run of this target. A measuring run counts only where it failed."""
+        """Counts a run of this target. One that only measures counts just where it failed."""
         if run.attempt is None and not (run.is_measuring or run.schedule):
             self.unaccounted_runs += 1
         for experiment, outcome in outcomes(run):
-            if run.is_measuring and outcome is not Outcome.FAILED:
+            if not run.searches and outcome is not Outcome.FAILED:
                 continue
             tally = self.experiments.setdefault(experiment, Tally())
             tally.passed += outcome is Outcome.PASSED

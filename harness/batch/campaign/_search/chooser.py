@@ -2,6 +2,7 @@
 
 The plan for a seed depends only on the profile and on the runs with lower seeds. The results of the latest of those
 runs are not used (`lag`), so that the plans are the same for any number of workers, and after an interruption.
+Only near the end of a budget do they depend on what is left of it.
 
 The sweep of a single server's crash points goes first. Each of its runs continues the previous one, so the lag is short
 until the sweep is over.
@@ -10,7 +11,7 @@ until the sweep is over.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import chain
 from typing import Any
@@ -78,20 +79,34 @@ class _Target:
         ]
         self._rationed = set(claimed_families(space)) if self.candidates.is_slow else set()
 
+    def count_first_run(self, run: Run) -> None:
+        """Uses the result of a run that came before the search, so that the search begins with other schedules."""
+        assert run.attempt is not None, "a first run that searches has its experiments"
+        self.ledger.begin(run.schedule, run.workload, run.attempt)
+        self.ledger.settle(run)
+        self.rare.learn(run, None)
+
     def open_sweeps(self) -> list[Part]:
         """Returns the sweeps of crash points that go before other schedules."""
         return [part for part in self._first_sweeps if not self.crashes.is_over(part[1])]
 
-    def _parts_in_turn(self, sweep_period: int) -> list[Part]:
+    def _parts_in_turn(self, parts: list[Part], sweep_period: int) -> list[Part]:
         """Returns an open sweep for one run in every `sweep_period`, and otherwise the other schedules."""
-        sweeps = self.open_sweeps()
+        sweeps = [part for part in self.open_sweeps() if part in parts]
         if sweeps and self.ledger.runs_of_schedule.total() % sweep_period == 0:
             return [min(sweeps, key=self.ledger.runs_of_part.__getitem__)]
-        return [part for part in self._parts if part not in sweeps] or self._parts
+        return [part for part in parts if part not in sweeps] or parts
 
-    def best(self, families: Collection[str], sweep_period: int) -> Candidate:
+    def ranked(self, families: Collection[str], sweep_period: int) -> Iterator[Candidate]:
+        """Yields the best candidate of each schedule. The first is the one to choose, if its run fits the budget."""
+        parts = list(self._parts)
+        while parts:
+            best = self._best(parts if families else self._parts_in_turn(parts, sweep_period), families)
+            parts.remove(best.part)
+            yield best
+
+    def _best(self, parts: Sequence[Part], families: Collection[str]) -> Candidate:
         """Returns the candidate of the highest value. One with an owed claim or one of `families` goes first."""
-        parts = self._parts if families else self._parts_in_turn(sweep_period)
         candidates = [
             candidate for part in parts for candidate in self.candidates.of(part, self.ledger.runs_of_part[part])
         ]
@@ -170,10 +185,11 @@ class Chooser:
 
     Args:
         profiles: The profile of each target, by name. A target without one counts as unmeasured.
-        earlier: The runs in the campaign's record.
+        earlier: The runs in the campaign's record, with the first runs of this invocation.
         call: The number of this invocation.
         only: The name of the one schedule to use, for benchmarks. Raises ValueError if it does not suit a target.
         sweep_period: One run in this many continues an open sweep of crash points.
+        fits: Tells whether a plan would end within the budget. One that would not is passed over.
     """
 
     observe = None
@@ -186,7 +202,9 @@ class Chooser:
         call: int = 0,
         only: str | None = None,
         sweep_period: int = 2,
+        fits: Callable[[Plan], bool] = lambda plan: True,
     ) -> None:
+        self._fits = fits
         self._sweep_period = sweep_period
         self._targets: list[_Target] = []
         for space in spaces:
@@ -194,8 +212,10 @@ class Chooser:
             owed = OwedClaims(unchecked(required_claims([space]), earlier, call))
             self._targets.append(_Target(space, profile, owed, only))
         self._by_name = {target.candidates.space.target.name: target for target in self._targets}
-        accounted = [run for run in earlier if run.attempt and not run.is_measuring and run.target in self._by_name]
-        self._earlier = deque(sorted(accounted, key=lambda run: run.seed))
+        accounted = [run for run in earlier if run.attempt and run.searches and run.target in self._by_name]
+        for run in (run for run in accounted if run.is_measuring):
+            self._by_name[run.target].count_first_run(run)
+        self._earlier = deque(sorted((run for run in accounted if not run.is_measuring), key=lambda run: run.seed))
         self._unsettled: deque[tuple[int, _Unsettled]] = deque()
         self._chosen: dict[int, _Unsettled] = {}
         self._place = 0
@@ -255,9 +275,8 @@ class Chooser:
 
     def _choose(self, seed: int, families: Collection[str]) -> None:
         target = self._targets[seed % len(self._targets)]
-        candidate = target.best(families, self._sweep_period)
-        draft, candidates = candidate.draft, target.candidates
-        plan = plan_of(candidates.space, candidates.profile, draft, seed, candidate.depth)
+        candidate, plan = self._best_that_fits(target, seed, families)
+        draft = candidate.draft
         if candidate.part[0] == RARE_REQUESTS:
             plan = target.rare.plan(candidate, plan)
         elif candidate.part[0] == CRASH_POINTS:
@@ -269,6 +288,16 @@ class Chooser:
         self._chosen[seed] = _Unsettled(target, candidate=candidate, plan=plan)
         self._unsettled.append((seed, self._chosen[seed]))
         self._place += 1
+
+    def _best_that_fits(self, target: _Target, seed: int, families: Collection[str]) -> tuple[Candidate, Plan]:
+        """Returns a candidate with its new plan. If none fits, the runner will refuse the best one, and end."""
+        space, profile = target.candidates.space, target.candidates.profile
+        planned = (
+            (candidate, plan_of(space, profile, candidate.draft, seed, candidate.depth))
+            for candidate in target.ranked(families, self._sweep_period)
+        )
+        best = next(planned)
+        return next((choice for choice in chain([best], planned) if self._fits(choice[1])), best)
 
     def _count_earlier_runs(self, below: int) -> None:
         while self._earlier and self._earlier[0].seed < below:

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
+from splitbrain.harness.batch.campaign._profiling.first_plans import workloads_of
 from splitbrain.harness.batch.campaign._recording.record import ClaimKey, Run
-from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
+from splitbrain.harness.batch.campaign._search.search_space import SearchSpace, measures_time
 from splitbrain.harness.contracts.verdict import Verdict
 
 _TRIES = 3
@@ -23,6 +24,17 @@ def required_claims(spaces: Sequence[SearchSpace]) -> list[ClaimKey]:
             if not (is_vacuous or is_excluded):
                 required.append((space.target.name, claim.workload, claim.id))
     return list(dict.fromkeys(required))
+
+
+def first_claims(spaces: Sequence[SearchSpace]) -> list[ClaimKey]:
+    """Returns the required claims that a target's first runs check: those of one workload that do not measure time."""
+    checked = {
+        (space.target.name, claim.workload, claim.id)
+        for space in spaces
+        for claim in space.claims
+        if claim.workload == workloads_of(space)[0] and not measures_time(claim)
+    }
+    return [claim for claim in required_claims(spaces) if claim in checked]
 
 
 class OwedClaims:

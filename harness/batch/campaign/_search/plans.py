@@ -67,12 +67,6 @@ ROOM = 4
 EXTENSION = 2
 """A run may extend its load phase by at most this multiple of the planned duration."""
 
-SYNCED_SETUPS = 0.75
-"""The share of the runs with power losses in which the files from the first start are synced beforehand.
-
-Many systems do not sync those files. If that broke every run, it would hide all other defects.
-"""
-
 _LAST_REQUESTS_S = 2.0
 """The time after a script for a load without clients. Its recovery is checked after the load phase."""
 
@@ -221,7 +215,7 @@ def _faults(
     space: SearchSpace, draft: Draft, schedule: _Generated, scale_s: float, time_s: float, random: Random
 ) -> dict[str, Any]:
     """Returns the field `script` or `nemeses`."""
-    is_synced = space.runs_programs and random.random() < SYNCED_SETUPS
+    is_synced = space.runs_programs and random.random() < schedule.conditions.synced_setups
 
     def options_of(fault: PluginSpec, paces: Sequence[float]) -> dict[str, Any]:
         wanted_s = duration_s(fault.options.get("interval", scale_s * random.choice(paces)))

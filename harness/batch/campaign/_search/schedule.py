@@ -24,6 +24,12 @@ At the lowest rate, a new leader often has no entry of its own yet, and logs of 
 PACES = (0.25, 0.5, 1, 2)
 """The usual mean intervals between a nemesis's events. The unit is the target's recovery time."""
 
+SYNCED_SETUPS = 0.75
+"""The usual share of the runs with power losses in which the files from the first start are synced beforehand.
+
+Many systems do not sync those files. If that broke every run, it would hide all other defects.
+"""
+
 AT_RANDOM = "at random"
 """The variant of a fault that has no particular shape or timing."""
 
@@ -87,6 +93,7 @@ class Conditions:
             them, under mild conditions. By default, there are runs of both kinds.
         quiet_s: The least time from the end of the faults to the final reads.
         is_fast: Whether no condition is slow even in a harsh run, so that the load makes as many requests as it can.
+        synced_setups: The probability that the files from the first start are synced before any power loss.
     """
 
     nodes: Sequence[int] = (3, 3, 3, 5)
@@ -95,6 +102,7 @@ class Conditions:
     is_harsh: bool | None = None
     quiet_s: float = 0
     is_fast: bool = False
+    synced_setups: float = SYNCED_SETUPS
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,9 +16,12 @@ from splitbrain.harness.running.planning.plan import PluginSpec
 
 
 def scope_of(candidates: Candidates) -> Scope:
-    """Returns the experiments of the first run of each schedule, and the faults that schedules have to do without."""
+    """Returns the experiments of the first run of each schedule, and the faults that schedules have to do without.
+
+    The schedules that are likeliest to find a bug come first.
+    """
     claims: dict[Disturbance, dict[str, dict[str, None]]] = {}
-    for of_schedule in candidates.first.values():
+    for of_schedule in sorted(candidates.first.values(), key=_likelihood, reverse=True):
         for candidate, claim in _meant(of_schedule):
             for aim in candidate.aims.disturbances:
                 if aim.family not in candidate.draft.added:
@@ -28,6 +31,10 @@ def scope_of(candidates: Candidates) -> Scope:
         for disturbance, by_workload in claims.items()
     )
     return Scope(target=candidates.space.target.name, planned=planned, impossible=tuple(_impossible(candidates)))
+
+
+def _likelihood(candidates: Sequence[Candidate]) -> float:
+    return max((candidate.likelihood for candidate in candidates), default=0)
 
 
 def _meant(candidates: Sequence[Candidate]) -> Iterator[tuple[Candidate, Claim]]:

@@ -38,6 +38,9 @@ def attempt(times: int = 1) -> Attempt:
     return Attempt.of(0, ["held"], [FaultCount.of(OUTAGE, times=times, is_aimed=True)])
 
 
+NOT_REACHED = "no run has reached it"
+
+
 @pytest.mark.parametrize(
     ("run", "state", "why"),
     [
@@ -49,7 +52,8 @@ def attempt(times: int = 1) -> Attempt:
         (ran(attempt=attempt(), claims={"other": PASS}), State.UNTRIED, "the claim was not judged"),
         (ran(attempt=attempt(), excused=("held",)), State.UNTRIED, "the claim was not judged"),
         (ran(attempt=attempt(), problem="no disk"), State.UNTRIED, "the claim was not judged"),
-        (ran(attempt=attempt(), is_measuring=True), State.UNTRIED, "no run has reached it"),
+        (ran(attempt=attempt(), is_measuring=True), State.TRIED, ""),
+        (ran(attempt=attempt().model_copy(update={"claims": ()}), is_measuring=True), State.UNTRIED, NOT_REACHED),
         (ran(), State.UNTRIED, "no run has reached it"),
     ],
 )

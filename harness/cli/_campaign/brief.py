@@ -1,0 +1,159 @@
+# mypy: disallow-any-explicit
+"""The text output of `splitbrain test`: the verdict first, and then the failure, or what was and was not tried."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterable, Iterator, Sequence
+from pathlib import Path
+
+from rich.table import Table
+
+from splitbrain.harness.batch.campaign._overview.sentences import missing_failovers
+from splitbrain.harness.batch.campaign._search.account import State
+from splitbrain.harness.batch.campaign._search.schedule import AT_RANDOM
+from splitbrain.harness.cli import show
+from splitbrain.harness.cli._campaign import summary, tables, wording
+from splitbrain.harness.contracts._checker_names import printed
+from splitbrain.harness.contracts._documents.campaign import CampaignDocument, CampaignFailure
+from splitbrain.harness.contracts._documents.experiments import ExperimentDocument
+from splitbrain.harness.contracts.verdict import Verdict
+
+_NAMES_MAX = 4
+"""The number of claims or variants of faults that a line names. The page has all."""
+
+_UNDESCRIBED = ("trial", AT_RANDOM)
+"""The variants whose names say nothing about the fault."""
+
+_Row = tuple[str, str]
+"""A label, and its text without markup."""
+
+
+def show_brief(found: CampaignDocument, runs_root: Path) -> None:
+    """Prints the JSON document of a campaign that has stopped at its first failure, if it had one."""
+    out = show.console()
+    failures = [failure for failure in found["failures"] if failure["here"]]
+    out.print(_headline(found, failures))
+    if failures:
+        for line in _explanation(failures[0]):
+            out.print(f"  {show.plain(line)}".rstrip())
+    rows = _of_failures(found, failures, runs_root) if failures else _of_search(found, runs_root)
+    out.print()
+    _print_rows(rows)
+    if not failures and (table := list(tables.table_lines(found, runs_root))):
+        out.print()
+        for line in table:
+            out.print(line)
+
+
+def _print_rows(rows: Iterable[_Row]) -> None:
+    """Wraps sentences between words. A path or a command stays on one line, so that it can be copied."""
+    out = show.console()
+    for label, text in rows:
+        if label in ("report", "page", "next") or not out.is_terminal:
+            out.print(f"  {label:8} {show.plain(text)}")
+            continue
+        grid = Table.grid()
+        grid.add_column(min_width=11, no_wrap=True)
+        grid.add_row(f"  {label}", show.plain(text))
+        out.print(grid, soft_wrap=False)
+
+
+def _headline(found: CampaignDocument, failures: Sequence[CampaignFailure]) -> str:
+    verdict = show.verdict(found["verdict"])
+    if failures:
+        return f"{verdict}  {wording.named(failures[0])}"
+    targets = show.plain(", ".join(found["experiments"]) or found["name"])
+    stopped = "; stopped early" if found.get("stopped") else ""
+    return f"{verdict}  [bold]{targets}[/]: no claim was violated in {_effort(found)}{stopped}"
+
+
+def _effort(found: CampaignDocument) -> str:
+    return f"{wording.runs(found['runs'] + found['measuring']['runs'])} ({found['seconds']:.0f} s)"
+
+
+def _explanation(failure: CampaignFailure) -> list[str]:
+    steps = failure.get("story") or wording.evidence(failure)
+    return [summary.first_line(failure["message"]), *([""] if steps else []), *steps]
+
+
+def _of_failures(found: CampaignDocument, failures: Sequence[CampaignFailure], runs_root: Path) -> Iterator[_Row]:
+    failure, *others = failures
+    faults = ", ".join(failure["nemeses"])
+    again = "again " if failure["times"] > failure["here"] else ""
+    yield "found", f"{again}{f'under {faults}' if faults else 'without any fault'}, in {_effort(found)}"
+    symptoms = (f"{printed(other['claim'])}: {other['anomaly']}" for other in (*failure.get("also", ()), *others))
+    if also := list(dict.fromkeys(symptoms)):
+        yield "also", _listed(also, "; ")
+    if not failure["run"]:
+        return
+    folder = runs_root / failure["run"]
+    yield "report", str(folder / "report.html")
+    if faults:
+        yield "next", f"{shlex.join(['splitbrain', 'explain', str(folder)])}  # finds the faults that matter"
+    else:
+        yield "next", f"{shlex.join(['splitbrain', 'shrink', str(folder)])}  # finds a smaller run that fails"
+
+
+def _of_search(found: CampaignDocument, runs_root: Path) -> Iterator[_Row]:
+    yield from (("because", obstacle) for obstacle in summary.obstacles(found))
+    experiments = [experiment for account in found["experiments"].values() for experiment in account["each"]]
+    tried = [experiment for experiment in experiments if experiment["state"] != State.UNTRIED]
+    untried = [experiment for experiment in experiments if experiment["state"] == State.UNTRIED]
+    if held := _claims(experiment for experiment in tried if not experiment["failed"]):
+        yield "held", _listed(held)
+    yield "tried", _tried(found, tried, len(experiments))
+    for place, gap in enumerate(_untried(tried, untried)):
+        yield "" if place else "untried", gap
+    yield from (("failover", sentence) for sentence in missing_failovers(found).values())
+    if earlier := [failure for failure in found["failures"] if failure["run"]]:
+        command = shlex.join(["splitbrain", "verify", str(runs_root / earlier[0]["run"])])
+        yield "earlier", f"{printed(earlier[0]['claim'])} was violated before; `{command}` tells whether that is fixed"
+    if found.get("page"):
+        yield "page", str(found["page"])
+    is_unfinished = found["verdict"] == Verdict.PASS.value or not (found["problems"] or found["unproven"])
+    if is_unfinished:
+        yield "next", "the same command goes on with the untried; --budget 10m searches for longer"
+    else:
+        yield "next", summary.next_step(found, (), runs_root).replace("the same command", "`splitbrain campaign`")
+
+
+def _tried(found: CampaignDocument, tried: Sequence[ExperimentDocument], total: int) -> str:
+    if not tried:
+        return "; ".join(item["text"] for item in found["overload"]) or "nothing yet"
+    loads = [experiment["variant"] for experiment in tried if not experiment["family"]]
+    families = sorted({experiment["family"] for experiment in tried} - {""})
+    names = ", ".join(dict.fromkeys([*loads, *families]))
+    return f"{names} ({len(tried):,} of {total:,} combinations of claim, fault and place)"
+
+
+def _untried(tried: Sequence[ExperimentDocument], untried: Sequence[ExperimentDocument]) -> Iterator[str]:
+    """Yields the widest gaps first. The account lists the likeliest faults first, and each line keeps that order."""
+    with_fault = set(_claims(experiment for experiment in tried if experiment["family"]))
+    claims = _claims(experiment for experiment in untried if experiment["family"])
+    if unchecked := [claim for claim in claims if claim not in with_fault]:
+        yield f"claims, under any fault: {_listed(unchecked)}"
+    families = {experiment["family"] for experiment in tried}
+    planned = dict.fromkeys(experiment["family"] for experiment in untried)
+    if absent := [family for family in planned if family and family not in families]:
+        yield f"faults: {', '.join(absent)}"
+    made = set(map(_variant, tried))
+    described = (experiment for experiment in untried if not experiment["variant"].startswith(_UNDESCRIBED))
+    variants = dict.fromkeys(_variant(experiment) for experiment in described if experiment["family"] in families)
+    if likeliest := [variant for variant in variants if variant not in made]:
+        yield f"likeliest variants: {_listed(likeliest)}"
+    elif untried and not (unchecked or absent):
+        yield f"{len(untried):,} combinations of faults that were tried with other claims, or in other places"
+
+
+def _variant(experiment: ExperimentDocument) -> str:
+    return f"{experiment['family']} ({experiment['variant']})" if experiment["family"] else experiment["variant"]
+
+
+def _claims(experiments: Iterable[ExperimentDocument]) -> list[str]:
+    return list(dict.fromkeys(printed(experiment["claim"]) for experiment in experiments))
+
+
+def _listed(names: Sequence[str], separator: str = ", ") -> str:
+    more = len(names) - _NAMES_MAX
+    return separator.join(names) if more <= 1 else f"{separator.join(names[:_NAMES_MAX])} and {more:,} more"
