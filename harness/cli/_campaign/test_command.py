@@ -58,7 +58,7 @@ def command(target: str, runs_root: Path, as_json: bool, **given: Any) -> int:
     \b
     Examples:
       splitbrain test raft
-      splitbrain test quorum --bug sloppy-reads
+      splitbrain test quorum --bug flushes-later
       splitbrain test compose.yaml --budget 10m
 
     TARGET is a compose file, a target file, a pytest scenario as FILE.py::TEST, or a name from `splitbrain list

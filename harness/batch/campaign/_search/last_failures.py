@@ -55,7 +55,9 @@ def _for_today(plan: Plan, space: SearchSpace) -> Plan:
     """Raises `UsageError` if the plan does not suit the target or the cluster."""
     if plan.cluster.name != space.bounds.cluster:
         raise UsageError(f"the run was on the cluster {plan.cluster.name}")
-    target = PluginSpec(name=space.target.name, options={**plan.target.options, **space.target.options})
+    varied = {name for options in (*space.variants, *(trial.options for trial in space.trials)) for name in options}
+    chosen_by_search = {name: value for name, value in plan.target.options.items() if name in varied}
+    target = PluginSpec(name=space.target.name, options={**chosen_by_search, **space.target.options})
     plan = plan.model_copy(update={"target": target})
     resolve(plan)
     return plan

@@ -12,7 +12,7 @@ from typing import Literal, NamedTuple
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._schedules import groups_of
 from splitbrain.harness.batch.campaign._search.drafting import Draft
-from splitbrain.harness.batch.campaign._search.schedule import TrialSchedule
+from splitbrain.harness.batch.campaign._search.schedule import RandomSchedule, Schedule, TrialSchedule
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.batch.campaign._search.tallies import TALLIES
 from splitbrain.harness.contracts._load.traits import traits_of
@@ -132,9 +132,11 @@ def prior(schedule: str, kind: Kind, tallies: Mapping[str, tuple[float, int]]) -
     return (hits + _INITIAL_BUGS * initial) / (bugs + _INITIAL_BUGS)
 
 
-def likelihood(space: SearchSpace, kind: Kind, draft: Draft) -> float:
+def likelihood(space: SearchSpace, profile: Profile, draft: Draft) -> float:
     """Returns the prior of a draft's schedule, lowered for each way in which the draft falls short of it."""
-    schedule = draft.schedule
+    schedule, kind = draft.schedule, kind_of(space, profile)
+    if kind == "application" and _is_about_serving_group(space, profile, schedule):
+        kind = "group"  # its clients depend on it directly, and the other roles only assist it
     if kind == "application" and any(map(_includes_clients, draft.faults)):
         kind = "server"  # the sweeps owe their place in an application to the requests between its roles
     value = prior(schedule.name, kind, TALLIES[kind])
@@ -152,6 +154,12 @@ def likelihood(space: SearchSpace, kind: Kind, draft: Draft) -> float:
     for _ in draft.dropped:
         value *= _DROPPED_OF_COMBINATION if draft.breaks_combination else _DROPPED_OTHERWISE
     return value
+
+
+def _is_about_serving_group(space: SearchSpace, profile: Profile, schedule: Schedule) -> bool:
+    roles = tuple(schedule.roles) if isinstance(schedule, RandomSchedule) else ()
+    system = space.system_with(1)
+    return roles in groups_of(space, profile) and not set(system.select(roles)).isdisjoint(system.serving)
 
 
 def _includes_clients(fault: PluginSpec) -> bool:

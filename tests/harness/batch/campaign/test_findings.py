@@ -98,7 +98,7 @@ def test_a_failure_wins_then_the_harness_then_a_claim_that_nobody_answered() -> 
     def verdict(*runs: Run) -> str:
         return str(document("x", Record(CALLS[:1], runs), 0, 1.0)["verdict"])
 
-    unsure = ran(4, UNSURE, claims={"other": UNSURE})
+    unsure = ran(4, UNSURE, nemeses=("kill",), claims={"other": UNSURE})
     assert verdict(ran(1), ran(2, FAIL), ran(3, ERROR, claims={}), unsure) == "fail"
     assert verdict(ran(1), ran(3, ERROR, claims={}), unsure) == "error"
     assert verdict(ran(1), unsure) == "inconclusive"

@@ -128,6 +128,23 @@ def test_the_given_recovery_time_follows_a_quiet_time(tmp_path: Path, given_s: f
     assert [plan.recovery for plan in pool.plans] == expected
 
 
+class InVain(Scripted):
+    """A pool in which no pause takes effect."""
+
+    def begin(self, tag: Any, function: Callable[..., Any], *args: Any) -> None:
+        super().begin(tag, function, *args)
+        if "pause" in args[0].families:
+            judged = (Judged("held", False, Verdict.INCONCLUSIVE, "no pause was injected"),)
+            self._done[-1] = Done(tag, replace(self._done[-1].result, judged=judged, applied=()))
+
+
+def test_a_run_whose_fault_had_no_effect_is_replaced(tmp_path: Path) -> None:
+    pool = InVain()
+    with Recorder(tmp_path, "x") as recorder:
+        run_campaign([], count(3), recorder, Settings(tmp_path, 1, 2, pool=lambda _: pool), lambda *_: None, Cycle())
+    assert [plan.families[0] for plan in pool.plans] == ["clock", "pause", "power"]
+
+
 def test_it_stops_at_the_first_violation(tmp_path: Path) -> None:
     record, _ = campaign(tmp_path / "searching", runs_max=50, stop_on_violation=True)
     assert [run.seed for run in record.runs] == [0, 1]

@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 from typing import Any
 
 from splitbrain.harness.batch.campaign._recording.record import Call, Record, Run
 from splitbrain.harness.batch.campaign._results.findings import document
 from splitbrain.harness.batch.campaign._results.unchecked import Unplanned
 from splitbrain.harness.batch.campaign._search.search_space import Bounds, menu
+from splitbrain.harness.batch.campaign._search.stored import Attempt
 from splitbrain.harness.running.planning.plan import PluginSpec
-from tests.harness.batch.campaign.runs import ERROR, FAIL, PASS, ran
+from tests.harness.batch.campaign.runs import ERROR, FAIL, PASS, UNSURE, ran
 
 HELD, DATA = ("raft", "register", "held"), ("raft", "register", "data")
 
@@ -52,3 +54,23 @@ def test_there_is_a_plan_for_every_claim_within_the_bounds() -> None:
     narrow = Unplanned([menu(PluginSpec.of("multi-leader"), Bounds(workloads=("timeline",), families=("kill",)))])
     assert {workload for _, workload, _ in narrow.required} == {"timeline"}
     assert "multi-leader-timeline-available" not in {claim for _, _, claim in narrow.required}
+
+
+def test_a_fault_without_effect_does_not_spoil_the_verdict() -> None:
+    decided = ran(1, nemeses=("kill",), applied=("kill",))
+    in_vain = ran(2, UNSURE, nemeses=("pause", "clock"), applied=("pause",))
+    unserved = ran(2, UNSURE, nemeses=("pause",), applied=("pause",))
+    outage = replace(in_vain, is_outage=True)
+    verdicts = [result(decided, run, claims=(HELD,))["verdict"] for run in (in_vain, unserved, outage)]
+    assert verdicts == ["pass", "inconclusive", "inconclusive"]
+
+
+def test_a_run_whose_fault_had_no_effect_checks_no_claim() -> None:
+    found = result(ran(1), ran(2, UNSURE, applied=(), claims={"data": UNSURE}), claims=(HELD, DATA))
+    assert (found["verdict"], [claim["claim"] for claim in found["unchecked"]]) == ("inconclusive", ["data"])
+
+
+def test_a_first_run_checks_a_claim_only_under_a_fault() -> None:
+    first = ran(is_measuring=True, attempt=Attempt(claims=("held",)))
+    runs = first, replace(first, nemeses=(), applied=()), replace(first, attempt=None)
+    assert [result(run, claims=(HELD,))["verdict"] for run in runs] == ["pass", "inconclusive", "inconclusive"]

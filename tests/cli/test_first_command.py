@@ -1,0 +1,57 @@
+"""`splitbrain test` stops at a failure, keeps it until it is fixed, and says what a pass has left untried."""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+CARTS = ("test", "crdt", "--workload", "cart", "--name", "carts", "--jobs", "1")
+BUG = ("--bug", "forgets-removals")
+
+# The first two runs need about a tenth of this.
+SHORT = ("--cpu-budget", "15s")
+
+
+def recorded(splitbrain: Any, name: str, call: int) -> list[dict[str, Any]]:
+    calls: list[list[dict[str, Any]]] = []
+    for line in (splitbrain.folder / "runs/campaigns" / name / "campaign.jsonl").read_text().splitlines():
+        entry = json.loads(line)
+        if "call" in entry:
+            calls.append([])
+        elif run := entry.get("run") or entry.get("measuring"):
+            calls[-1].append(run)
+    return calls[call]
+
+
+def test_a_failure_is_explained_and_recurs_until_it_is_fixed(splitbrain: Any) -> None:
+    done = splitbrain(*CARTS, *BUG, "--budget", "1h")
+    headline, message, *rest = done.stdout.splitlines()
+    assert (done.returncode, headline) == (1, "✗ fail  crdt: crdt-cart-keeps: came-back in cart"), done.stderr
+    assert "but is back" in message and rest[-1].split()[:2] == ["next", "splitbrain"]
+    assert (splitbrain.folder / rest[-2].split()[1]).is_file()
+    assert [run["verdict"] for run in recorded(splitbrain, "carts", 0)].count("fail") == 1
+
+    again = splitbrain(*CARTS, *BUG, "--budget", "1h")
+    assert again.returncode == 1 and "found    again" in again.stdout
+    assert [run["schedule"] for run in recorded(splitbrain, "carts", 1)] == ["last-failure"]
+
+    fixed = splitbrain(*CARTS, *SHORT)
+    assert fixed.returncode == 0 and "splitbrain verify" in fixed.stdout, fixed.stdout
+    first = recorded(splitbrain, "carts", 2)[0]
+    assert (first["schedule"], first["verdict"]) == ("last-failure", "pass")
+
+
+def test_a_pass_says_what_is_untried_and_the_next_command_goes_on(splitbrain: Any) -> None:
+    done = splitbrain("test", "raft", *SHORT, "--jobs", "1")
+    assert done.returncode == 0 and done.stdout.startswith("✓ pass  raft: no claim was violated in"), done.stdout
+    rows = {line.split()[0]: line for line in done.stdout.splitlines()[2:]}
+    assert all(fault in rows["tried"] for fault in ("contention", "kill", "power"))
+    assert "claims, under any fault: raft-" in rows["untried"] and "goes on" in rows["next"]
+    assert "what each fault costs" not in done.stdout
+
+    found = splitbrain.json("test", "raft", *SHORT, "--jobs", "1")
+    assert (found["verdict"], found["call"], found["measuring"]["runs"]) == ("pass", 1, 0)
+    earlier, later = (
+        {run["seed"] for run in recorded(splitbrain, "raft", call) if "is_measuring" not in run} for call in (0, 1)
+    )
+    assert later and earlier.isdisjoint(later)
