@@ -75,7 +75,7 @@ class Shrinker:
 
         Returns None if the budget allows no run. Raises `HarnessError` if the failure does not recur.
         """
-        if self._budget.is_exhausted and not self._has_recurred:
+        if not self._has_recurred and self._budget.is_spent:
             return None
         kept = None
         for _ in range(self.limit.repeats):

@@ -22,4 +22,4 @@ class AttemptsProgress(Ticker):
 
     def line(self) -> str:
         used_s = time.monotonic() - self._began
-        return f"{self._activity}: {self._stage()}; run {self._runs}, {used_s:.0f} of {self._budget_s:.0f} s"
+        return f"{self._activity}: {self._stage()}; run {self._runs}, {used_s:.0f} of at most {self._budget_s:.0f} s"

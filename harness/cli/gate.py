@@ -132,7 +132,7 @@ def _probed(given: _Options, claim: str, plan: Plan, has_named_workload: bool) -
 def _run(cases: list[Case], settings: gate_scheduler.Settings) -> tuple[list[CaseStatus], bool]:
     """Returns the status of each case, and whether the gate was interrupted."""
     try:
-        with GateProgress(settings.budget_s) as progress:
+        with GateProgress(settings.budget_s, settings.cpu_budget_s) as progress:
             return gate_scheduler.run_cases(cases, settings, progress.watch), False
     except gate_scheduler.Interrupted as interrupt:
         echo("splitbrain: interrupted: the claims that were not decided are inconclusive", err=True)

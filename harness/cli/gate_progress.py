@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import time
 from collections import Counter
 from collections.abc import Sequence
@@ -9,18 +10,23 @@ from collections.abc import Sequence
 from splitbrain.harness.batch._gate.case_status import CaseStatus
 from splitbrain.harness.batch._gate.progress import run_count, share_done
 from splitbrain.harness.batch._gate.runs import Purpose
+from splitbrain.harness.batch._workers import cpu_time
 from splitbrain.harness.cli._progress.time_left import share_and_time_left
 from splitbrain.harness.cli.ticker import Ticker
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning.plan import Plan
 
+_TYPICAL_SHARE = 0.25
+"""The share of its work from which a gate estimates the rest. Its first runs include the first starts."""
+
 
 class GateProgress(Ticker):
     """A progress line for `splitbrain gate` with the time left, the decided claims and the active runs."""
 
-    def __init__(self, budget_s: float) -> None:
+    def __init__(self, budget_s: float, cpu_budget_s: float = math.inf) -> None:
         super().__init__()
         self._budget_s = budget_s
+        self._cpu_budget_s = cpu_budget_s
         self._began = time.monotonic()
         self._share = 0.0
         self._status = "starting"
@@ -32,12 +38,12 @@ class GateProgress(Ticker):
         running = ", ".join(dict.fromkeys(map(_label, plans)))
         if retries := _retries(standings):
             running = f"confirming the fix of an earlier failure, {retries} to go · {running}"
-        self._share = share_done(standings)
+        self._share = max(share_done(standings), cpu_time.total_s() / self._cpu_budget_s if self._cpu_budget_s else 1)
         self._status = f"{settled or 'no claim decided yet'} · {runs} {'run' if runs == 1 else 'runs'} done · {running}"
 
     def line(self) -> str:
         elapsed_s = time.monotonic() - self._began
-        estimate = share_and_time_left(self._share, elapsed_s, self._budget_s)
+        estimate = share_and_time_left(self._share, elapsed_s, self._budget_s, is_typical=self._share >= _TYPICAL_SHARE)
         return f"gate: {elapsed_s:.0f} s, {estimate} · {self._status}"
 
 

@@ -113,13 +113,22 @@ def test_an_interrupt_keeps_the_best_result(splitbrain: Splitbrain, run: str, co
     with splitbrain.started(command, run) as running:
         wait_until((folder / kept).exists)
         running.send_signal(signal.SIGINT)
-        _, told = running.communicate(timeout=120)
+        printed, told = running.communicate(timeout=120)
     assert "Traceback" not in told
+    assert ("smallest of" if command == "shrink" else "are enough to cause the failure") in printed
     if command == "shrink":
         assert splitbrain("run", "--plan", str(folder / kept)).returncode == 1
     else:
         assert json.loads((folder / "explanation.json").read_text())["needed"] == ["pause-1", "kill-1"]
         assert "are enough to cause the failure" in (folder / "report.html").read_text(encoding="utf-8")
+
+
+def test_a_spent_budget_begins_no_run_and_leaves_an_answer(splitbrain: Splitbrain, run: str) -> None:
+    shrunk = splitbrain.json("shrink", run, "--cpu-budget", "1ms")
+    assert (shrunk["run"], shrunk["shrunk"]["tries"], shrunk["shrunk"]["stopped"]) == (run, 0, True)
+    assert "give it a larger budget" in splitbrain("shrink", run, "--budget", "1ms").stdout
+    explained = splitbrain.json("explain", run, "--cpu-budget", "1ms")
+    assert (explained["runs"], explained["is_complete"]) == (0, False)
 
 
 def test_a_passing_run_has_nothing_to_explain_or_verify(splitbrain: Splitbrain, refused) -> None:

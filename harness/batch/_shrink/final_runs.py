@@ -16,8 +16,8 @@ _REPORT = Cost(wall_s=0.5, cpu_s=0.5)
 _REPLAY_RUNS = 1.5
 """The cost of a replay, in runs. Recording the messages makes it slower."""
 
-_RESERVED_SHARE = 0.5
-"""The most that is held back. With less time for the search, there would be no smaller plan to save."""
+_RESERVED_SHARE = 1 / 3
+"""The most that is held back. The time for a dearer plan is better spent on making that plan smaller."""
 
 
 def of_saved_run(plan: Plan, budget: Budget) -> Cost:
@@ -29,9 +29,9 @@ def of_replay(plan: Plan, budget: Budget) -> Cost:
 
 
 def reserve(plan: Plan, budget: Budget, repeats: int = 1) -> None:
-    """Holds back the time for `repeats` saved runs of a plan, and for the replay of one."""
+    """Holds back the time for `repeats` saved runs of a plan, and for the replay of one, unless that is too much."""
     cost = of_saved_run(plan, budget) * repeats + of_replay(plan, budget)
-    budget.reserved = cost.at_most(budget.limit * _RESERVED_SHARE)
+    budget.reserved = cost if cost.is_below(budget.limit * _RESERVED_SHARE) else Cost()
 
 
 def saved(plan: Plan, budget: Budget, runs_root: Path) -> Outcome | None:

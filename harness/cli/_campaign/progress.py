@@ -22,6 +22,9 @@ from splitbrain.harness.running.planning.plan import Plan
 _MEASURING_WEIGHT = 0.2
 """The cost of a measuring run, in runs of the search. Most have a load of two seconds, and no faults."""
 
+_TYPICAL_RUNS = 5
+"""The runs of the search that an estimate needs. The first ones are short, and one of them has the first start."""
+
 
 class CampaignProgress(Ticker):
     """A context manager that shows a campaign's share done, time left, run counts, failures and current runs."""
@@ -36,6 +39,7 @@ class CampaignProgress(Ticker):
         self._runner: Runner | None = None
         self._measuring_expected = 0
         self._share = 0.0
+        self._searched = 0
         self._status = "starting"
 
     def follow(self, runner: Runner, measuring_expected: int) -> None:
@@ -55,7 +59,7 @@ class CampaignProgress(Ticker):
         measured = len(ended) - len(searched) + (self._runner.unrecorded if self._runner else 0)
         done = len(searched) + _MEASURING_WEIGHT * measured
         total = self._runs_max + _MEASURING_WEIGHT * max(measured, self._measuring_expected)
-        self._share = max(done / total, self._runner.budget.used_share if self._runner else 0)
+        self._share, self._searched = done / total, len(searched)
         is_measuring = self._measuring_expected > 0 and not searched
         distinct = len(findings(ended))
         parts = [
@@ -73,7 +77,10 @@ class CampaignProgress(Ticker):
         return f"{runs}: {verdicts}" if verdicts else runs
 
     def line(self) -> str:
-        elapsed_s = time.monotonic() - self._began
+        budget = self._runner.budget if self._runner and self._runner.budget.is_limited else None
+        elapsed_s = budget.used.wall_s if budget else time.monotonic() - self._began
+        spent = budget.used_share if budget else 0
+        is_typical = spent > self._share or self._searched >= _TYPICAL_RUNS
         of_budget = f" of {format_duration(self._budget_s)}" if math.isfinite(self._budget_s) else ""
-        left = share_and_time_left(self._share, elapsed_s, self._budget_s)
+        left = share_and_time_left(max(self._share, spent), elapsed_s, self._budget_s, is_typical=is_typical)
         return f"campaign {self._name}: {elapsed_s:.0f} s{of_budget} · {left} · {self._status}"

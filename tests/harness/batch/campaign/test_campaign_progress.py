@@ -1,4 +1,4 @@
-"""The progress line of a campaign has its share done and its time left, also while it measures."""
+"""The progress line of a campaign has its share done, and its time left once that can be estimated."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.cli._campaign.progress import CampaignProgress
+from splitbrain.harness.contracts._cost import Cost
 from tests.harness.batch.campaign.runs import PASS, ran
 
 MEASURED = [ran(seed, PASS, is_measuring=True) for seed in range(4)]
@@ -18,7 +19,8 @@ MEASURED = [ran(seed, PASS, is_measuring=True) for seed in range(4)]
 def after_a_minute(monkeypatch: pytest.MonkeyPatch, runs_max: float, cpu_share: float = 0) -> CampaignProgress:
     monkeypatch.setattr(time, "monotonic", lambda: 0.0)
     progress = CampaignProgress("nightly", runs_max, math.inf)
-    runner: Any = SimpleNamespace(unrecorded=1, budget=SimpleNamespace(used_share=cpu_share))
+    budget = SimpleNamespace(is_limited=cpu_share > 0, used_share=cpu_share, used=Cost(wall_s=60))
+    runner: Any = SimpleNamespace(unrecorded=1, budget=budget)
     progress.follow(runner, measuring_expected=10)
     monkeypatch.setattr(time, "monotonic", lambda: 60.0)
     return progress
@@ -27,12 +29,14 @@ def after_a_minute(monkeypatch: pytest.MonkeyPatch, runs_max: float, cpu_share: 
 def test_the_share_grows_from_the_first_measuring_run(monkeypatch: pytest.MonkeyPatch) -> None:
     progress = after_a_minute(monkeypatch, runs_max=8)
     progress.watch([], [])
-    assert progress.line() == "campaign nightly: 60 s · 2 % done, about 49 min left · measuring: 1 run done"
+    assert progress.line() == "campaign nightly: 60 s · 2 % done, time left unknown · measuring: 1 run done"
     progress.watch(MEASURED, [])
-    assert progress.line().endswith("10 % done, about 9 min left · measuring: 5 runs done")
+    assert progress.line().endswith("10 % done, time left unknown · measuring: 5 runs done")
     progress.end_measuring()
     progress.watch([*MEASURED, ran(1, PASS), ran(2, PASS)], [])
-    assert progress.line().endswith("33 % done, about 2 min left · 2 of 8 runs: 2 pass")
+    assert progress.line().endswith("33 % done, time left unknown · 2 of 8 runs: 2 pass")
+    progress.watch([*MEASURED, *(ran(seed, PASS) for seed in range(5))], [])
+    assert progress.line().endswith("66 % done, about 30 s left · 5 of 8 runs: 5 pass")
 
 
 def test_a_cpu_budget_gives_the_share_of_a_campaign_without_a_number_of_runs(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,0 +1,179 @@
+"""A budget begins only the runs that fit, and stops those that outlast it."""
+
+from __future__ import annotations
+
+import math
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from random import Random
+from types import SimpleNamespace
+from typing import Any, Self
+
+import pytest
+
+from splitbrain.harness.batch._workers import cpu_time
+from splitbrain.harness.batch._workers.budget import Budget
+from splitbrain.harness.batch._workers.estimates import Estimates
+from splitbrain.harness.batch._workers.worker_processes import Done, Pool, WorkerPool, spare_task
+from splitbrain.harness.contracts import _steps
+from splitbrain.harness.contracts._cost import Cost
+from splitbrain.harness.running.planning.plan import Plan
+from tests.harness.batch.test_worker_processes import linger, until
+
+SIMULATED = Plan.build({"target": "raft", "time": 4})
+
+
+def real(time_s: float) -> Plan:
+    return Plan.build({"target": "raft", "cluster": "process", "time": time_s, "settle": 2})
+
+
+def test_a_real_run_takes_its_own_time_and_the_observed_start_and_teardown() -> None:
+    estimates = Estimates()
+    assert estimates.of(real(10)) == Cost(wall_s=12)
+    estimates.learn(real(10), Cost(wall_s=42, cpu_s=1))
+    assert estimates.of(real(60)).wall_s == 92
+    assert estimates.of(SIMULATED) == Cost()
+
+
+def test_an_estimate_follows_the_size_of_the_plan_and_ignores_an_outlier() -> None:
+    estimates = Estimates()
+    estimates.size_of = lambda plan: plan.time
+    for cpu_s in (2, 50, 2):
+        estimates.learn(SIMULATED, Cost(2 * cpu_s, cpu_s))
+    assert estimates.of(SIMULATED.model_copy(update={"time": 12})) == Cost(12, 6)
+
+
+class Machine(Pool):
+    """A pool in virtual time, in which each task uses one core for a random duration."""
+
+    def __init__(self, workers: int, random: Random, mean_s: float, *, sees_cpu_time: bool) -> None:
+        super().__init__(workers)
+        self.now_s = 0.0
+        self.sees_cpu_time = sees_cpu_time
+        self._random, self._mean_s = random, mean_s
+        self._tasks: dict[int, tuple[float, float]] = {}
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        pass
+
+    @property
+    def tags(self) -> list[Any]:
+        return list(self._tasks)
+
+    def begin(self, tag: Any, function: Callable[..., Any], *args: Any) -> None:
+        limit_s = math.inf if self.sees_cpu_time else args[0]
+        self._tasks[tag] = self.now_s, self.now_s + min(self._random.expovariate(1 / self._mean_s), limit_s)
+
+    def done(self, timeout_s: float | None = None) -> Iterator[Done]:
+        tag = min(self._tasks, key=lambda tag: self._tasks[tag][1])
+        began_s, end_s = self._tasks[tag]
+        self.now_s = min(end_s, self.now_s + (timeout_s or math.inf))
+        if self.now_s == end_s:
+            del self._tasks[tag]
+            yield Done(tag, SimpleNamespace(cpu_s=end_s - began_s))
+
+    def stop(self) -> None:
+        if self.sees_cpu_time:
+            self._tasks = {tag: (began_s, self.now_s) for tag, (began_s, _) in self._tasks.items()}
+
+    def running_cpu_s(self) -> float:
+        return sum(self.now_s - began_s for began_s, _ in self._tasks.values()) if self.sees_cpu_time else 0
+
+
+@pytest.mark.parametrize("sees_cpu_time", [True, False], ids=["local", "remote"])
+@pytest.mark.parametrize("limit", [Cost(100, math.inf), Cost(math.inf, 100), Cost(50, 100)], ids=str)
+def test_parallel_runs_of_any_cost_use_a_budget_and_stay_within_a_tenth_of_it(
+    monkeypatch: pytest.MonkeyPatch, limit: Cost, sees_cpu_time: bool
+) -> None:
+    monkeypatch.setattr(cpu_time, "process_cpu_s", lambda: 0.0)
+    monkeypatch.setattr(cpu_time, "_account", cpu_time._Account())
+    monkeypatch.setattr("splitbrain.harness.batch._workers.budget.processors", lambda: 16)
+    for seed in range(15):
+        random = Random(seed)
+        mean_s = random.choice([5, 20, 500])
+        pool = Machine(random.randint(1, 16), random, mean_s, sees_cpu_time=sees_cpu_time)
+        monkeypatch.setattr(cpu_time, "time", SimpleNamespace(monotonic=lambda pool=pool: pool.now_s))
+        budget = Budget(limit.wall_s, limit.cpu_s)
+        run_all(budget, pool)
+        assert budget.used.is_below(limit * 1.1), seed
+        assert budget.used_share > (0.75 if mean_s == 5 else 0), seed
+
+
+def run_all(budget: Budget, pool: Machine) -> None:
+    def begin_next() -> bool:
+        if not budget.admits(SIMULATED, pool):
+            return False
+        tag = object()
+        pool.begin(tag, print, budget.begin(tag, SIMULATED, pool))
+        return True
+
+    list(budget.results(pool, begin_next))
+
+
+def compute_in_a_child(ended: str) -> None:
+    child = subprocess.Popen([sys.executable, "-c", "while True: pass"])
+    try:
+        child.wait()
+    finally:
+        child.kill()
+        child.wait()
+        Path(ended).touch()
+
+
+@pytest.mark.linux
+@pytest.mark.spawned_workers
+def test_the_children_of_a_run_in_progress_count_and_the_run_cleans_up(tmp_path: Path) -> None:
+    with WorkerPool(1) as pool:
+        pool.begin("ready", until, tmp_path)
+        list(pool.done())
+        budget = Budget(cpu_s=0.5)
+        pool.begin("endless", compute_in_a_child, str(tmp_path / "ended"))
+        [done] = budget.wait(pool)
+        assert (done.tag, done.is_stopped, pool.busy) == ("endless", True, 0)
+    assert (tmp_path / "ended").exists()
+    assert budget.used.cpu_s >= 0.4
+    assert not budget.fits(SIMULATED)
+
+
+def start_and_linger(folder: Path) -> None:
+    with _steps.step("simulating the first start"):
+        (folder / "began").touch()
+        until(folder / "go on")
+        (folder / "finished").touch()
+    linger(str(folder / "lingers"), str(folder / "ended"))
+
+
+def find_a_violation(folder: Path) -> str:
+    spare_task()
+    (folder / "began").touch()
+    until(folder / "go on")
+    return "violation"
+
+
+def outlasting(task: Callable[[Path], object], folder: Path) -> Done:
+    """Returns the end of a task that is still at work half a second after it was asked to stop."""
+    budget = Budget(wall_s=0.001)
+    with WorkerPool(1) as pool:
+        pool.begin("task", task, folder)
+        assert until(folder / "began")
+        pool.stop()
+        time.sleep(0.5)
+        (folder / "go on").touch()
+        [done] = budget.wait(pool)
+    return done
+
+
+def test_a_first_start_is_finished_before_its_run_is_stopped(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    assert outlasting(start_and_linger, tmp_path).is_stopped
+    assert (tmp_path / "finished").exists()
+    assert "the budget was exceeded to finish simulating the first start" in caplog.text
+
+
+def test_a_run_that_has_found_a_violation_is_not_stopped(tmp_path: Path) -> None:
+    assert outlasting(find_a_violation, tmp_path).result == "violation"
