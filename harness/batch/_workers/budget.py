@@ -26,8 +26,8 @@ _log = logging.getLogger("splitbrain")
 _GRACE = 0.05
 """The share of the budget that the last runs get beyond it. The report gets the same."""
 
-_REPORT_S = 1.0
-"""What it takes to stop the workers and to write a small report. A budget whose grace is shorter ends earlier."""
+_REPORT_MAX = Cost(wall_s=10.0, cpu_s=2.0)
+"""The most that is assumed for stopping the workers and writing the report. A longer start has included a download."""
 
 _POLL_S_MIN, _POLL_S_MAX = 0.1, 1.0
 """The time between two counts of the workers' CPU time. One count takes a few milliseconds."""
@@ -65,14 +65,15 @@ class Budget:
         self.reserved = Cost()
         self.is_exhausted = False
         self._meter = Meter(may_include_start=self.is_limited)
-        report_s = _REPORT_S if self._meter.is_of_whole_command else 0.0
-        self._end = Cost(_end_s(wall_s, report_s), _end_s(cpu_s, report_s))
+        steps = _steps.finished() if self._meter.is_of_whole_command else _steps.Finished()
+        # The end of a command takes about as long as its start, on a slow or busy machine too.
+        report = (self.used - steps.cost).at_most(_REPORT_MAX) if self._meter.is_of_whole_command else Cost()
+        self._end = Cost(_end_s(wall_s, report.wall_s), _end_s(cpu_s, report.cpu_s))
         self._stop = Cost(self._end.wall_s + _GRACE * wall_s, self._end.cpu_s + _GRACE * cpu_s)
         self._running_cpu_s = 0.0
         self._begun: list[_Begun] = []
         self._has_stopped_runs = False
-        if self._meter.is_of_whole_command:
-            self._excuse(_steps.finished())
+        self._excuse(steps)
 
     @property
     def is_limited(self) -> bool:
@@ -211,7 +212,7 @@ class Budget:
 
 
 def _end_s(limit_s: float, report_s: float) -> float:
-    """Returns the time at which the runs are to have ended."""
+    """Returns the time at which the runs are to have ended. It is earlier if the grace is too short for the report."""
     return limit_s - max(report_s - _GRACE * limit_s, 0)
 
 

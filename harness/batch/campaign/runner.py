@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import logging
 import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -44,6 +45,8 @@ from splitbrain.harness.contracts.errors import HarnessError
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._failures.start_errors import blame
 from splitbrain.harness.running.planning.plan import Plan
+
+_log = logging.getLogger("splitbrain")
 
 ERRORS_MAX = 5
 """The number of consecutive harness failures after which a campaign stops, since later runs would also fail."""
@@ -158,6 +161,8 @@ def running(menus: Sequence[SearchSpace], recorder: Recorder, settings: Settings
     """
     with settings.pool(settings.workers if all(menu.bounds.cluster == "sim" for menu in menus) else 1) as workers:
         yield (runner := Runner(menus, recorder, settings, watch, workers))
+    if runner.budget.is_limited and all(run.is_measuring and not run.failures for run in runner.ended):
+        _log.warning("note: the budget had no room for a run of the search; raise it if that happens again")
     if failed := {run.folder for run in runner.to_replay}:
         runner.budget.release()
         jobs = min(settings.workers, processors())
