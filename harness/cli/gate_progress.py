@@ -16,8 +16,8 @@ from splitbrain.harness.cli.ticker import Ticker
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning.plan import Plan
 
-_TYPICAL_SHARE = 0.25
-"""The share of its work from which a gate estimates the rest. Its first runs include the first starts."""
+_TYPICAL_SHARE, _TYPICAL_RUNS = 0.25, 3
+"""The work from which a gate estimates the rest. Its first runs include the first starts."""
 
 
 class GateProgress(Ticker):
@@ -29,6 +29,7 @@ class GateProgress(Ticker):
         self._cpu_budget_s = cpu_budget_s
         self._began = time.monotonic()
         self._share = 0.0
+        self._is_typical = False
         self._status = "starting"
 
     def watch(self, standings: Sequence[CaseStatus], plans: Sequence[Plan]) -> None:
@@ -39,11 +40,12 @@ class GateProgress(Ticker):
         if retries := _retries(standings):
             running = f"confirming the fix of an earlier failure, {retries} to go · {running}"
         self._share = max(share_done(standings), cpu_time.total_s() / self._cpu_budget_s if self._cpu_budget_s else 1)
+        self._is_typical = self._share >= _TYPICAL_SHARE and runs >= _TYPICAL_RUNS
         self._status = f"{settled or 'no claim decided yet'} · {runs} {'run' if runs == 1 else 'runs'} done · {running}"
 
     def line(self) -> str:
         elapsed_s = time.monotonic() - self._began
-        estimate = share_and_time_left(self._share, elapsed_s, self._budget_s, is_typical=self._share >= _TYPICAL_SHARE)
+        estimate = share_and_time_left(self._share, elapsed_s, self._budget_s, is_typical=self._is_typical)
         return f"gate: {elapsed_s:.0f} s, {estimate} · {self._status}"
 
 
