@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import json
 import re
-from base64 import urlsafe_b64encode
+from base64 import b64encode
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -41,7 +41,9 @@ def in_use() -> bool:
 
 def payload(number: int) -> str:
     head, size = f"v{number}-", _size.get()
-    return (head + urlsafe_b64encode(shake_128(head.encode()).digest(size * 3 // 4 + 3)).decode())[:size]
+    # A sweep names a request by its words. The filler is one token that begins with a digit, so it adds none.
+    filler = b64encode(shake_128(head.encode()).digest(size * 3 // 4 + 3), altchars=b"_0").decode()
+    return f"{head}0{filler}"[:size]
 
 
 def identify(found: Any) -> int | str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import sys
 from pathlib import Path
 from random import Random
@@ -151,6 +152,13 @@ def test_any_damage_to_a_payload_is_noticed() -> None:
             flipped = intact[:at] + chr(ord(intact[at]) ^ 1 << random.randrange(8)) + intact[at + 1 :]
             for damaged in (flipped, intact[:at], intact + "x", number):
                 assert str(payloads.identify(damaged)).startswith("corrupted")
+
+
+def test_no_beginning_of_a_payload_has_a_word_by_which_a_sweep_could_name_a_request() -> None:
+    with payloads.sized(1000):
+        for number in range(200):
+            head, filler = re.split(r"\W", payloads.payload(number))
+            assert head[1].isdigit() and filler[0].isdigit()
 
 
 @pytest.mark.parametrize(
