@@ -54,7 +54,7 @@ _DURATIONS_S: Mapping[str, Sequence[float]] = {
 
 _DELAYING = ("hold-request", "hold-reply", "stall-thread")
 
-_OF_A_SERIES = ("interval", "tried", "rare", "then")
+_OF_A_SERIES = ("interval", "tried", "eager", "rare", "then")
 """The options that choose among many hits."""
 
 _KIND_FIELDS = ("caller", "callee", "request")
@@ -180,6 +180,8 @@ class Sweep(_OnRequests):
         behaviours: one or more of `lose-request`, `lose-reply`, `hold-request` (if its caller gives up, the request
             arrives when the load ends) and `hold-reply`; all by default.
         max_delay: the longest time for which a message is held; by default, the target's `max_delay`, or 2 minutes.
+        eager: whether each kind of request that changes data or is rare is also held at its first occurrence, and soon
+            loses a reply.
         rare: whether to hit each common kind of request only once, and the rare ones whenever they occur.
         then: the `caller`, `callee` and `request` of a kind, and optionally another `tried`. The run is unchanged up to
             the first such request, hits it, and goes on as with `rare`.
@@ -204,6 +206,7 @@ class Sweep(_OnRequests):
         tried: Any = None,
         rare: bool = False,
         then: Any = None,
+        eager: bool = False,
     ) -> None:
         super().__init__(
             interval=interval,
@@ -215,11 +218,12 @@ class Sweep(_OnRequests):
             max_delay=max_delay,
             tried=tried,
         )
+        self.eager = options.flag(self.family, "eager", eager)
         self.rare = options.flag(self.family, "rare", rare)
         self.then = None if then is None else self._departure(then)
 
     def repetition(self, seed: int) -> Repetition:
-        return replace(super().repetition(seed), rare=self.rare, then=self.then)
+        return replace(super().repetition(seed), eager=self.eager, rare=self.rare, then=self.then)
 
     def _departure(self, raw: Any) -> Row:
         if not (isinstance(raw, Mapping) and _names_kind(raw) and raw.keys() <= {*_KIND_FIELDS, "tried"}):

@@ -57,3 +57,10 @@ def test_a_sweep_is_repeated_up_to_a_request_and_hits_it(tmp_path: Path) -> None
     assert departure > 0 and replay[:departure] == original[:departure]
     assert replay[departure] not in original
     assert {request for request, _ in replay[departure:]} <= set(STEPS)
+
+
+def test_an_eager_sweep_hits_the_first_request_of_a_write(tmp_path: Path) -> None:
+    def first_hit_s(**options: Any) -> float:
+        return next(at_s for request, at_s in hits(swept(tmp_path, request=STEPS[0], **options)))
+
+    assert first_hit_s(eager=True) < first_hit_s(rare=True), "a sweep of rare requests hits the second one"

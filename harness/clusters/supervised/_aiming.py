@@ -91,6 +91,7 @@ def _repeating(repetition: Repetition) -> dict[str, Any]:
         "abandoned_ms": None if repetition.max_delay_s is None else repetition.max_delay_s * 1000,
         "first": repetition.first,
         "only": list(repetition.only),
+        "eager": repetition.eager,
         "rare": repetition.rare,
         "then": repetition.then,
     }

@@ -90,6 +90,7 @@ class Repetition:
         only: If not empty, the numbers of the only hits to apply.
         rare: Whether common requests pass, and rare ones are hit whenever they occur.
         then: A kind of request with its own `tried`. Its first request is hit, and `rare` holds from then on.
+        eager: Whether the kinds that change data or are rare are hit at their first requests too.
     """
 
     interval_s: float
@@ -100,6 +101,7 @@ class Repetition:
     only: Sequence[int] = ()
     rare: bool = False
     then: Row | None = None
+    eager: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -197,14 +197,6 @@ OF_A_GROUP = (
         elects=True,
         needs_failover=True,
     ),
-    # A node that forwards a write may repeat it on a new connection. Each indeterminate write could excuse one
-    # duplicate, so the clients wait for every answer.
-    RandomSchedule(
-        "lost-replies",
-        [[fault("dependency", behaviours="reset", interval="300ms")]],
-        load=Load(rates=(50,), crowds=0, patience=1, symptom=LOST_WRITES),
-        conditions=Conditions(nodes=(3,), slow=[LATENCY], is_harsh=True),
-    ),
 )
 
 # A node that is cut off or paused misses writes, and may answer from its old state, or accept writes of its own.

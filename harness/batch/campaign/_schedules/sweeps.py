@@ -1,21 +1,45 @@
-"""Schedules that disturb each kind of request in each way, for applications and single servers."""
+"""Schedules that disturb each kind of request in each way: between nodes, from clients, and in operator commands."""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any
 
+from splitbrain.harness.batch.campaign._schedules.scripts import within
 from splitbrain.harness.batch.campaign._schedules.subject import Subject
-from splitbrain.harness.batch.campaign._search.schedule import Conditions, Load, RandomSchedule, Schedule, fault
+from splitbrain.harness.batch.campaign._search.schedule import (
+    Conditions,
+    Episode,
+    Load,
+    RandomSchedule,
+    Schedule,
+    ScriptedSchedule,
+    fault,
+)
+from splitbrain.harness.contracts._load.traits import traits_of
 from splitbrain.harness.contracts.dependencies import CLIENTS
 from splitbrain.harness.contracts.workload import LOST_WRITES
+from splitbrain.harness.running.planning.plan import PluginSpec
 
-SWEEP, RARE_REQUESTS = "sweep", "rare-requests"
+SWEEP, RARE_REQUESTS, SWEEP_OF_COMMANDS = "sweep", "rare-requests", "sweep-of-commands"
 
 _RATE = 20
 """The request rate. The number of hits depends on the time, so a higher rate would only cost more."""
 
+_RATE_OF_GROUPS = 60
+"""The request rate of a group's sweep. A node that is away must miss enough writes to need a snapshot."""
+
 _SWEEP_S = 60.0
 """The longest sweep. At two hits a second, it reaches most kinds of request of a small application."""
+
+_FIRST_SWEEP_S = 14.0
+"""The shortest sweep. The longest hold must end within it, and a group needs time to recover from an absence."""
+
+_KEYS_MAX = 10
+"""Few enough keys for a late write to meet other writes. With two, the locks that hits leave behind block the load."""
+
+_CLIENTS = 24
+"""Enough clients to keep up the rate while some wait for held requests."""
 
 _RARE_S = 120.0
 """The longest sweep of rare requests. Its hits are limited by their occurrences, so it lasts as long as a run may."""
@@ -26,37 +50,137 @@ _LOST_REPLIES_S = 10.0
 _KILL_INTERVAL_S = 3.0
 """The mean time between two kills of a sweep, in addition to the time of a restart."""
 
+_ABSENCE_AT_S, _ABSENCE_S = 0.5, 6.0
+"""When a member of a group is taken away, and for how long. That outlasts the usual elections."""
+
+_HEAD_START_S = 1.0
+"""The time for which a sweep runs before that member returns, so that it can tell the common requests from new ones."""
+
+_COMMAND_INTERVAL = "1s"
+"""Half the time between two operator commands. Each must run several times, because a hit often ends it."""
+
 
 def schedules(subject: Subject) -> list[Schedule]:
-    if subject.groups and not subject.has_roles:
-        return []
     callers = _callers(subject)
-    return [schedule(subject, callers) for schedule in (_sweep, _lost_replies, _sweep_of_crashes, _rare_requests)]
+    sweeps = [_sweep_of_group if subject.groups else _sweep, _lost_replies, _sweep_of_crashes, _rare_requests]
+    return [
+        *(schedule(subject, callers) for schedule in sweeps),
+        *([_sweep_of_clients(subject)] if _has_clients(subject) and not callers else []),
+        *([_sweep_of_commands(subject)] if subject.profile.commands else []),
+    ]
 
 
 def _callers(subject: Subject) -> dict[str, Any]:
-    """Returns the option `callers`, which adds the clients if only they are known to send requests.
+    """Returns the option `callers`, which adds the clients unless the nodes are known to send requests.
 
-    All roles stay callers: their requests may merely be rare, or use a connection that opens after a measuring run.
+    All nodes stay callers: their requests may merely be rare, or use a connection that opens after a measuring run.
+    A system without roles counts as a group even if its nodes use only datagrams.
     """
+    if len(subject.system.nodes) == 1 or subject.profile.has_quiet_nodes or not subject.has_roles:
+        return _all_callers(subject)
+    return {}
+
+
+def _all_callers(subject: Subject) -> dict[str, Any]:
     if len(subject.system.nodes) == 1:
         return {"callers": CLIENTS}
-    if subject.profile.has_quiet_nodes:
-        return {"callers": [CLIENTS, *filter(None, subject.system.roles)]}
-    return {}
+    return {"callers": [CLIENTS, *(subject.system.roles if subject.has_roles else subject.system.names)]}
+
+
+def _conditions(subject: Subject, **fields: Any) -> Conditions:
+    """Returns harsh conditions, with the nodes that `_all_callers` names."""
+    return Conditions(nodes=(len(subject.system.nodes),), is_harsh=True, **fields)
+
+
+def _eager(subject: Subject, callers: dict[str, Any]) -> PluginSpec:
+    """Returns a sweep that begins with writes and new kinds. Its first run has only the likeliest behaviours.
+
+    More hits would leave locks held and workflows unfinished, so that a short run would not reach the late steps.
+    """
+    if subject.depth:
+        return fault("sweep", interval="500ms", eager=True, **callers)
+    return fault("sweep", interval="1s", eager=True, behaviours=["hold-request", "lose-reply"], **callers)
+
+
+def _parts(subject: Subject, callers: dict[str, Any]) -> list[PluginSpec]:
+    """Returns the faults of `sweep`. Later runs also stall threads, if nodes send requests: a client's cannot stall."""
+    has_stalls = subject.depth and subject.has_roles and not subject.profile.has_quiet_nodes
+    return [_eager(subject, callers), *([fault("sweep-pause", interval="3s", **callers)] if has_stalls else [])]
+
+
+def _load(rate: float) -> Load:
+    return Load(rates=(rate,), crowds=0, clients=(_CLIENTS,), keys_max=_KEYS_MAX, operations=round(rate * _SWEEP_S))
+
+
+def _sweep_s(subject: Subject, rate: float) -> float:
+    """Returns the duration of a sweep. The first is short, unless test commands set the pace of the workflows."""
+    if not subject.depth and _has_clients(subject):
+        return _FIRST_SWEEP_S
+    return round(max(subject.script_s(rate, _SWEEP_S), _FIRST_SWEEP_S), 1)
+
+
+def _has_clients(subject: Subject) -> bool:
+    return all(traits_of(workload).has_clients for workload in subject.space.regimes)
 
 
 def _sweep(subject: Subject, callers: dict[str, Any]) -> Schedule:
     """Loses or holds each kind of request and reply, and stalls its thread: retries, missing timeouts and races."""
-    # The thread of a client cannot be stalled.
-    stalls = [] if subject.profile.has_quiet_nodes else [[fault("sweep-pause", interval="3s", **callers)]]
     return RandomSchedule(
         SWEEP,
-        [[fault("sweep", interval="500ms", **callers)], *stalls],
-        time_s=round(subject.script_s(_RATE, _SWEEP_S), 1),
+        [[part] for part in _parts(subject, callers)],
+        time_s=_sweep_s(subject, _RATE),
         about="sweep",
-        load=Load(rates=(_RATE,), crowds=0, operations=round(_RATE * _SWEEP_S)),
-        conditions=Conditions(is_harsh=True),
+        load=_load(_RATE),
+        conditions=_conditions(subject, is_fast=not subject.depth),
+    )
+
+
+def _sweep_of_group(subject: Subject, callers: dict[str, Any]) -> Schedule:
+    """Sweeps a group while a member catches up: a late snapshot, vote or append undoes what came after it.
+
+    The member leaves only once, because a crash would destroy the held requests, and a new term would void them.
+    """
+    away = Episode(_absence(subject), _ABSENCE_AT_S, _ABSENCE_S, prepares=True)
+    # The first run lets the others write undisturbed. Later ones also hit the election.
+    at_s = subject.first_or_any((away.end_s - _HEAD_START_S, 0))
+    lasts_s = _sweep_s(subject, _RATE_OF_GROUPS) - at_s
+    sweeps = [Episode(part, at_s, lasts_s) for part in _parts(subject, callers)]
+    return ScriptedSchedule(
+        SWEEP,
+        [away, *sweeps],
+        about="sweep",
+        load=_load(_RATE_OF_GROUPS),
+        conditions=_conditions(subject, variants=1, is_fast=not subject.depth),
+    )
+
+
+def _absence(subject: Subject) -> PluginSpec:
+    """Returns a fault that takes a member of a group away. One that was killed starts no election when it returns."""
+    claimed = {family for regimes in subject.space.regimes.values() for regime in regimes for family in regime}
+    families = [family for family in ("kill", "partition") if family in claimed] or ["partition"]
+    group: Sequence[str] = subject.first_or_any(subject.groups)
+    return within(group, subject.first_or_any(families), targets=subject.first_or_any(("one", "one_primary")))
+
+
+def _sweep_of_clients(subject: Subject) -> Schedule:
+    """Sweeps the requests of an application's clients, which a driver may repeat."""
+    return RandomSchedule(
+        "sweep-of-clients",
+        [[_eager(subject, {"callers": CLIENTS})]],
+        time_s=_FIRST_SWEEP_S,
+        load=_load(_RATE),
+        conditions=_conditions(subject),
+    )
+
+
+def _sweep_of_commands(subject: Subject) -> Schedule:
+    """Sweeps the requests that operator commands make or cause. A step that seemed to fail may have taken effect."""
+    return RandomSchedule(
+        SWEEP_OF_COMMANDS,
+        [[fault("operator", interval=_COMMAND_INTERVAL)], [_eager(subject, _all_callers(subject))]],
+        time_s=_sweep_s(subject, _RATE),
+        load=_load(_RATE),
+        conditions=_conditions(subject),
     )
 
 
@@ -68,7 +192,7 @@ def _rare_requests(subject: Subject, callers: dict[str, Any]) -> Schedule:
         time_s=min(subject.profile.load_s or _RARE_S, _RARE_S),
         variant=SWEEP,
         load=Load(rates=(_RATE,), crowds=0, operations=round(_RATE * _RARE_S)),
-        conditions=Conditions(is_harsh=True, is_fast=True),
+        conditions=_conditions(subject, is_fast=True),
     )
 
 
@@ -82,7 +206,7 @@ def _lost_replies(subject: Subject, callers: dict[str, Any]) -> Schedule:
         [[fault("sweep", interval="300ms", behaviours="lose-reply", **callers)]],
         time_s=round(subject.script_s(_RATE, _LOST_REPLIES_S), 1),
         load=Load(rates=(_RATE,), crowds=0, patience=1, symptom=LOST_WRITES),
-        conditions=Conditions(is_harsh=True),
+        conditions=_conditions(subject),
     )
 
 
@@ -95,5 +219,5 @@ def _sweep_of_crashes(subject: Subject, callers: dict[str, Any]) -> Schedule:
         [[fault("sweep-kill", interval=f"{interval_s:.2f}s", **callers)]],
         time_s=round(time_s, 1),
         load=Load(rates=(_RATE,), crowds=0, operations=round(_RATE * _SWEEP_S), symptom=LOST_WRITES),
-        conditions=Conditions(is_harsh=True),
+        conditions=_conditions(subject),
     )

@@ -28,8 +28,9 @@ from splitbrain.harness.running.planning.plan import PluginSpec
 class Aims:
     """The disturbances at which a run aims.
 
-    `variants` names the run's faults: those of a script by their IDs, such as `kill-2`, and others by their families.
-    Any other fault has the variant `default`. `preparations` are the IDs of the faults that are no experiments.
+    `variants` names the run's faults: those of a script by their IDs, such as `kill-2`, and sweeps and others by their
+    families. Any other fault has the variant `default`. `preparations` are the IDs of the faults that are no
+    experiments.
     """
 
     disturbances: tuple[Disturbance, ...] = ()
@@ -92,7 +93,8 @@ def _named_faults(draft: Draft) -> Iterator[tuple[str, PluginSpec, str | None]]:
             family = episode.fault.name
             numbers[family] += 1
             variant = None if episode.prepares else episode.variant or schedule.name
-            yield f"{family}-{numbers[family]}", episode.fault, variant
+            is_sweep = family in FAMILY_OF.values()  # each of its hits has an ID of its own
+            yield family if is_sweep else f"{family}-{numbers[family]}", episode.fault, variant
     else:
         for fault in draft.faults:
             variant = AT_RANDOM if fault.name in draft.added else _own_variant(draft)

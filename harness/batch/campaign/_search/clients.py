@@ -48,7 +48,10 @@ def plan_fields(
     space: SearchSpace, draft: Draft, load: Load, rate: float, is_crowded: bool, random: Random
 ) -> dict[str, Any]:
     """Returns the workload with its options, and the number of clients."""
-    usual, *_ = variants = space.loads[draft.workload]
+    variants = space.loads[draft.workload]
+    if load.keys_max and not is_crowded:
+        variants = _with_keys_up_to(variants, load.keys_max)
+    usual = variants[0]
     options = random.choice(_with_fewest_keys(variants) if is_crowded else [usual, random.choice(variants)])
     revealing = space.revealing.get(draft.workload)
     usual_share = 0.75 if load.symptom else 0.5
@@ -87,6 +90,15 @@ def _without_reads(space: SearchSpace, workload: str) -> dict[str, Any]:
 def _with_fewest_keys(variants: Sequence[Mapping[str, Any]]) -> Sequence[Mapping[str, Any]]:
     fewest = min((options["keys"] for options in variants if "keys" in options), default=None)
     return [options for options in variants if options.get("keys") == fewest]
+
+
+def _with_keys_up_to(variants: Sequence[Mapping[str, Any]], keys_max: int) -> Sequence[Mapping[str, Any]]:
+    """Returns the variants with the most keys up to a limit, or else with the fewest."""
+    halved = max((options["keys"] for options in variants if "keys" in options), default=0)
+    # The usual variants do not state their keys, of which they have twice as many as the next.
+    by_keys = [(options.get("keys", 2 * halved), options) for options in variants]
+    most = max((keys for keys, _ in by_keys if keys <= keys_max), default=None)
+    return [options for keys, options in by_keys if keys == most] or _with_fewest_keys(variants)
 
 
 def with_few_reads(space: SearchSpace, workload: str, load: Load) -> Load:

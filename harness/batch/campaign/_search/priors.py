@@ -11,6 +11,7 @@ from typing import Literal, NamedTuple
 
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._schedules import groups_of
+from splitbrain.harness.batch.campaign._schedules.sweeps import SWEEP_OF_COMMANDS
 from splitbrain.harness.batch.campaign._search.drafting import Draft
 from splitbrain.harness.batch.campaign._search.schedule import RandomSchedule, Schedule, TrialSchedule
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
@@ -57,14 +58,16 @@ PRIORS = {
     "handover":                  Prior(0.15,  0.04, 0,     0.10, "hashicorp-raft/commits-old-term"),
     "blackout-by-kills":         Prior(0.12,  0.04, 0,     0.10, "nats-stream-vanishes"),
     "restarts-in-isolation":     Prior(0.12,  0.03, 0,     0.08, "zookeeper-hole-in-log"),
-    "sweep":                     Prior(0,     0.70, 0.15,  0.05, "post_retry"),
-    "rare-requests":             Prior(0,     0.70, 0.05,  0.05, "double_refund"),
+    "sweep":                     Prior(0.40,  0.70, 0.15,  0.05, "post_retry, stale-snapshot"),
+    "sweep-of-commands":         Prior(0.35,  0.45, 0.05,  0,    "a command takes a lost reply for a failure"),
+    "sweep-of-clients":          Prior(0,     0.05, 0,     0,    "drivers repeat requests"),
+    "rare-requests":             Prior(0.05,  0.70, 0.05,  0.05, "double_refund"),
     "crashes-and-slow-replicas": Prior(0,     0.45, 0,     0.30, "ack_early, on a cluster without sweeps"),
     "slow-calls":                Prior(0,     0.45, 0,     0.20, "no_fence"),
     "connections":               Prior(0,     0.35, 0,     0.20, "no_timeout"),
     "outages":                   Prior(0,     0.30, 0,     0.20, "bullmq"),
-    "lost-replies":              Prior(0.03,  0.25, 0.10,  0.08, "redis-py"),
-    "sweep-of-crashes":          Prior(0,     0.20, 0.15,  0.05, "dual_write"),
+    "lost-replies":              Prior(0.10,  0.25, 0.10,  0.08, "redis-py"),
+    "sweep-of-crashes":          Prior(0.06,  0.20, 0.15,  0.05, "dual_write"),
     "crashes":                   Prior(0.12,  0,    0.90,  0.30, "meilisearch-2"),
     "crash-points":              Prior(0.06,  0.12, 0.90,  0,    "torn-record, short-write"),
     "contention":                Prior(0.25,  0.35, 0.40,  0.30, "postgresql-unseen-insert"),
@@ -137,7 +140,7 @@ def likelihood(space: SearchSpace, profile: Profile, draft: Draft) -> float:
     schedule, kind = draft.schedule, kind_of(space, profile)
     if kind == "application" and _is_about_serving_group(space, profile, schedule):
         kind = "group"  # its clients depend on it directly, and the other roles only assist it
-    if kind == "application" and any(map(_includes_clients, draft.faults)):
+    if kind == "application" and schedule.name != SWEEP_OF_COMMANDS and any(map(_includes_clients, draft.faults)):
         kind = "server"  # the sweeps owe their place in an application to the requests between its roles
     value = prior(schedule.name, kind, TALLIES[kind])
     if isinstance(schedule, TrialSchedule):

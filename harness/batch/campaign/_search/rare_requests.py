@@ -15,6 +15,7 @@ from splitbrain.harness.batch.campaign._schedules.sweeps import RARE_REQUESTS, S
 from splitbrain.harness.batch.campaign._search import sweeping
 from splitbrain.harness.batch.campaign._search.candidates import Candidate
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Place, PlaceKind
+from splitbrain.harness.contracts._draws.requests import FAMILY_OF
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning.plan import Plan
 
@@ -93,5 +94,7 @@ class RareRequests:
 
 
 def _can_depart(plan: Plan) -> bool:
-    """Returns whether a plan has a sweep with all behaviours that is no replay itself."""
-    return any(part.name == _FAMILY and part.options.keys().isdisjoint(("then", "behaviours")) for part in plan.nemeses)
+    """Returns whether a plan has a sweep that holds requests and is no replay itself."""
+    sweeps = [part.options for part in plan.nemeses if part.name == _FAMILY]
+    sweeps += [entry.options for entry in plan.script if entry.family == _FAMILY]
+    return any("then" not in options and "hold-request" in options.get("behaviours", FAMILY_OF) for options in sweeps)

@@ -65,6 +65,7 @@ class Load:
         churns: Whether a load of registers mostly overwrites and deletes, so that the store has garbage to collect.
         sizes: The possible sizes of values, if the target accepts large ones. By default, most runs have small ones.
         clients: The possible numbers of clients outside a crowd, if not the usual ones.
+        keys_max: Outside a crowd, the load has as many keys as its variants allow up to this number.
     """
 
     rates: Sequence[float] = RATES
@@ -79,6 +80,7 @@ class Load:
     sizes: Sequence[str] = ()
     clients: Sequence[int] = ()
     churns: bool = False
+    keys_max: int | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -50,19 +50,23 @@ def rare_places(reported: Sequence[Mapping[str, Any]], roles: Collection[str]) -
 def with_earlier_hits(plan: Plan, earlier: Mapping[Disturbance, int]) -> Plan:
     """Returns a plan whose sweeps of requests begin with the pairs that earlier runs have hit least."""
     made = {disturbance: times for disturbance, times in earlier.items() if times}
-    for nemesis in plan.nemeses:
-        if nemesis.name in FAMILY_OF.values() and (tried := rows(made, nemesis.name)):
-            plan = with_options(plan, nemesis.name, tried=tried)
+    for family in plan.families:
+        if family in FAMILY_OF.values() and (tried := rows(made, family)):
+            plan = with_options(plan, family, tried=tried)
     return plan
 
 
 def with_options(plan: Plan, family: str, **options: Any) -> Plan:
-    """Returns a plan in which one nemesis has further options."""
+    """Returns a plan in which one nemesis has further options, also in the script."""
     nemeses = [
         PluginSpec(name=family, options=nemesis.options | options) if nemesis.name == family else nemesis
         for nemesis in plan.nemeses
     ]
-    return plan.model_copy(update={"nemeses": nemeses})
+    script = [
+        entry.model_copy(update={"options": entry.options | options}) if entry.family == family else entry
+        for entry in plan.script
+    ]
+    return plan.model_copy(update={"nemeses": nemeses, "script": script})
 
 
 def rows(counts: Mapping[Disturbance, int], family: str) -> list[dict[str, Any]]:

@@ -13,8 +13,9 @@ from splitbrain.harness.batch.campaign._search.schedule import fault as fault
 from splitbrain.harness.batch.campaign._search.schedule import swarmed as swarmed
 from splitbrain.harness.contracts.faults.description import Effect, installed_description
 from splitbrain.harness.contracts.target import Trial
+from splitbrain.harness.contracts.workload import LOST_WRITES
 from splitbrain.harness.running.planning.plan import PluginSpec
-from splitbrain.harness.running.planning.swarm import Condition
+from splitbrain.harness.running.planning.swarm import LATENCY, Condition
 
 FAMILIES_MAX = 4
 """The maximum number of fault families in a run. With more families, too few operations complete to check a claim."""
@@ -193,7 +194,15 @@ _RETIRED = (
         others=0.1,
         conditions=current.Conditions(nodes=(5, 5, 3)),
     ),
-    *(replace(schedule, name="repeated-forwards") for schedule in groups.OF_A_GROUP if schedule.name == "lost-replies"),
+    *(
+        current.RandomSchedule(
+            name,
+            [[fault("dependency", behaviours="reset", interval="300ms")]],
+            load=current.Load(rates=(50,), crowds=0, patience=1, symptom=LOST_WRITES),
+            conditions=current.Conditions(nodes=(3,), slow=[LATENCY], is_harsh=True),
+        )
+        for name in ("lost-replies", "repeated-forwards")
+    ),
 )
 """The schedules that campaigns no longer use. A program may still pick them by name."""
 

@@ -98,6 +98,5 @@ def test_the_clients_are_swept_if_all_dependencies_are_quiet(tmp_path: Path) -> 
 @needs_supervisor
 def test_the_sweeps_of_an_application_aim_only_at_its_busy_dependencies(tmp_path: Path) -> None:
     sweeps = first_sweeps(tmp_path, replica=True, api=False)
-    assert sweeps[0].draft.families == ["sweep", "sweep-pause"]
     assert not any("callers" in fault.options for candidate in sweeps for fault in candidate.draft.faults)
     assert {aim.place.role for candidate in sweeps for aim in candidate.aims.disturbances} == {"api"}

@@ -105,9 +105,13 @@ impl Kinds {
         kind.seen * RARITY < self.requests || kind.seen * OUTNUMBERING <= self.most_seen
     }
 
+    /// Returns whether a kind probably owes its name to a random word, and will not recur.
+    pub fn is_accident(&self, kind: &Kind) -> bool {
+        kind.seen == 1 && self.trees[&kind.roles].has_value(&kind.name)
+    }
+
     /// Returns the field `request_kinds` of the report.
     pub fn report(&self) -> Value {
-        let is_accident = |kind: &Kind| kind.seen == 1 && self.trees[&kind.roles].has_value(&kind.name);
         let describe = |kind: &Kind| {
             let possible = kind.tries.keys().filter(|behaviour| kind.is_answered || !behaviour.needs_reply());
             json!({
@@ -120,7 +124,7 @@ impl Kinds {
                 "behaviours": possible.map(|behaviour| behaviour.name()).collect::<Vec<_>>(),
             })
         };
-        self.all.iter().filter(|kind| !kind.tries.is_empty() && !is_accident(kind)).map(describe).collect()
+        self.all.iter().filter(|kind| !kind.tries.is_empty() && !self.is_accident(kind)).map(describe).collect()
     }
 }
 

@@ -4,6 +4,7 @@
 //! hit at once, and records it as a fault. While there is no order, only the prepared statements are noted.
 mod choice;
 mod commands;
+mod eager;
 mod hits;
 mod kinds;
 mod offers;

@@ -1,7 +1,8 @@
 //! Offers each write of a request to the orders, of which at most one takes it.
 use super::choice::Group;
+use super::eager::EagerChooser;
 use super::hits::Choice;
-use super::kinds::Kinds;
+use super::kinds::{Kind, Kinds};
 use super::orders::{Order, Standing};
 use super::rare::{RareChooser, Turn};
 use super::{words, Behaviour, Request, Sweep, Write};
@@ -26,6 +27,18 @@ fn worth_trying(durations: &[u64], endured: u64) -> Vec<u64> {
         return durations.iter().copied().min().into_iter().collect();
     }
     longer
+}
+
+/// Returns how many hits an eager sweep owes a kind: one with each of its two behaviours, and twice that for a rare
+/// write (see `LATE_WRITES`). The opening of a connection gets one, because it may be the start of a catch-up.
+fn eager_hits(kinds: &Kinds, kind: &Kind, group: Group) -> u64 {
+    match (kind.changes_data, kinds.is_rare_or_outnumbered(kind)) {
+        _ if kinds.is_accident(kind) => 0,
+        (true, true) => 4,
+        (false, true) if group == Group::Opening => 1,
+        (true, false) | (false, true) => 2,
+        (false, false) => 0,
+    }
 }
 
 impl Order {
@@ -69,7 +82,8 @@ impl Standing {
         }
         let earlier = self.tried.get(&identity);
         // The first request of a kind cannot have been answered yet.
-        let expects_reply = kind.is_answered || (self.rare.is_some() && kind.seen == 1 && earlier.is_none());
+        let hits_at_once = self.rare.is_some() || self.eager.is_some();
+        let expects_reply = kind.is_answered || (hits_at_once && kind.seen == 1 && earlier.is_none());
         let with_tries = |behaviour: &Behaviour| {
             let earlier = earlier.and_then(|tries| tries.get(behaviour));
             let can_happen = expects_reply || earlier.is_some() || !behaviour.needs_reply();
@@ -77,6 +91,10 @@ impl Standing {
         };
         let pairs: Vec<_> = possible.iter().filter_map(with_tries).collect();
         let Some(rare) = &mut self.rare else {
+            let owed = |eager: &mut EagerChooser| eager.choose(index, eager_hits(kinds, kind, group), &pairs, now);
+            if let Some(behaviour) = self.eager.as_mut().and_then(owed) {
+                return Some(behaviour);
+            }
             // A name that contains a random word occurs only once.
             let recurs = kind.seen > 1 || earlier.is_some();
             return if recurs { self.chooser.choose(&pairs, group, now) } else { None };
@@ -134,7 +152,12 @@ impl Sweep {
         let kind = &mut self.kinds.all[kind];
         *kind.tries.entry(behaviour).or_default() += 1;
         let endured = self.endured.get(&kind.roles).filter(|_| behaviour == Behaviour::HoldRequest);
-        let durations = worth_trying(&order.behaviours[&behaviour], *endured.unwrap_or(&0));
+        let mut durations = worth_trying(&order.behaviours[&behaviour], *endured.unwrap_or(&0));
+        // Even if its caller never gives up, a write may outlast the lock under which it was made.
+        let is_late_write = behaviour == Behaviour::HoldRequest && kind.changes_data;
+        if standing.eager.is_some() && is_late_write && kind.tries[&behaviour] == 1 {
+            durations = order.behaviours[&behaviour].iter().copied().max().into_iter().collect();
+        }
         let number = standing.number;
         standing.number += 1;
         let lasts = durations.get(standing.chooser.random.within((0, durations.len() as u64)) as usize).copied();

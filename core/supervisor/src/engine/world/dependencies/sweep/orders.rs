@@ -1,5 +1,6 @@
 //! The orders of the harness: which requests to disturb, when, and how.
 use super::choice::Chooser;
+use super::eager::EagerChooser;
 use super::kinds::Roles;
 use super::rare::RareChooser;
 use super::Behaviour;
@@ -38,6 +39,8 @@ pub struct Departure {
 pub struct Standing {
     pub chooser: Chooser,
     pub interval: u64,
+    /// Goes before `chooser` in an eager sweep.
+    pub eager: Option<EagerChooser>,
     /// Replaces `chooser` in a sweep of rare requests.
     pub rare: Option<RareChooser>,
     pub departure: Option<Departure>,
@@ -76,6 +79,7 @@ fn standing(order: &Value, interval: u64, behaviours: usize) -> Result<Standing,
     Ok(Standing {
         chooser: Chooser::new(order["seed"].as_u64().unwrap_or(0), interval * behaviours as u64),
         interval,
+        eager: (order["eager"] == true).then(|| EagerChooser::new(interval)),
         rare: (order["rare"] == true).then(|| RareChooser::new(interval)),
         departure,
         tried: tried(&order["tried"])?,
