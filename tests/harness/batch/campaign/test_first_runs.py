@@ -104,7 +104,7 @@ def test_a_group_that_serves_the_clients_is_searched_as_one(tmp_path: Path, entr
     space = described(tmp_path, roles=roles, clients=[entry], client=client, claims=["linearizable"])
     profile = Profile(groups=(("store",),), dependencies=(RoleDependency(caller="store", callee="api"),))
     first = Candidates(space, profile).first
-    assert (first["rotation", 0][0].likelihood > first["swarm", 0][0].likelihood) == is_likely
+    assert (first["rotation", 0][0].likelihood > 2 * first["swarm", 0][0].likelihood) == is_likely
 
 
 def test_a_plan_that_does_not_fit_is_passed_over() -> None:
