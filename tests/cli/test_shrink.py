@@ -64,7 +64,7 @@ def test_mistakes_are_told_in_a_sentence(splitbrain: Splitbrain, refused: DONE) 
     assert "clock-1 does not match any nemesis of this plan; its nemeses are partition, kill" in refused(
         splitbrain("shrink", run), 2
     )
-    plan.write_text(whole.replace("faults: []", "faults: [../x]"))
+    plan.write_text(whole.replace("faults: []", "faults: [../x-1]"))
     told = refused(splitbrain("shrink", run), 2)
     assert f"{run}/plan.yaml:" in told and "such as partition-2" in told
     plan.write_text(whole)
