@@ -120,7 +120,7 @@ def echo(text: str, *, err: bool = False) -> None:
     stream.flush()
 
 
-def has_printed() -> bool:
+def _has_printed() -> bool:
     """Returns whether the command has written a line to standard output."""
     return bool(_sinks and _sinks[0].is_used)
 

@@ -12,7 +12,7 @@ import yaml
 
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.observations import CRASH
-from splitbrain.harness.running.results._unconnected import FILE, HEADLINE, Unconnected
+from splitbrain.harness.running._unconnected import FILE, HEADLINE, Unconnected
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.reports.finding import write_finding
 from tests import images, selftest_stores

@@ -38,9 +38,9 @@ from splitbrain.harness.running._launch.run import Launch, Outcome, explain, lau
 from splitbrain.harness.running._launch.warnings import warnings_of
 from splitbrain.harness.running._timeline.diagnosis.selection import PRINTED_MAX, Diagnosis
 from splitbrain.harness.running._timeline.story.telling import Stories
+from splitbrain.harness.running._unconnected import HEADLINE
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.results._unconnected import HEADLINE
 from splitbrain.harness.running.supervised._cache import recordings
 
 ANOMALIES_MAX = 10

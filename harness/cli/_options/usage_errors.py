@@ -25,7 +25,7 @@ _EXAMPLES_SHOWN = 2
 def report(problem: click.ClickException | UsageError, words: Sequence[str]) -> None:
     """Prints the error of the command line `splitbrain WORDS`. Its options may never have been parsed."""
     output.echo(redacted(_text(problem)), err=True)
-    if "--json" in takewhile(lambda word: word != "--", words) and not output.has_printed():
+    if "--json" in takewhile(lambda word: word != "--", words) and not output._has_printed():
         output.echo(json.dumps(_document(problem)))
 
 

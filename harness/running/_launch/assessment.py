@@ -24,12 +24,12 @@ from splitbrain.harness.judging._isolation.reading import requested_by
 from splitbrain.harness.judging._pass_rule import measuring, unfinished
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running._launch import clock_flaws, default_claims, fatal_refusals
+from splitbrain.harness.running._unconnected import Unconnected
 from splitbrain.harness.running.execution._clients import sent_statements
 from splitbrain.harness.running.execution._settling.patience import patience_s
 from splitbrain.harness.running.execution._settling.waited import with_time_waited
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.results import likely_mistakes, node_errors
-from splitbrain.harness.running.results._unconnected import Unconnected
 from splitbrain.harness.running.results.heal_failures import heal_failures
 from splitbrain.harness.running.results.outcome import Outcome
 from splitbrain.harness.running.run_directory import RunFolder

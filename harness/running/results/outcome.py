@@ -13,9 +13,9 @@ from splitbrain.harness.judging._impact.measuring import Measurement
 from splitbrain.harness.judging._isolation.measuring import Isolation
 from splitbrain.harness.judging._pass_rule.tally import RunResult, result_of
 from splitbrain.harness.judging.judge import ClaimVerdict
+from splitbrain.harness.running._unconnected import Unconnected
 from splitbrain.harness.running.planning import command_line
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
-from splitbrain.harness.running.results._unconnected import Unconnected
 from splitbrain.harness.running.run_directory import FORMAT, RunFolder
 
 

@@ -66,7 +66,8 @@ def contention(subject: Subject) -> Schedule:
 def _commands(subject: Subject) -> Schedule:
     """Interrupts operator commands. Maintenance rewrites files, and is rarely tested for a crash halfway.
 
-    Many writes are pending when it does. Each run has all commands, because a short campaign has only one or two runs.
+    Many writes are pending when it does, and deletions give it work. Each run has all commands, because a short
+    campaign has only one or two runs.
     """
     family = subject.first_or_any(("kill", "kill", "power", "partition"))
     return RandomSchedule(
@@ -74,7 +75,7 @@ def _commands(subject: Subject) -> Schedule:
         [[fault("operator")], [fault(family, when="command")]],
         paces=(0.25, 0.5),
         about="operator",
-        load=Load(rates=(100,), crowds=0, symptom=LOST_WRITES, writes_only=True),
+        load=Load(rates=(100,), crowds=0, symptom=LOST_WRITES, writes_only=True, churns=True),
         conditions=Conditions(nodes=(3,)),
     )
 

@@ -12,7 +12,7 @@ from splitbrain.harness.running._timeline.diagnosis.disk_losses import DiskLoss
 from splitbrain.harness.running._timeline.disk_calls import DiskCall
 from splitbrain.harness.running._timeline.entries import Entry, seconds
 from splitbrain.harness.running._timeline.history_entries import fault_words
-from splitbrain.harness.running.results._unconnected import HEADLINE
+from splitbrain.harness.running._unconnected import HEADLINE
 
 _NEAR_MAX = 3
 _CHARS_MAX = 130

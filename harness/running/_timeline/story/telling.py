@@ -27,7 +27,7 @@ from splitbrain.harness.running._timeline.story.value.doubled import doubled_sto
 from splitbrain.harness.running._timeline.story.value.missed import IS_LOST, missed_value
 from splitbrain.harness.running._timeline.story.value.telling import value_story
 from splitbrain.harness.running._timeline.value_search import Sought
-from splitbrain.harness.running.results._unconnected import Unconnected
+from splitbrain.harness.running._unconnected import Unconnected
 from splitbrain.harness.running.run_directory import RunFolder
 
 _TESTS_MAX = 3

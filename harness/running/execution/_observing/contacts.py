@@ -11,9 +11,9 @@ from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import HarnessError
 from splitbrain.harness.contracts.service import LineService
 from splitbrain.harness.contracts.system import SystemNode
+from splitbrain.harness.running._unconnected import FILE, Unconnected
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning._targets import target_files
-from splitbrain.harness.running.results._unconnected import FILE, Unconnected
 from splitbrain.harness.running.run_directory import RunFolder
 
 
