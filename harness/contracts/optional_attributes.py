@@ -54,8 +54,11 @@ class OfTarget(PluginView):
     infers_leader: bool = False
     """Whether `primaries` guesses the leader from the messages between nodes. A pass then says so."""
 
-    reuse_disks: bool = False
-    """Whether a planned stop and a second start keep all effects of the setup, so that campaigns can skip it."""
+    reuse_disks: bool | None = None
+    """Whether a planned stop and a second start keep all effects of the setup, so that campaigns can skip it.
+
+    With False, every run has a first start. With None, a campaign tries whether the disks before the setup will do.
+    """
 
     recovery_s: float | None = None
     """The approximate time that the system needs to recover from a fault."""

@@ -476,7 +476,7 @@ class TestFields(Strict):
     restart_unhealthy: Names = []
     recovery_time: Seconds | None = None
     max_delay: Seconds | None = None
-    reuse_disks: bool = False
+    reuse_disks: bool | None = None
     trials: list[TrialFields] = []
 
     @model_validator(mode="after")

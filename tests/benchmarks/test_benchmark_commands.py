@@ -57,6 +57,7 @@ SMOKE = [
     smoke("faults ssh", *FAULTS, f"agent call over SSH {LATENCY}", marks=(pytest.mark.ssh,)),
     smoke("frameworks fastapi", "10 of 10 resources", "1 of 1 runs pass", marks=(pytest.mark.network,)),
     smoke("first_minute", "02-quorum bad 1", "bugs: [01] of 1 found", marks=(needs("go", "cc"),)),
+    smoke("first_rows", "redis-cluster: 3 of 3 rows in # CPU s", marks=(needs("redis-server", "redis-cli"),)),
     smoke("first_screens", "== tollgate", "Likely cause: processor handled the request of # s again"),
     smoke("gate", "pass multi-leader-loses", "claims: 1, runs: #, wall time: # s"),
     smoke("interpreter", "One repeated read 100 # #", "with four nemeses 1,024 # #"),

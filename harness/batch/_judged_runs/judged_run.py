@@ -39,6 +39,7 @@ from splitbrain.harness.running._launch.warnings import warnings_of
 from splitbrain.harness.running._timeline.diagnosis.selection import PRINTED_MAX, Diagnosis
 from splitbrain.harness.running._timeline.story.telling import Stories
 from splitbrain.harness.running._unconnected import HEADLINE
+from splitbrain.harness.running.planning._disk_reuse import BEFORE_SETUP
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.supervised._cache import recordings
@@ -175,17 +176,30 @@ def measure_and_judge(*arguments: Any) -> JudgedRun:
 def _executed(
     plan: Plan, runs_root: Path, observe: Observe | None, cpu_limit_s: float
 ) -> Iterator[tuple[Launch, Observer | None, Outcome, bool]]:
-    """Yields a finished run, as `_limited` describes it. One that a wrong suspicion stopped is repeated in full."""
-    for attempt in (plan, plan.model_copy(update={"stop_on_violation": False})):
+    """Yields a finished run, as `_limited` describes it. A run is repeated if `_corrected` asks for that."""
+    attempt: Plan | None = plan
+    while attempt:
         with launch(resolve(attempt), runs_root) as run:
             observer = observe(run.experiment) if observe else None
             if observer:
                 run.experiment = observer.experiment
             outcome, is_abandoned = _limited(run, cpu_limit_s)
-            stopped = outcome.stats.get("stopped")
-            if not (stopped and stopped.get("unconfirmed")) or outcome.problem:
+            if not (attempt := _corrected(attempt, outcome)):
                 yield run, observer, outcome, is_abandoned
-                return
+
+
+def _corrected(plan: Plan, outcome: Outcome) -> Plan | None:
+    """Returns the plan without a shortcut that has spoiled its run, or None if the run stands.
+
+    A wrong suspicion may have stopped the run. Or the system did not start from reused disks, which nobody promised.
+    """
+    stopped = outcome.stats.get("stopped")
+    if plan.stop_on_violation and stopped and stopped.get("unconfirmed") and not outcome.problem:
+        return plan.model_copy(update={"stop_on_violation": False})
+    has_failed_to_start = outcome.problem and outcome.folder.epoch() is None and "quota" not in outcome.stats
+    if plan.reuse_disks == BEFORE_SETUP and has_failed_to_start:
+        return plan.model_copy(update={"reuse_disks": False})
+    return None
 
 
 def _limited(run: Launch, cpu_limit_s: float) -> tuple[Outcome, bool]:

@@ -11,7 +11,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, Protocol, cast
 
@@ -137,8 +137,9 @@ class _Lifecycle:
 
     async def record(self) -> None:
         """Starts the system, runs the phases and tears the cluster down."""
-        is_set_up = self.experiment.plan.reuse_disks and isinstance(self.cluster, SupervisedCluster)
-        running = RunningSystem(self.experiment, self.cluster, is_set_up=is_set_up)
+        is_set_up = self.experiment.plan.reuse_disks is True and isinstance(self.cluster, SupervisedCluster)
+        system = replace(self.experiment.system, setup=()) if is_set_up else self.experiment.system
+        running = RunningSystem(self.experiment, self.cluster, system=system)
         injectors: list[FaultInjector] = []  # until the system runs, a failed heal would only hide why it does not
         try:
             self._report_phase("creating")

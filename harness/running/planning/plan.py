@@ -36,6 +36,7 @@ from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.quotas import Quotas
 from splitbrain.harness.contracts.units import duration_s, format_size, size_bytes
 from splitbrain.harness.downloads.package import Package
+from splitbrain.harness.running.planning._disk_reuse import DiskReuse
 from splitbrain.harness.running.planning._loads.capacity import Capacity, Origin
 from splitbrain.harness.running.planning._reading import documents, generated_plans, overriding
 from splitbrain.harness.running.planning._reading.plugin_types import CLUSTER, EXPECTATION, NEMESIS, TARGET, WORKLOAD
@@ -140,6 +141,7 @@ class Plan(Strict):
     - `infer_leader`: infers the leader from the traffic between nodes if the target reports none.
     - `track_primary`: asks the target for its primary during the run, and records each change in the history.
     - `reuse_disks`: simulated programs begin with the disks of an earlier start and setup, and skip the setup steps.
+      With `before-setup`, the disks are from before the setup, which then runs as usual.
     - `script`: faults at given times. A family in the script injects no other faults, and needs no entry in `nemeses`.
     - `faults`: if not empty, the only faults to inject, such as `partition-2`. The other faults keep their time slots.
     - `fault_times`: the older form of a script, which takes the options of its faults from `nemeses`.
@@ -188,7 +190,7 @@ class Plan(Strict):
     extend: Duration = 0.0
     infer_leader: bool = False
     track_primary: bool = True
-    reuse_disks: bool = False
+    reuse_disks: DiskReuse = False
     packages: list[Annotated[Package, PlainSerializer(Package.plain)]] = []
     _capacity_origin: Origin = PrivateAttr(Origin())
 

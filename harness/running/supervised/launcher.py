@@ -134,6 +134,7 @@ def simulate(
         end_s = configuration["epoch_s"] + report["virtual_ns"] / 1e9
         report["early_certificates"] = _certificates.not_yet_valid(configuration["nodes"], paths, inputs.folders, end_s)
         report["foreign_changes"] = _changes_on_host(configuration["nodes"], report["foreign_changes"])
+        report |= {"has_cached_disks": disks.is_cached} if disks else {}
     return reader, report
 
 

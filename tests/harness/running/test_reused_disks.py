@@ -16,6 +16,8 @@ import pytest
 import splitbrain
 from splitbrain import Verdict
 from splitbrain.harness.contracts.optional_attributes import OfTarget
+from splitbrain.harness.contracts.system import System, SystemNode
+from splitbrain.harness.running.execution._starting.first_start import before_setup
 from splitbrain.harness.running.supervised import launcher
 from splitbrain.harness.running.supervised._cache.disk_copy import DiskCopy
 from tests import images
@@ -73,6 +75,31 @@ def test_runs_share_one_first_start_until_a_file_changes(tmp_path: Path, first_s
 
     (tmp_path / "setup.sh").write_text("sleep 1; echo set up anew >> notes")
     assert "set up anew" in log(splitbrain.run(target, runs=tmp_path / "runs", seed=1, **PLAN))
+
+
+@needs_supervisor
+def test_with_the_disks_before_the_setup_each_run_has_its_own_setup(tmp_path: Path, first_starts: list[object]) -> None:
+    target, plan = target_file(tmp_path, "mkdir schema"), PLAN | {"reuse_disks": "before-setup"}
+    for seed in (1, 2):
+        outcome = splitbrain.run(target, runs=tmp_path / "runs", seed=seed, **plan)
+        assert [line.split()[0] for line in log(outcome)] == ["started", "stopped", "started"]
+        assert list(outcome.folder.logs.glob("*/setup.log")) and len(first_starts) == 1
+
+    words = [sys.executable, "-m", "splitbrain", "replay", str(outcome.folder.path), "--runs", str(tmp_path / "again")]
+    without_cache = {**os.environ, "SPLITBRAIN_SIM_CACHE_SIZE": "0"}
+    replay = subprocess.run(words, env=without_cache, capture_output=True, text=True, timeout=300, check=False)
+    assert replay.returncode == 0 and "identical" in replay.stdout, replay.stdout + replay.stderr
+
+
+def test_no_node_that_needs_a_one_shot_node_starts_before_the_setup() -> None:
+    nodes = (
+        SystemNode("proxy", after={"web": "started"}),
+        SystemNode("web", after={"db": "healthy", "migrate": "completed"}),
+        SystemNode("migrate", after={"db": "healthy"}, one_shot=True),
+        SystemNode("db"),
+        SystemNode("standby", after={"db": "healthy"}),
+    )
+    assert before_setup(System(nodes)).names == ["db", "standby"]
 
 
 @needs_supervisor

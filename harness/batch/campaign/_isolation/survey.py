@@ -22,6 +22,7 @@ from splitbrain.harness.batch.campaign._search.drafting import Draft, drafts
 from splitbrain.harness.batch.campaign._search.loads import CLIENTS, is_accepted
 from splitbrain.harness.batch.campaign._search.owed_claims import required_claims
 from splitbrain.harness.batch.campaign._search.plans import plan_of
+from splitbrain.harness.batch.campaign._search.reused_disks import with_reused_disks
 from splitbrain.harness.batch.campaign._search.schedule import Conditions, Load, RandomSchedule, fault
 from splitbrain.harness.batch.campaign._search.search_space import NothingClaimed, SearchSpace, menu
 from splitbrain.harness.contracts._statements import Form
@@ -134,7 +135,7 @@ class Survey:
 
     def measuring_plans(self, seed: int) -> list[Plan]:
         """Returns a run without faults for each target that offers no choice of levels. The search does the rest."""
-        return [_without_faults(level, level.loads[0], seed) for level in self._fixed]
+        return [self._reusing(level, _without_faults(level, level.loads[0], seed)) for level in self._fixed]
 
     def without_faults(self) -> Iterator[Level]:
         """Yields the levels that are yet to have each load without faults. The caller must count each run."""
@@ -157,19 +158,25 @@ class Survey:
         random = Streams(seed).stream(SCHEDULE)
         loads = level.loads
         if level.runs < len(loads):
-            return _without_faults(level, loads[level.runs], seed)
+            return self._reusing(level, _without_faults(level, loads[level.runs], seed))
         turns = [*level.families, None]
         family, options = turns[(level.runs - len(loads)) % len(turns)], random.choice(loads)
         plan = self._with_fault(level, family, options, seed, random) if family else None
-        return plan or _without_faults(level, options, seed)
+        return self._reusing(level, plan or _without_faults(level, options, seed))
+
+    def _profile(self, level: Level) -> Profile:
+        return self.profiles.get(level.space.target.name) or Profile()
+
+    def _reusing(self, level: Level, plan: Plan) -> Plan:
+        return with_reused_disks(level.space, self._profile(level), plan)
 
     def _with_fault(self, level: Level, family: str, load: Mapping[str, Any], seed: int, random: Random) -> Plan | None:
         schedule = RandomSchedule(SCHEDULE, [[fault(family)]], load=_LOAD, conditions=_CONDITIONS)
         draft = max(drafts(level.space, schedule, random), key=lambda draft: len(draft.checked), default=None)
         if draft is None:
             return None
-        profile = self.profiles.get(level.space.target.name) or Profile()
-        plan = plan_of(level.space, profile.model_copy(update={"large_values": ()}), draft, seed, depth=1)
+        profile = self._profile(level).model_copy(update={"large_values": ()})
+        plan = plan_of(level.space, profile, draft, seed, depth=1)
         return _contended(level, plan, load, plan.workload.options["rate"])
 
 

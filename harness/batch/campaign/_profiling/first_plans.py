@@ -177,6 +177,6 @@ def _as_situation(space: SearchSpace, plan: Plan) -> Plan:
 
 
 def _under_usual_conditions(space: SearchSpace, plan: Plan, syncs: Mapping[str, float] = _SYNCS) -> Plan:
-    """Returns the plan under mild conditions. It reuses disks if most runs will, so that it costs what they do."""
+    """Returns the plan under mild conditions."""
     cluster = PluginSpec(name=plan.cluster.name, options=dict(syncs) if space.runs_programs else {})
-    return plan.model_copy(update={"cluster": cluster, "reuse_disks": space.reuses_disks})
+    return plan.model_copy(update={"cluster": cluster})

@@ -13,13 +13,14 @@ from typing import NamedTuple
 from splitbrain.harness.batch._experiments import conduct
 from splitbrain.harness.batch._judged_runs.judged_run import Observe
 from splitbrain.harness.batch.campaign._costs.sizing import MEASURING_MAX, cost_s
-from splitbrain.harness.batch.campaign._profiling import first_plans
+from splitbrain.harness.batch.campaign._profiling import disk_trial, first_plans
 from splitbrain.harness.batch.campaign._profiling.first_plans import FirstPlan, Intent
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._profiling.readings import Instruments, Readings, profile_of
 from splitbrain.harness.batch.campaign._schedules import catalogue, groups_of
 from splitbrain.harness.batch.campaign._schedules.clocks import WRONG_CLOCK
 from splitbrain.harness.batch.campaign._schedules.sweeps import SWEEP
+from splitbrain.harness.batch.campaign._search.reused_disks import with_reused_disks
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.running.planning.plan import Plan
@@ -106,10 +107,19 @@ class _FirstRuns:
 
         yield from self._take([(None, load(self._workloads[0]))])
         self._cost_left -= sum(run.spent.total for run in self._readings if run.spent)
+        yield from self._with_reused_disks()
         if not self._are_workloads_alike():
             # The runs with faults show more than another workload does.
             others = [(None, first_plans.quiet(space, workload, seed)) for workload in self._workloads[1:]]
             yield from self._take(self._affordable(others, share=1 / 3))
+
+    def _with_reused_disks(self) -> _Runs:
+        space, seed = self._space, self._known.first_seed
+        if self._readings and disk_trial.is_worthwhile(space, self._readings[0]):
+            quiet = first_plans.quiet(space, self._workloads[0], seed)
+            [trial] = yield Batch([disk_trial.plan_of(quiet.plan)], is_trial=True)
+            self._readings[0] = disk_trial.concluded(self._readings[0], trial)
+            self._profile = profile_of(self._readings, seed)
 
     def _with_faults(self) -> _Runs:
         space, profile = self._space, self._profile
@@ -130,14 +140,15 @@ class _FirstRuns:
         plans = [first.plan for _, first in self._affordable((Step.LARGE_VALUES, trial) for trial in trials)]
         if not plans:
             return
-        seen = yield Batch(plans, is_trial=True)
+        seen = yield Batch([with_reused_disks(space, self._profile, plan) for plan in plans], is_trial=True)
         self._pending |= {Step.LARGE_VALUES for run in seen if run is None}
         working = tuple(plan.workload.name for plan, run in zip(plans, seen, strict=True) if run and run.is_flawless)
         self._profile = self._profile.model_copy(update={"large_values": working})
 
     def _take(self, steps: Sequence[_Planned]) -> _Runs:
         """Yields a batch, and adds its readings to the profile."""
-        seen = yield Batch([first.plan for _, first in steps], intents=[first.intent for _, first in steps])
+        plans = [with_reused_disks(self._space, self._profile, first.plan) for _, first in steps]
+        seen = yield Batch(plans, intents=[first.intent for _, first in steps])
         self._pending |= {step for (step, _), run in zip(steps, seen, strict=True) if step and run is None}
         self._readings += filter(None, seen)
         if self._readings:

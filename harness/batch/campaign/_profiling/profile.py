@@ -71,6 +71,7 @@ class Profile(_Stored):  # type: ignore[explicit-any]
         restart_s: The time from a restart to the next successful write, or served request of the test commands.
         start_s: The time that the first start of the whole system took.
         start_calls: At most how many calls one node made in a row during that start.
+        reusing_nodes: The number of nodes with which a start from reused disks has worked and saved time, or 0.
         load_s: The time after which the test commands end the load, if they ignore the plan's `time`.
         large_values: The workloads for which large values were seen to work.
         reads_wall_clock: False if no node read its wall clock. Only those of a Python store can show that.
@@ -96,6 +97,7 @@ class Profile(_Stored):  # type: ignore[explicit-any]
     costs: Costs | None = None
     start_s: _Seconds | None = None
     start_calls: int = Field(default=0, ge=0)
+    reusing_nodes: int = Field(default=0, ge=0)
     reads_wall_clock: bool = True
     pending: _Names = ()
 
@@ -175,6 +177,7 @@ class Profile(_Stored):  # type: ignore[explicit-any]
         lines += [] if self.reads_wall_clock else ["no node reads the wall clock"]
         lines += [self.costs.line()] if self.costs else []
         lines += [f"first runs that are still to come: {', '.join(self.pending)}"] if self.pending else []
+        lines += ["most runs begin with the disks of one first start"] * bool(self.reusing_nodes)
         return lines + [f"large values work for {name}" for name in self.large_values]
 
     def notes(self) -> list[str]:

@@ -85,6 +85,9 @@ class Readings:
     busy_links: Collection[Dependency] = ()
     """The links, also of clients, that carried requests under the load and before any fault. Empty if unknown."""
     reads_wall_clock: bool = True
+    has_cached_disks: bool = False
+    can_reuse_disks: bool = False
+    """Whether a trial has shown that other runs can do without this run's first start (see `disk_trial`)."""
 
 
 class Instruments:
@@ -133,6 +136,7 @@ class Instruments:
             next(iter(waits(outcome.history)), None),
             _busy_links(outcome, outcome.history, report),
             self._reads_wall_clock,
+            has_cached_disks=report.get("has_cached_disks", False),
         )
 
     def _spent(self, outcome: Outcome, history: History, calls: Sequence[int] | None) -> counting.Spent | None:
@@ -286,6 +290,7 @@ def profile_of(readings: Sequence[Readings], first_seed: int) -> Profile:
             "commands": readings[0].commands[:_ITEMS_MAX],
             "dependencies": outer[:_ITEMS_MAX],
             "start_calls": _start_calls(readings[0], group_of),
+            "reusing_nodes": len(system.nodes) if readings[0].can_reuse_disks else 0,
             "groups": groups,
             "syncing": roles_that("syncs") if readings[0].disks else None,
             "renaming": roles_that("renames"),

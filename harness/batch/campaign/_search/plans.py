@@ -11,6 +11,7 @@ from splitbrain.harness.batch.campaign._costs.sizing import Allowance, fitted
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._search import clients, failover_waits
 from splitbrain.harness.batch.campaign._search.drafting import Draft
+from splitbrain.harness.batch.campaign._search.reused_disks import with_reused_disks
 from splitbrain.harness.batch.campaign._search.schedule import (
     PACES,
     Load,
@@ -82,6 +83,8 @@ _Generated = RandomSchedule | ScriptedSchedule
 def plan_of(space: SearchSpace, profile: Profile, draft: Draft, seed: int, depth: int) -> Plan:
     """Returns the plan of a draft. `depth` is the number of earlier runs of its schedule."""
     plan = _unfitted_plan(space, profile, draft, seed, depth)
+    if not isinstance(draft.schedule, TrialSchedule) and Streams(seed).stream("disks").random() >= _FIRST_STARTS:
+        plan = with_reused_disks(space, profile, plan)
     if space.bounds.time_s or space.bounds.interval_s:
         return _without_overload(space, plan)
     keeps_script = isinstance(draft.schedule, ScriptedSchedule) and draft.schedule.is_indivisible
@@ -134,7 +137,6 @@ def _unfitted_plan(space: SearchSpace, profile: Profile, draft: Draft, seed: int
         "skip": [claim.id for claim in draft.skipped],
         "infer_leader": space.bounds.cluster == "sim",
         "timeout": _timeout_s(space, profile, draft, schedule.load, conditions, random),
-        "reuse_disks": space.reuses_disks and Streams(seed).stream("disks").random() >= _FIRST_STARTS,
         "await_failovers": failovers,
         "seed": seed,
     }

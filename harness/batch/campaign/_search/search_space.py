@@ -86,7 +86,7 @@ class SearchSpace:
     to the search for a tipping point: the target's capacity, and its claims about a share. `has_programs` is false
     if the nodes are Python objects, and `has_promotion` is true if the target can promote a standby.
     `deletions` has the workloads whose clients can delete keys. `is_database` is true for a bundled real database, and
-    for a target whose client is a protocol.
+    for a target whose client is a protocol. `may_reuse_disks` is true if the target leaves that to a trial.
     """
 
     target: PluginSpec
@@ -117,6 +117,7 @@ class SearchSpace:
     has_promotion: bool = False
     deletions: Sequence[str] = ()
     is_database: bool = False
+    may_reuse_disks: bool = False
 
     @property
     def runs_programs(self) -> bool:
@@ -214,7 +215,8 @@ def menu(
         is_standalone=bool(offer.standalone)
         and not bounds.nodes
         and not (only and only.expect.name == "replicas-agree"),
-        reuses_disks=OfTarget(target).reuse_disks and issubclass(cluster_type, SupervisedCluster),
+        reuses_disks=bool(OfTarget(target).reuse_disks) and issubclass(cluster_type, SupervisedCluster),
+        may_reuse_disks=OfTarget(target).reuse_disks is None and issubclass(cluster_type, SupervisedCluster),
         large_values=[name for name in large_values.workloads_of(target) if name in regimes],
         can_inject=injectable,
         refusal=injectable.refusal,

@@ -16,6 +16,7 @@ from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.batch.campaign._search import failover_waits
 from splitbrain.harness.batch.campaign._search.candidates import claimed_families
 from splitbrain.harness.batch.campaign._search.loads import CLIENTS, by_sight_of_losses, is_accepted
+from splitbrain.harness.batch.campaign._search.reused_disks import with_reused_disks
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace, measures_time, nodes_min
 from splitbrain.harness.batch.campaign._situations import catalogue
 from splitbrain.harness.batch.campaign._situations.catalogue import Situation
@@ -155,11 +156,10 @@ class Tour:
         claims: dict[str, object] = {"skip": skipped} if len(covering) > len(skipped) else {"expect": [NO_CLAIM]}
         fields = {
             "target": space.target,
-            "reuse_disks": space.reuses_disks,
             "recovery": failover_waits.time_to_recover_s(space, profile),
             "seed": profile.first_seed + turn,
         }
-        return Plan.build(fields | claims | self.fields(situation, profile, turn))
+        return with_reused_disks(space, profile, Plan.build(fields | claims | self.fields(situation, profile, turn)))
 
     def _load(self, situation: Situation, time_s: float) -> dict[str, Json]:
         """Returns the options of the workload. Without a fault, only a read right after a write can be stale."""

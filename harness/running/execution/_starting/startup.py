@@ -4,7 +4,7 @@
 2. Every node becomes healthy, and every one-shot node completes.
 3. The setup steps run, one after the other.
 4. Every container that has a restart policy but no health check keeps running for `STEADY_S`.
-5. The target's own `ready` returns.
+5. The target's own `ready` returns, if a target is given.
 
 A program that exits meanwhile ends the run with an error, unless its node has finished or is restarted. So does a
 node that keeps exiting in the same way while nothing else is starting.
@@ -62,7 +62,7 @@ class Startup:
         self._in_setup = False
         self._crash_loops = CrashLoops(cluster, system)
 
-    async def run(self, target: Target) -> None:
+    async def run(self, target: Target | None) -> None:
         """Returns once the system is ready. Raises `NodeError`, or `Unsupported` if the cluster lacks a capability."""
         work = asyncio.create_task(self._prepare(target))
         try:
@@ -75,7 +75,7 @@ class Startup:
         finally:
             await _cancel([work])
 
-    async def _prepare(self, target: Target) -> None:
+    async def _prepare(self, target: Target | None) -> None:
         nodes = self._system.nodes
         if together := not any(node.after or node.restart.when != "no" for node in nodes):
             await self._start(self._system.names)
@@ -86,7 +86,8 @@ class Startup:
         self._in_setup = False
         unchecked = [node for node in nodes if node.container and not node.health and not node.one_shot]
         await _all(self._await_steady(node.name) for node in unchecked if node.restart.when != "no")
-        await target.ready(self._cluster)
+        if target is not None:
+            await target.ready(self._cluster)
 
     def _check_exits(self) -> None:
         for ended in self._restarts.final:

@@ -52,6 +52,8 @@ class Entry:
     def __init__(self, simulation: Simulation) -> None:
         self._simulation = simulation
         self._draft: _Draft | None = None
+        self.is_stored = False
+        """Whether the result was found in the cache, or has been added to it."""
         self._key = b""
         with suppress(OSError):  # without a key, the cache is not used
             self._key = key_of(simulation) if store.bytes_max() else b""
@@ -85,7 +87,7 @@ class Entry:
         outer, inner = Seal(self._key), Seal(self._key + draft.states)
         result = chain([draft.report], files.to_parts())
         try:
-            store.write(outer.name, chain(outer.sealed([draft.dependencies]), inner.sealed(result)))
+            self.is_stored = store.write(outer.name, chain(outer.sealed([draft.dependencies]), inner.sealed(result)))
         except OSError as problem:
             _log.debug("the simulation was not cached: %s", problem)
 
@@ -111,7 +113,9 @@ class Entry:
                 [listed] = outer.opened(file)
                 dependencies = {path: Listing(listing) for path, listing in json.loads(listed).items()}
                 parts = Seal(self._key + digest_of(dependencies)).opened(file)
-                return Result(json.loads(next(parts)), DiskCopy.from_parts(self._simulation.home, parts))
+                result = Result(json.loads(next(parts)), DiskCopy.from_parts(self._simulation.home, parts))
         except (OSError, ValueError) as problem:
             _log.debug("the simulation is not in the cache: %s", problem)
             return None
+        self.is_stored = True
+        return result

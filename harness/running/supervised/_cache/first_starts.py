@@ -15,21 +15,27 @@ from pathlib import Path
 from splitbrain.harness.contracts import _steps
 from splitbrain.harness.contracts.errors import ClusterError
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
+from splitbrain.harness.running.planning._targets import target_files
+from splitbrain.harness.running.planning._targets.protocol_options import ISOLATION
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from splitbrain.harness.running.supervised import inner_harness
 from splitbrain.harness.running.supervised._cache.disk_copy import DiskCopy
 from splitbrain.harness.running.supervised._cache.entries import Entry, Result, Supervise
 from splitbrain.harness.running.supervised._cache.key import Simulation
 
-_OF_FIRST_START = ("target", "nodes", "first_node", "names", "packages", "quotas")
+_OF_FIRST_START = ("target", "nodes", "first_node", "names", "packages", "quotas", "reuse_disks")
 """The fields of a plan on which the first start depends."""
 
 
 @dataclass(frozen=True, slots=True)
 class Disks:
-    """The result of a first start. `paths` are the files that it used, by node, as in the supervisor's report."""
+    """The result of a first start. `paths` are the files that it used, by node, as in the supervisor's report.
+
+    Unless the disks are cached, the next run must simulate the first start again.
+    """
 
     paths: Mapping[str, Mapping[str, str]]
+    is_cached: bool
     _copy: DiskCopy
     _end_s: int
 
@@ -50,9 +56,18 @@ def plan_for(experiment: Experiment) -> Plan:
     fields = {name: getattr(experiment.plan, name) for name in _OF_FIRST_START}
     # The quota of CPU time may be what is left of a budget. A first start is finished anyway, since it is cached.
     fields["quotas"] = experiment.plan.quotas.model_copy(update={"cpu": None})
+    fields["target"] = _at_any_level(experiment.plan.target)
     return Plan.model_construct(
         **fields, workload=PluginSpec(name=experiment.offer.workloads[0]), statements=[], seed=0
     )
+
+
+def _at_any_level(target: PluginSpec) -> PluginSpec:
+    """The isolation level of a protocol concerns only its clients, so all levels share one first start."""
+    if not target_files.definition(target.options):
+        return target
+    options = {name: value for name, value in target.options.items() if name != ISOLATION}
+    return PluginSpec(name=target.name, options=options)
 
 
 def disks_of(simulation: Simulation, supervise: Supervise) -> Disks:
@@ -64,7 +79,7 @@ def disks_of(simulation: Simulation, supervise: Supervise) -> Disks:
                 result = Result(entry.simulate(supervise), _copy(simulation))
                 entry.save(result.files)
     end_s = simulation.configuration["epoch_s"] + ceil(result.report["virtual_ns"] / 1e9)
-    return Disks(result.report["paths"], result.files, end_s)
+    return Disks(result.report["paths"], entry.is_stored, result.files, end_s)
 
 
 def _copy(simulation: Simulation) -> DiskCopy:

@@ -52,8 +52,8 @@ def open_entry(name: str) -> IO[bytes]:
     return _path(name).open("rb")
 
 
-def write(name: str, parts: Iterable[bytes]) -> None:
-    """Adds or replaces an entry, unless it is larger than the whole cache may be. Raises OSError."""
+def write(name: str, parts: Iterable[bytes]) -> bool:
+    """Adds or replaces an entry. Returns False if it is larger than the whole cache may be. Raises OSError."""
     limit, path = bytes_max(), _path(name)
     path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     descriptor, draft = tempfile.mkstemp(dir=path.parent, prefix=f"{path.name}.", suffix=".part")
@@ -62,8 +62,9 @@ def write(name: str, parts: Iterable[bytes]) -> None:
             for part in parts:
                 file.write(part)
                 if file.tell() > limit:
-                    return
+                    return False
         Path(draft).replace(path)
+        return True
     finally:
         Path(draft).unlink(missing_ok=True)
         _trim(limit)
