@@ -12,6 +12,7 @@ from collections.abc import Collection, Mapping, Sequence
 from splitbrain.harness.contracts._held_nodes import RETIRED, holders
 from splitbrain.harness.contracts.cluster import Cluster, Processes
 from splitbrain.harness.contracts.faults import Evidence, Status, family_of
+from splitbrain.harness.running.execution._faults.interrupting import board_of
 
 
 def want(cluster: Cluster, fault: str, nodes: Sequence[str]) -> None:
@@ -20,6 +21,7 @@ def want(cluster: Cluster, fault: str, nodes: Sequence[str]) -> None:
     Healing can then restart those nodes even if the injection fails partway.
     """
     holders(cluster)[fault] = list(nodes)
+    board_of(cluster).note_crash(nodes)
 
 
 def settle(cluster: Cluster, fault: str, evidence: Mapping[str, Evidence]) -> None:

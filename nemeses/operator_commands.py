@@ -29,6 +29,9 @@ from splitbrain.nemeses.victims import LED, SEED_BITS, resolve
 _GAP_INTERVALS = 3
 """The longest time between two commands, in intervals: a fault and a pause each last up to 1.5 intervals."""
 
+_LAST_WORDS_S = 0.1
+"""The time after a crash in which a reply or an error that is on its way still arrives."""
+
 
 class Operator(Targeted):
     """Operator commands: one of the target's maintenance commands, such as a compaction or a failover, runs under load.
@@ -37,7 +40,7 @@ class Operator(Targeted):
         interval: half the mean time between two commands, such as `10s`.
         commands: the names of the target's commands to choose from; all by default.
         targets: the nodes of which one runs the command, as for `kill`; by default those that the command names.
-        patience: the time after which a command is abandoned, up to 100 s.
+        patience: the time after which a command is abandoned, up to 100 s. A crash of its node ends the wait too.
     """
 
     family: ClassVar[str] = "operator"
@@ -105,19 +108,31 @@ class Operator(Targeted):
     async def _run(self, cluster: Cluster, command: OperatorCommand, running: Running) -> Evidence:
         began_ns, problem = cluster.now(), ""
         try:
-            async with asyncio.timeout(self._patience_s):
-                await command.run(cluster, running.node)
+            async with asyncio.timeout(self._patience_s) as deadline:
+                watching = asyncio.create_task(_abandon_at_crash(running, deadline))
+                try:
+                    await command.run(cluster, running.node)
+                finally:
+                    watching.cancel()
         except (Failed, NodeError) as refused:
             return Evidence(Status.SKIPPED, why=f"{running.name} was refused: {_text(refused)}")
         except (Indeterminate, TimeoutError) as unknown:
-            problem = _text(unknown) or f"it did not end within {self._patience_s:g} s"
+            too_late = f"it did not end within {self._patience_s:g} s"
+            problem = _text(unknown) or ("its node was stopped" if running.crashed.is_set() else too_late)
         running.completed = not problem
         measured = {"duration_ms": round((cluster.now() - began_ns) / 1e6, 3), "completed": running.completed}
         if not problem:
             return Evidence(Status.APPLIED, measured)
-        if running.is_interrupted or running.node in down.held(cluster):
+        if running.is_interrupted or running.crashed.is_set() or running.node in down.held(cluster):
             return Evidence(Status.APPLIED, measured, f"{running.name} was interrupted: {problem}")
         return Evidence(Status.INDETERMINATE, measured, f"{running.name} failed: {problem}")
+
+
+async def _abandon_at_crash(running: Running, deadline: asyncio.Timeout) -> None:
+    """Ends the wait for a command whose node crashes. After a power loss, its connection would stay silent."""
+    await running.crashed.wait()
+    if not deadline.expired():
+        deadline.reschedule(asyncio.get_running_loop().time() + _LAST_WORDS_S)
 
 
 def _text(problem: Exception) -> str:

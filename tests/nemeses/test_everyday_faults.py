@@ -140,6 +140,14 @@ def test_a_kill_interrupts_an_operator_command(tmp_path: Path, defect: str, verd
         assert "Kill n1, during the operator command compact on n1" in text
 
 
+@needs_supervisor
+def test_a_power_loss_ends_the_wait_for_a_command(tmp_path: Path) -> None:
+    target = single("none", operator={"compact": {"request": "POST /compact"}})
+    nemeses = {"name": "operator", "interval": 0.4}, {"name": "power", "when": "command", "interval": 0.4}
+    interrupted = [one for one in measured(run(tmp_path, target, *nemeses, timeout=1)) if one.get("completed") is False]
+    assert interrupted and all(one["duration_ms"] < 5000 for one in interrupted), "its patience is 30 s"
+
+
 @pytest.mark.parametrize("cluster", CLUSTERS)
 def test_a_command_that_always_fails_gives_no_pass(tmp_path: Path, cluster: str) -> None:
     target = single("none", operator={"backup": "sh -c 'echo no space; exit 7'"})

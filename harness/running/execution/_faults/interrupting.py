@@ -6,7 +6,7 @@ A compaction or a failover takes a small share of a run, so a fault at a random 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Collection
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
 from weakref import WeakKeyDictionary
@@ -28,6 +28,7 @@ class Running:
     """An operator command in progress. `expected_s` is its likely duration.
 
     `completed` is set once the command has succeeded, and `is_interrupted` once a fault that waited for it is due.
+    `crashed` is set once a fault takes its node down.
     """
 
     name: str
@@ -36,6 +37,7 @@ class Running:
     completed: bool = False
     is_interrupted: bool = False
     ended: asyncio.Event = field(default_factory=asyncio.Event)
+    crashed: asyncio.Event = field(default_factory=asyncio.Event)
 
     async def progress(self, share: float) -> None:
         """Waits until the given share of the expected duration has passed, or until the command ends."""
@@ -48,6 +50,7 @@ class CommandBoard:
 
     def __init__(self) -> None:
         self.gap_s = 0.0
+        self._latest: Running | None = None
         self._waiting: list[asyncio.Future[Running]] = []
         self._measured_s: dict[str, float] = {}
         self._guessed_s: dict[str, float] = {}
@@ -56,7 +59,7 @@ class CommandBoard:
     async def announce(self, name: str, node: str) -> AsyncIterator[Running]:
         """Wakes the waiting faults, and measures the command that the `with` block runs."""
         guess_s, now = self._guessed_s.get(name, _GUESS_S), asyncio.get_running_loop().time
-        running = Running(name, node, self._measured_s.get(name, guess_s))
+        self._latest = running = Running(name, node, self._measured_s.get(name, guess_s))
         for waiter in self._waiting:
             if not waiter.done():
                 waiter.set_result(running)
@@ -69,6 +72,11 @@ class CommandBoard:
         if running.completed:
             self._measured_s[name] = now() - began_s
         self._guessed_s[name] = max(guess_s, _GROWTH * (now() - began_s))
+
+    def note_crash(self, nodes: Collection[str]) -> None:
+        """Tells the command in progress if its node is among those that a fault takes down."""
+        if self._latest and self._latest.node in nodes:
+            self._latest.crashed.set()
 
     async def next(self, patience_s: float) -> Running | None:
         """Waits for the next command. Returns None if none is announced within `patience_s` seconds."""
