@@ -50,6 +50,8 @@ class ProfileDocument(TypedDict):
     restart_s: float | None
     load_s: float | None
     large_values: list[str]
+    padded_values: NotRequired[list[str]]
+    """The workloads that work with values of a few hundred bytes, but not with large ones."""
     services: list[ServiceDocument]
     commands: list[str]
     costs: dict[str, float] | None

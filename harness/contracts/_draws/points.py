@@ -68,6 +68,8 @@ _CALLS = {
     "sync-across-pages": "a sync of several pages of `{}`",
 }
 
+_GROWING = ("after-create", "after-append", "after-grow")
+
 _DISCARDING = ("after-remove", "after-rename", "after-truncate")
 """The events with which a checkpoint or a compaction gets rid of the data that it has saved elsewhere."""
 
@@ -205,6 +207,11 @@ def is_in_start(point: str) -> bool:
 def shows_compaction(point: str) -> bool:
     """Returns whether a node that passes a point has made a checkpoint or a compaction while it served."""
     return not is_in_start(point) and any(kind in _DISCARDING for kind, _ in _events(point))
+
+
+def shows_growth(point: str) -> bool:
+    """Returns whether a node that passes a point has created or extended a file while it served."""
+    return not is_in_start(point) and any(kind in _GROWING for kind, _ in _events(point))
 
 
 def counted(points: Iterable[Mapping[str, Any]], spans: Iterable[Mapping[str, Any]]) -> list[Row]:

@@ -175,7 +175,7 @@ class Survey:
         draft = max(drafts(level.space, schedule, random), key=lambda draft: len(draft.checked), default=None)
         if draft is None:
             return None
-        profile = self._profile(level).model_copy(update={"large_values": ()})
+        profile = self._profile(level).model_copy(update={"large_values": (), "padded_values": ()})
         plan = plan_of(level.space, profile, draft, seed, depth=1)
         return _contended(level, plan, load, plan.workload.options["rate"])
 

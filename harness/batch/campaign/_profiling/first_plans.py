@@ -12,7 +12,7 @@ from splitbrain.harness.batch.campaign._schedules import failover_probes, probe
 from splitbrain.harness.batch.campaign._schedules.subject import USUAL_NODES
 from splitbrain.harness.batch.campaign._search import scripts
 from splitbrain.harness.batch.campaign._search.aims import Aims, aims_of
-from splitbrain.harness.batch.campaign._search.clients import CLIENTS, LARGE_VALUES
+from splitbrain.harness.batch.campaign._search.clients import CLIENTS, in_bytes
 from splitbrain.harness.batch.campaign._search.drafting import Draft, drafts
 from splitbrain.harness.batch.campaign._search.loads import by_sight_of_losses
 from splitbrain.harness.batch.campaign._search.plans import plan_of
@@ -97,11 +97,10 @@ def contended(space: SearchSpace, workload: str, seed: int) -> FirstPlan | None:
     return FirstPlan(plan, _intent(space, Profile(), draft))
 
 
-def with_large_values(space: SearchSpace, workload: str, seed: int) -> FirstPlan:
-    """Returns a run that shows whether the target accepts the largest values."""
-    size = Plan.build({"target": "none", "value_size": LARGE_VALUES[-1]}).value_size
+def with_large_values(space: SearchSpace, workload: str, seed: int, size: str) -> FirstPlan:
+    """Returns a run that shows whether the target accepts values of a size."""
     plan = quiet(space, workload, seed).plan
-    return FirstPlan(plan.model_copy(update={"value_size": size, "time": 1.0, "extend": 2.0}))
+    return FirstPlan(plan.model_copy(update={"value_size": in_bytes(size), "time": 1.0, "extend": 2.0}))
 
 
 def of_schedule(space: SearchSpace, profile: Profile, schedule: Schedule) -> FirstPlan | None:

@@ -20,8 +20,10 @@ from splitbrain.harness.batch.campaign._profiling.readings import Instruments, R
 from splitbrain.harness.batch.campaign._schedules import catalogue, groups_of
 from splitbrain.harness.batch.campaign._schedules.clocks import WRONG_CLOCK
 from splitbrain.harness.batch.campaign._schedules.sweeps import SWEEP
+from splitbrain.harness.batch.campaign._search.clients import LARGE_VALUES
 from splitbrain.harness.batch.campaign._search.reused_disks import with_reused_disks
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
+from splitbrain.harness.batch.campaign._search.value_sizes import PADDED_MAX
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.running.planning.plan import Plan
 
@@ -136,14 +138,23 @@ class _FirstRuns:
         if not space.runs_programs or groups_of(space, self._profile):
             return
         workloads = [workload for workload in self._workloads if workload in space.large_values]
-        trials = [first_plans.with_large_values(space, workload, self._known.first_seed) for workload in workloads]
+        large, refused = yield from self._tried_out(workloads, LARGE_VALUES[-1])
+        padded, _ = yield from self._tried_out(refused, PADDED_MAX)
+        if large or refused:
+            self._profile = self._profile.model_copy(update={"large_values": large, "padded_values": padded})
+
+    def _tried_out(
+        self, workloads: Sequence[str], size: str
+    ) -> Generator[Batch, Sequence[Readings | None], tuple[tuple[str, ...], tuple[str, ...]]]:
+        """Yields trials with values of a size. Returns the workloads that worked, and the others that were tried."""
+        trials = [first_plans.with_large_values(self._space, name, self._known.first_seed, size) for name in workloads]
         plans = [first.plan for _, first in self._affordable((Step.LARGE_VALUES, trial) for trial in trials)]
         if not plans:
-            return
-        seen = yield Batch([with_reused_disks(space, self._profile, plan) for plan in plans], is_trial=True)
+            return (), ()
+        seen = yield Batch([with_reused_disks(self._space, self._profile, plan) for plan in plans], is_trial=True)
         self._pending |= {Step.LARGE_VALUES for run in seen if run is None}
         working = tuple(plan.workload.name for plan, run in zip(plans, seen, strict=True) if run and run.is_flawless)
-        self._profile = self._profile.model_copy(update={"large_values": working})
+        return working, tuple(plan.workload.name for plan in plans if plan.workload.name not in working)
 
     def _take(self, steps: Sequence[_Planned]) -> _Runs:
         """Yields a batch, and adds its readings to the profile."""

@@ -74,6 +74,7 @@ class Profile(_Stored):  # type: ignore[explicit-any]
         reusing_nodes: The number of nodes with which a start from reused disks has worked and saved time, or 0.
         load_s: The time after which the test commands end the load, if they ignore the plan's `time`.
         large_values: The workloads for which large values were seen to work.
+        padded_values: The other workloads, for which values of a few hundred bytes were seen to work.
         reads_wall_clock: False if no node read its wall clock. Only those of a Python store can show that.
         pending: The steps of the first runs (`measuring.Step`) that a limit or an error has kept from their results.
     """
@@ -92,6 +93,7 @@ class Profile(_Stored):  # type: ignore[explicit-any]
     restart_s: _Seconds | None = None
     load_s: _Seconds | None = None
     large_values: _Names = ()
+    padded_values: _Names = ()
     services: tuple[Service, ...] = Field(default=(), max_length=_ITEMS_MAX)
     commands: _Names = ()
     costs: Costs | None = None
@@ -178,6 +180,7 @@ class Profile(_Stored):  # type: ignore[explicit-any]
         lines += [self.costs.line()] if self.costs else []
         lines += [f"first runs that are still to come: {', '.join(self.pending)}"] if self.pending else []
         lines += ["most runs begin with the disks of one first start"] * bool(self.reusing_nodes)
+        lines += [f"values of a few hundred bytes work for {name}" for name in self.padded_values]
         return lines + [f"large values work for {name}" for name in self.large_values]
 
     def notes(self) -> list[str]:

@@ -16,23 +16,20 @@ from splitbrain.harness.running.planning.plan import PluginSpec
 
 CRASH_POINTS = "crash-points"
 
-LOADS = 3
-"""The kinds of load that take turns: records of a few pages, small records, and megabytes of data."""
+_INTERVAL_S_MIN, _LATER_INTERVAL_S_MIN = 0.25, 0.125
+"""The least time for each hit, in which a server that restarts at once still completes several writes.
 
-_MANY_PAGES = ("64KB",)
-"""The size of the values that fill the usual write buffer of a few megabytes several times in one run."""
+Later runs need more hits, because they repeat the common outcomes with other values before a compaction adds its own.
+"""
 
-_FEW_PAGES = ("5KB", "9KB", "14KB")
-"""The sizes of records that cross a page boundary wherever they begin. ext4 cuts an append only at one."""
+_FIRST_INTERVALS = (24, 72, 72, 72)
+"""The lengths of the first runs, one for each size of value. They leave a short campaign time for other faults."""
 
-_INTERVAL_S_MIN = 0.25
-"""The least time for each hit, in which a server that restarts at once still completes several writes."""
+_LATER_S_MAX = 30.0
+"""The limit on those lengths after the first, for a server that restarts slowly. It is that of the usual loads."""
 
-_FIRST_INTERVALS = 24
-"""The length of a first run. It reaches the common points, and leaves a short campaign time for other faults."""
-
-_RATE_OF_LARGE, _RATE_OF_SMALL = 100, 200
-"""The request rates by the size of the values. Files must grow fast enough to be extended, rotated and compacted."""
+_RATE = 200
+"""The request rate of small values. Files must grow fast enough to be extended, rotated and compacted."""
 
 _AFTER_FAILED_CALL = ("250ms", "1500ms")
 """The times until the power loss. After the first, little has been overwritten. The second outlasts a retry's pause."""
@@ -64,11 +61,20 @@ def _writers(subject: Subject) -> list[str]:
 
 
 def _interval_s(subject: Subject) -> float:
-    return round(max(subject.restart_s, _INTERVAL_S_MIN), 3)
+    return round(max(subject.restart_s, _LATER_INTERVAL_S_MIN if subject.depth else _INTERVAL_S_MIN), 3)
 
 
 def _interval(subject: Subject) -> str:
     return format_duration(_interval_s(subject))
+
+
+def _time_s(subject: Subject) -> float | None:
+    """Returns the duration of a load, or None for the usual one, in which slow timers fire too."""
+    if subject.depth >= len(_FIRST_INTERVALS):
+        return None
+    intervals = _FIRST_INTERVALS[subject.depth]
+    time_s = round(intervals * _interval_s(subject), 1)
+    return min(time_s, _LATER_S_MAX) if subject.depth else time_s
 
 
 def _sweep(subject: Subject, family: str, **options: Any) -> PluginSpec:
@@ -76,25 +82,27 @@ def _sweep(subject: Subject, family: str, **options: Any) -> PluginSpec:
 
 
 def _schedule(subject: Subject, faults: Sequence[PluginSpec]) -> Schedule:
+    """Returns a sweep whose values and keys `_search.crash_sweeps` chooses."""
     is_alone = subject.space.is_standalone or not subject.groups
-    sizes = (_FEW_PAGES, (), _MANY_PAGES)[subject.depth % LOADS] if subject.profile.large_values else ()
     is_first_filling = faults[0].options.get("kinds") == FILLING and not subject.depth
-    rate_of_large = _FIRST_RATE_OF_FILLING if is_first_filling else _RATE_OF_LARGE
+    # A command may compact files that no load would. The other runs can hit the first start, and leave timers alone.
+    has_commands = subject.profile.commands and subject.depth % 3
+    # Each hit ends a command, so the commands are nearly as frequent.
+    commands = [fault("operator", interval=_interval(subject))] if has_commands else []
     # Slow syncs and stalls let threads overlap in new ways, but a fast server reaches more points.
     is_fast = is_alone and subject.depth % 4 != 3
     return RandomSchedule(
         CRASH_POINTS,
-        [[sweep] for sweep in faults],
+        [[part] for part in (*faults, *commands)],
         roles=[role for role in _writers(subject) if role],
-        time_s=None if subject.depth else round(_FIRST_INTERVALS * _interval_s(subject), 1),
+        time_s=_time_s(subject),
         about=faults[0].name,
         load=Load(
-            rates=(rate_of_large if sizes else _RATE_OF_SMALL,),
+            rates=(_FIRST_RATE_OF_FILLING if is_first_filling and subject.profile.large_values else _RATE,),
             crowds=0,
             is_impatient=True,
             symptom=LOST_WRITES,
             writes_only=True,
-            sizes=sizes,
             churns=True,
         ),
         conditions=Conditions(nodes=(1 if is_alone else USUAL_NODES,), is_harsh=True, is_fast=is_fast),

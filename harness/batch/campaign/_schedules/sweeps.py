@@ -16,6 +16,7 @@ from splitbrain.harness.batch.campaign._search.schedule import (
     ScriptedSchedule,
     fault,
 )
+from splitbrain.harness.batch.campaign._search.value_sizes import SIZES
 from splitbrain.harness.contracts._load.traits import traits_of
 from splitbrain.harness.contracts.dependencies import CLIENTS
 from splitbrain.harness.contracts.workload import LOST_WRITES
@@ -108,8 +109,16 @@ def _parts(subject: Subject, callers: dict[str, Any]) -> list[PluginSpec]:
     return [_eager(subject, callers), *([fault("sweep-pause", interval="3s", **callers)] if has_stalls else [])]
 
 
-def _load(rate: float) -> Load:
-    return Load(rates=(rate,), crowds=0, clients=(_CLIENTS,), keys_max=_KEYS_MAX, operations=round(rate * _SWEEP_S))
+def _load(subject: Subject, rate: float) -> Load:
+    """Returns the load of a sweep. Each run has other values, because larger ones may be sent in other ways."""
+    return Load(
+        rates=(rate,),
+        crowds=0,
+        operations=round(rate * _SWEEP_S),
+        sizes=SIZES[subject.depth % len(SIZES)],
+        clients=(_CLIENTS,),
+        keys_max=_KEYS_MAX,
+    )
 
 
 def _sweep_s(subject: Subject, rate: float) -> float:
@@ -130,7 +139,7 @@ def _sweep(subject: Subject, callers: dict[str, Any]) -> Schedule:
         [[part] for part in _parts(subject, callers)],
         time_s=_sweep_s(subject, _RATE),
         about="sweep",
-        load=_load(_RATE),
+        load=_load(subject, _RATE),
         conditions=_conditions(subject, is_fast=not subject.depth),
     )
 
@@ -149,7 +158,7 @@ def _sweep_of_group(subject: Subject, callers: dict[str, Any]) -> Schedule:
         SWEEP,
         [away, *sweeps],
         about="sweep",
-        load=_load(_RATE_OF_GROUPS),
+        load=_load(subject, _RATE_OF_GROUPS),
         conditions=_conditions(subject, variants=1, is_fast=not subject.depth),
     )
 
@@ -168,7 +177,7 @@ def _sweep_of_clients(subject: Subject) -> Schedule:
         "sweep-of-clients",
         [[_eager(subject, {"callers": CLIENTS})]],
         time_s=_FIRST_SWEEP_S,
-        load=_load(_RATE),
+        load=_load(subject, _RATE),
         conditions=_conditions(subject),
     )
 
@@ -179,7 +188,7 @@ def _sweep_of_commands(subject: Subject) -> Schedule:
         SWEEP_OF_COMMANDS,
         [[fault("operator", interval=_COMMAND_INTERVAL)], [_eager(subject, _all_callers(subject))]],
         time_s=_sweep_s(subject, _RATE),
-        load=_load(_RATE),
+        load=_load(subject, _RATE),
         conditions=_conditions(subject),
     )
 

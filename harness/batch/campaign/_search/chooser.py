@@ -68,7 +68,7 @@ class _Target:
         self.owed = owed
         self.failures = KnownFailures()
         self.rare = RareRequests()
-        self.crashes = CrashSweeps()
+        self.crashes = CrashSweeps(profile)
         self._parts = [part for part in self.candidates.parts if only in (None, part[0])]
         if not self._parts:
             raise ValueError(f"no schedule called {only!r} suits {space.target.name}")
@@ -293,7 +293,7 @@ class Chooser:
         """Returns a candidate with its new plan. If none fits, the runner will refuse the best one, and end."""
         space, profile = target.candidates.space, target.candidates.profile
         planned = (
-            (candidate, plan_of(space, profile, candidate.draft, seed, candidate.depth))
+            (candidate, plan_of(space, profile, target.crashes.draft_of(candidate), seed, candidate.depth))
             for candidate in target.ranked(families, self._sweep_period)
         )
         best = next(planned)

@@ -8,11 +8,13 @@ from math import ceil
 from random import Random
 from typing import Any
 
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._search.drafting import Draft
 from splitbrain.harness.batch.campaign._search.schedule import (
     Load,
 )
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace, measures_time
+from splitbrain.harness.batch.campaign._search.value_sizes import PADDED_MAX, accepted_sizes
 from splitbrain.harness.contracts import payloads
 from splitbrain.harness.contracts._data_effects import CONSUME, READ, WITH_STEPS, usual_effect
 from splitbrain.harness.contracts.observations import DEFAULT_CLAIMS
@@ -24,6 +26,9 @@ from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 CLIENTS = (5, 10, 15)
 CROWDS = (24, 48)
 """The possible client counts for a crowded run. Some clients stay free while others wait for an isolated node."""
+
+_MANY_KEYS = 200
+"""The number of registers with which the live data grows for seconds. Each costs a read after a crash."""
 
 LARGE_VALUES = ("4KB", "64KB", "300KB")
 """The value sizes for a third of the runs of a server that accepts large values."""
@@ -60,7 +65,7 @@ def plan_fields(
     if load.writes_only and not any(map(measures_time, draft.checked)):
         options = {**options, **_without_reads(space, draft.workload)}
     if load.churns and draft.workload in REGISTERS:
-        options = {"mix": _churning_mix(space, draft)}
+        options = {"mix": _churning_mix(space, draft), **({"keys": _MANY_KEYS} if load.has_many_keys else {})}
     clients = random.choice(CROWDS if is_crowded else load.clients or CLIENTS)
     return {
         "workload": PluginSpec(name=draft.workload, options={**options, "rate": rate}),
@@ -101,9 +106,23 @@ def _with_keys_up_to(variants: Sequence[Mapping[str, Any]], keys_max: int) -> Se
     return [options for keys, options in by_keys if keys == most] or _with_fewest_keys(variants)
 
 
-def with_few_reads(space: SearchSpace, workload: str, load: Load) -> Load:
+def value_size(profile: Profile, draft: Draft, load: Load, random: Random) -> int:
+    """Returns the size of a run's values in bytes, or 0 for integers."""
+    if not (draft.faults and accepted_sizes(profile, draft.workload)):
+        return 0
+    if not load.sizes and (load.churns or random.randrange(3)):
+        return 0
+    size = in_bytes(random.choice(load.sizes or LARGE_VALUES))
+    return size if draft.workload in profile.large_values else min(size, in_bytes(PADDED_MAX))
+
+
+def in_bytes(size: str) -> int:
+    return Plan.build({"target": "none", "value_size": size}).value_size
+
+
+def with_few_reads(space: SearchSpace, workload: str, load: Load, size: int) -> Load:
     """Adapts a load to large values if each of its reads returns all writes. The cost would grow with their square."""
-    if READ not in map(usual_effect, _without_reads(space, workload).get("mix", ())):
+    if size <= in_bytes(PADDED_MAX) or READ not in map(usual_effect, _without_reads(space, workload).get("mix", ())):
         return load
     return replace(load, writes_only=True, clients=CLIENTS[:1])
 
@@ -130,9 +149,11 @@ def overflowing_buffers(plan: Plan) -> Plan:
     """
     if not plan.value_size or plan.workload.name not in REGISTERS:
         return plan
-    size = Plan.build({"target": plan.target, "value_size": LARGE_VALUES[-1]}).value_size
+    size = in_bytes(LARGE_VALUES[-1])
     rate = ceil(_OVERFLOWING_BYTES / size / plan.time)
-    workload = PluginSpec(name=plan.workload.name, options=plan.workload.options | {"rate": rate})
+    # With many keys, the reads after each crash would add as much data again.
+    options = {name: value for name, value in plan.workload.options.items() if name != "keys"}
+    workload = PluginSpec(name=plan.workload.name, options=options | {"rate": rate})
     interval = {"interval": format_duration(round(plan.time / _OVERFLOWING_INTERVALS, 3))}
     nemeses = [PluginSpec(name=nemesis.name, options=nemesis.options | interval) for nemesis in plan.nemeses]
     return plan.model_copy(update={"value_size": size, "workload": workload, "nemeses": nemeses})

@@ -144,10 +144,8 @@ def _unfitted_plan(space: SearchSpace, profile: Profile, draft: Draft, seed: int
     if not traits_of(draft.workload).has_clients:  # it keeps its own pace, and does not show when nodes have recovered
         return Plan.build(fields | {"workload": draft.workload, "await_recovery": 0})
     load = schedule.load
-    can_be_large = draft.workload in profile.large_values and draft.faults
-    if can_be_large and (load.sizes or not (load.churns or random.randrange(3))):
-        load = clients.with_few_reads(space, draft.workload, load)
-        wanted_size = Plan.build(fields | {"value_size": random.choice(load.sizes or clients.LARGE_VALUES)}).value_size
+    if wanted_size := clients.value_size(profile, draft, load, random):
+        load = clients.with_few_reads(space, draft.workload, load, wanted_size)
         fields["value_size"], rate = clients.affordable_size_and_rate(wanted_size, rate, time_s)
     return Plan.build(fields | clients.plan_fields(space, draft, load, rate, is_crowded, random))
 

@@ -63,8 +63,9 @@ class Load:
         reveals: The probability of the options that the workload recommends. By default, it depends on `symptom`.
         writes_only: Whether the load has no reads before the final ones, if the workload allows that.
         churns: Whether a load of registers mostly overwrites and deletes, so that the store has garbage to collect.
-        sizes: The possible sizes of values, if the target accepts large ones. By default, most runs have small ones.
+        sizes: The possible sizes of values, if the target accepts them. By default, most runs have integers.
         clients: The possible numbers of clients outside a crowd, if not the usual ones.
+        has_many_keys: Whether a load that churns has so many registers that the store grows too.
         keys_max: Outside a crowd, the load has as many keys as its variants allow up to this number.
     """
 
@@ -80,6 +81,7 @@ class Load:
     sizes: Sequence[str] = ()
     clients: Sequence[int] = ()
     churns: bool = False
+    has_many_keys: bool = False
     keys_max: int | None = None
 
 

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+from bisect import bisect
+from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -135,12 +137,75 @@ def test_the_heaviest_load_grows_unless_a_compaction_was_seen(tmp_path: Path, se
     client = CLIENT | {"workloads": ["read-write"]}
     space = described(tmp_path, count=1, command=["sleep", "1"], port=80, client=client, claims=claims)
     profile = Profile(syncing=("",), large_values=("read-write",))
-    runs = played([space], range(5), passes_the_point, profiles={space.target.name: profile})
+    runs = played([space], range(7), passes_the_point, profiles={space.target.name: profile})
     *_, heaviest = (plan for plan, run in runs.values() if run.schedule == "crash-points")
     written = heaviest.value_size * heaviest.workload.options["rate"] * heaviest.time
     assert written == pytest.approx(30e6 if has_compacted else 200e6, rel=0.05)
     count = counted(sweeping.point_hits([point(seen, power=1)], [""]))
     assert count and count["has_compaction"] is has_compacted
+
+
+def swept_registers(folder: Path, profile: Profile, rows: Callable[[int], list[dict[str, Any]]]) -> list[Plan]:
+    """Returns the first plans of a sweep of power losses. `rows` gives the points of its run with each number."""
+
+    def passes_the_points(plan: Plan, candidate: Candidate) -> tuple[Verdict, Effects]:
+        verdict, effects = as_planned(plan, candidate)
+        return verdict, replace(effects, sweep_hits=sweeping.point_hits(rows(candidate.depth), [""]))
+
+    claims = [{"expect": "linearizable", "nemeses": ["power", "kill"]}]
+    fields = {"client": CLIENT | {"workloads": ["read-write"]}, "claims": claims, "operator": {"compact": "true"}}
+    space = described(folder, count=1, command=["sleep", "1"], port=80, **fields)
+    runs = played([space], range(4), passes_the_points, profiles={space.target.name: profile}, sweep_period=1)
+    plans = [plan for plan, run in runs.values() if run.schedule == "crash-points" and "power" in plan.families]
+    for plan in plans:
+        admit(resolve(plan))
+    return plans
+
+
+@needs_supervisor
+@pytest.mark.parametrize(
+    ("accepted", "digits"), [("large_values", [2, 3, 4, 5]), ("padded_values", [2, 3, 2]), ("", [0, 0, 0])]
+)
+def test_a_sweep_without_news_goes_on_to_larger_values(tmp_path: Path, accepted: str, digits: list[int]) -> None:
+    profile = SYNCING.model_copy(update={accepted: ("read-write",)} if accepted else {})
+    plans = swept_registers(tmp_path, profile, lambda _: [point("after-remove wal", power=1)])
+    assert [bisect([1, 10, 100, 1000, 20_000], plan.value_size) for plan in plans] == digits
+
+
+@needs_supervisor
+@pytest.mark.parametrize(
+    ("seen", "keys"),
+    [
+        ("after-write db", [None, 200, 200]),
+        ("after-append wal", [None, None, None]),
+        ("after-create wal, after-remove wal", [None, 200, None]),
+        ("after-grow db, in recovery", [None, 200, 200]),
+    ],
+)
+def test_the_keys_are_many_until_a_file_grows(tmp_path: Path, seen: str, keys: list[int | None]) -> None:
+    plans = swept_registers(tmp_path, SYNCING, lambda _: [point(seen, power=1)])
+    assert [plan.workload.options.get("keys") for plan in plans] == keys
+
+
+@needs_supervisor
+def test_other_values_repeat_the_outcomes_of_a_serving_node(tmp_path: Path) -> None:
+    rows = [point("after-sync wal", power=1), point("after-sync wal, in recovery", power=1)]
+    profile = Profile(syncing=("",), large_values=("read-write",))
+    _, second, _, heaviest = swept_registers(tmp_path, profile, lambda _: rows)
+    assert [row["hits"]["power"] for row in second.nemeses[0].options["trigger"]["tried"]] == [0, 1]
+    assert all(row["hits"]["power"] for row in heaviest.nemeses[0].options["trigger"]["tried"])
+
+
+@needs_supervisor
+def test_a_load_stays_while_it_advances_through_a_compaction(tmp_path: Path) -> None:
+    def advances(run: int) -> list[dict[str, Any]]:
+        new = [point(f"after-sync {'x' * run}{name}", power=1) for name in "abcd" if run < 2]
+        return [*new, point("after-remove wal", power=0)]
+
+    profile = Profile(syncing=("",), large_values=("read-write",), commands=("compact",))
+    plans = swept_registers(tmp_path, profile, advances)
+    assert [bisect([100, 1000], plan.value_size) for plan in plans] == [0, 1, 1, 2]
+    assert ["operator" in plan.families for plan in plans] == [False, True, True, False]
 
 
 @needs_supervisor
@@ -165,7 +230,7 @@ def test_a_first_start_that_ended_a_run_is_left_out_of_later_ones(tmp_path: Path
 def test_a_stated_rate_does_not_multiply_the_data_of_a_gate(tmp_path: Path) -> None:
     client = CLIENT | {"workloads": ["read-write"]}
     space = described(tmp_path, count=1, command=["sleep", "1"], port=80, client=client)
-    fields = {"nemeses": ["power"], "time": 120, "workload": {"name": "read-write", "rate": 200}}
+    fields = {"nemeses": ["disk"], "time": 120, "workload": {"name": "read-write", "rate": 200}}
     stated = Stated(
         Plan.build({"target": space.target, **fields}), frozenset(fields), Expectation.parse("linearizable")
     )

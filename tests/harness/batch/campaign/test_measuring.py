@@ -235,3 +235,17 @@ def test_a_profile_is_measured_again_when_the_services_have_changed(tmp_path: Pa
     assert is_reused(new, application("db")) and is_reused(old, application("db"))
     assert not is_reused(new, application("store")) and not is_reused(old, application("store"))
     assert not is_reused(new, application("db", command="sleep 2"))
+
+
+@needs_supervisor
+def test_a_server_that_refuses_large_values_gets_a_few_hundred_bytes(tmp_path: Path) -> None:
+    def execute(plans: list[Plan], to: Any) -> list[Any]:
+        return [run_and_judge(one, [], tmp_path, Keep.NONE, to).seen for one in plans]
+
+    def try_out(plans: list[Plan], to: Any) -> list[Any]:
+        return [None] if plans[0].value_size > 1000 else execute(plans, to)
+
+    offered = described(tmp_path, count=1, command=[sys.executable, str(SERVER), "{address}", "{port}"])
+    profile = measure(offered, 1, execute, try_out)
+    assert (profile.large_values, profile.padded_values) == ((), ("read-write",))
+    assert 0 < max(plan.value_size for plan in all_plans(offered, profile)) <= 700
