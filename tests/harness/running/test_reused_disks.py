@@ -124,6 +124,23 @@ def test_a_container_keeps_its_volumes_removals_and_owners(tmp_path: Path) -> No
 
 
 @needs_namespaces
+def test_a_migration_runs_once_on_the_disks_before_the_setup(tmp_path: Path) -> None:
+    image = images.oci_archive(tmp_path / "db.tar", images.programs("sh", "sleep", "mkdir", "cat"))
+    server = ["sh", "-c", "echo started >> /data/starts; cat /data/starts; exec sleep 600"]
+    migrated = {"migrate": {"condition": "service_completed_successfully"}}
+    services = {
+        "db": {"image": image, "command": server, "volumes": ["data:/data"], "init": True},
+        "migrate": {"image": image, "command": "mkdir /data/schema", "volumes": ["data:/data"], "depends_on": ["db"]},
+        "web": {"image": image, "command": "sleep 600", "depends_on": migrated, "init": True},
+    }
+    settings = {"test": [{"command": "sleep 0.1", "node": "web"}]}
+    compose = {"services": services, "volumes": {"data": {}}, "x-splitbrain": settings}
+    (tmp_path / "compose.yaml").write_text(json.dumps(compose))
+    plan = PLAN | {"reuse_disks": "before-setup"}
+    assert log(splitbrain.run(str(tmp_path / "compose.yaml"), runs=tmp_path, seed=1, **plan)) == ["started"] * 2
+
+
+@needs_namespaces
 def test_a_file_that_a_container_created_as_another_user_stays_its_own(tmp_path: Path) -> None:
     script = "echo started >> /tmp/own; stat -c %u /tmp/own; cat /tmp/own; exec sleep 600"
     files = images.layer([images.directory("tmp", mode=0o1777)])
