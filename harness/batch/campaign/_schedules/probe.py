@@ -27,6 +27,9 @@ _AFTERWARDS_S = 10.0
 _OUTAGE = "short outage"
 _DOWNTIME_S = 0.1
 
+_STORES_MAX = 2
+"""The number of roles with files that are killed. The recovery of a database is a large part of a short run."""
+
 _SERVICE_S = 2.0
 """The time before a power loss, in which the system acknowledges writes that it can lose."""
 
@@ -65,7 +68,7 @@ def _absences(subject: Subject) -> list[Step]:
 
 
 def _restarts(subject: Subject) -> list[Step]:
-    """Returns a kill of an application's outermost caller, and a power loss of its most called role.
+    """Returns kills of an application's outermost caller and of its stores, and a power loss of its most called role.
 
     Any other system loses power as a whole. Without a leader to kill, it is killed afterwards, because a recovery may
     leave files that only the next one cannot read.
@@ -73,12 +76,20 @@ def _restarts(subject: Subject) -> list[Step]:
     callees = [link.callee for link in subject.dependencies]
     if not callees:
         group = subject.system.select(subject.groups[0]) if subject.groups and subject.has_roles else "all"
-        kill = Step(fault("kill", targets=group), _DOWNTIME_S, _OUTAGE, after_s=_RESTART_S_MAX)
+        kill = _kill(subject, group, has_files=bool(subject.stores))
         return [_power_loss(group, after_s=_SERVICE_S), *([] if subject.groups else [kill])]
     callers = [role for role in subject.crashing_roles if any(link.caller == role for link in subject.dependencies)]
     nodes = subject.system.roles
-    kills = [Step(fault("kill", targets=nodes[role]), _DOWNTIME_S, _OUTAGE, _RESTART_S_MAX) for role in callers[:1]]
+    stores = [role for role in subject.stores if role in subject.crashing_roles and subject.space.runs_programs]
+    killed = dict.fromkeys([*callers[:1], *stores[:_STORES_MAX]])
+    kills = [_kill(subject, nodes[role], has_files=role in stores) for role in killed]
     return [*kills, _power_loss(nodes[max(callees, key=callees.count)], after_s=_RESTART_S_MAX)]
+
+
+def _kill(subject: Subject, targets: str | Sequence[str], *, has_files: bool) -> Step:
+    """Returns a kill right after a sync, if possible. A change that takes two commits is then half done."""
+    aim = {"aim": "after-sync"} if has_files and subject.space.runs_programs else {}
+    return Step(fault("kill", targets=targets, **aim), _DOWNTIME_S, _OUTAGE, after_s=_RESTART_S_MAX)
 
 
 def _power_loss(targets: str | Sequence[str], after_s: float) -> Step:

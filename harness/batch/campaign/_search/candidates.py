@@ -142,7 +142,7 @@ class Candidates:
         cost = self._costs[part]
         candidates = []
         for draft in drafted:
-            likelihood = priors.likelihood(self.space, self.profile, draft)
+            likelihood = priors.likelihood(self.space, self._kind, draft)
             promise = likelihood / cost * random.uniform(1 - _JITTER, 1 + _JITTER)
             aims = aims_of(self.space, self.profile, draft)
             own_families = frozenset(aim.family for aim in aims.disturbances if aim.family).difference(draft.added)

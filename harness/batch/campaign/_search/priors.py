@@ -13,7 +13,7 @@ from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._schedules import groups_of
 from splitbrain.harness.batch.campaign._schedules.sweeps import SWEEP_OF_COMMANDS
 from splitbrain.harness.batch.campaign._search.drafting import Draft
-from splitbrain.harness.batch.campaign._search.schedule import RandomSchedule, Schedule, TrialSchedule
+from splitbrain.harness.batch.campaign._search.schedule import TrialSchedule
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.batch.campaign._search.tallies import TALLIES
 from splitbrain.harness.contracts._load.traits import traits_of
@@ -27,7 +27,7 @@ class Prior(NamedTuple):
     """The initial value for each kind of system. It is 0 where the catalogue never has the schedule.
 
     Attributes:
-        group: One replicated group of real programs.
+        group: A replicated group of real programs to which the clients connect, with any roles that assist it.
         application: Several roles, some of which may form groups.
         server: A single node.
         python_store: A store that is a Python class. Few of these use consensus.
@@ -62,10 +62,10 @@ PRIORS = {
     "sweep-of-commands":         Prior(0.35,  0.45, 0.05,  0,    "a command takes a lost reply for a failure"),
     "sweep-of-clients":          Prior(0,     0.05, 0,     0,    "drivers repeat requests"),
     "rare-requests":             Prior(0.05,  0.70, 0.05,  0.05, "double_refund"),
-    "crashes-and-slow-replicas": Prior(0,     0.30, 0,     0.30, "ack_early, on a cluster without sweeps"),
-    "slow-calls":                Prior(0,     0.45, 0,     0.20, "no_fence"),
-    "connections":               Prior(0,     0.35, 0,     0.20, "no_timeout"),
-    "outages":                   Prior(0,     0.30, 0,     0.20, "bullmq"),
+    "crashes-and-slow-replicas": Prior(0.15,  0.30, 0,     0.30, "ack_early, on a cluster without sweeps"),
+    "slow-calls":                Prior(0.10,  0.45, 0,     0.20, "no_fence"),
+    "connections":               Prior(0.10,  0.35, 0,     0.20, "no_timeout"),
+    "outages":                   Prior(0.10,  0.30, 0,     0.20, "bullmq"),
     "lost-replies":              Prior(0.10,  0.25, 0.10,  0.08, "redis-py"),
     "sweep-of-crashes":          Prior(0.06,  0.50, 0.15,  0.05, "dual_write"),
     "crashes":                   Prior(0.12,  0,    0.90,  0.30, "meilisearch-2"),
@@ -121,9 +121,11 @@ def kind_of(space: SearchSpace, profile: Profile) -> Kind:
 
 
 def _is_one_group(space: SearchSpace, profile: Profile) -> bool:
-    """Returns whether all roles that faults may affect belong to one replicated group. Others may hold the tests."""
-    exposed = {role for role in space.system_with(1).roles if space.exposed("kill", role)}
-    return any(exposed <= set(group) for group in groups_of(space, profile))
+    """Returns whether a replicated group is the subject. Other roles may hold the tests, or assist the group."""
+    system = space.system_with(1)
+    exposed = {role for role in system.roles if space.exposed("kill", role)}
+    entries = {service.role for service in profile.services if service.is_entry}
+    return any(exposed <= set(group) or (entries and entries <= set(group)) for group in groups_of(space, profile))
 
 
 def prior(schedule: str, kind: Kind, tallies: Mapping[str, tuple[float, int]]) -> float:
@@ -135,11 +137,9 @@ def prior(schedule: str, kind: Kind, tallies: Mapping[str, tuple[float, int]]) -
     return (hits + _INITIAL_BUGS * initial) / (bugs + _INITIAL_BUGS)
 
 
-def likelihood(space: SearchSpace, profile: Profile, draft: Draft) -> float:
+def likelihood(space: SearchSpace, kind: Kind, draft: Draft) -> float:
     """Returns the prior of a draft's schedule, lowered for each way in which the draft falls short of it."""
-    schedule, kind = draft.schedule, kind_of(space, profile)
-    if kind == "application" and _is_about_serving_group(space, profile, schedule):
-        kind = "group"  # its clients depend on it directly, and the other roles only assist it
+    schedule = draft.schedule
     if kind == "application" and schedule.name != SWEEP_OF_COMMANDS and any(map(_includes_clients, draft.faults)):
         kind = "server"  # the sweeps owe their place in an application to the requests between its roles
     value = prior(schedule.name, kind, TALLIES[kind])
@@ -157,12 +157,6 @@ def likelihood(space: SearchSpace, profile: Profile, draft: Draft) -> float:
     for _ in draft.dropped:
         value *= _DROPPED_OF_COMBINATION if draft.breaks_combination else _DROPPED_OTHERWISE
     return value
-
-
-def _is_about_serving_group(space: SearchSpace, profile: Profile, schedule: Schedule) -> bool:
-    roles = tuple(schedule.roles) if isinstance(schedule, RandomSchedule) else ()
-    system = space.system_with(1)
-    return roles in groups_of(space, profile) and not set(system.select(roles)).isdisjoint(system.serving)
 
 
 def _includes_clients(fault: PluginSpec) -> bool:

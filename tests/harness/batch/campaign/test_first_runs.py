@@ -12,6 +12,7 @@ from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
 from splitbrain.harness.batch.campaign._profiling.measuring import Batch, first_runs
 from splitbrain.harness.batch.campaign._profiling.profile import Profile, RoleDependency
 from splitbrain.harness.batch.campaign._profiling.readings import Instruments
+from splitbrain.harness.batch.campaign._profiling.services import services_of
 from splitbrain.harness.batch.campaign._search.candidates import Candidates
 from splitbrain.harness.batch.campaign._search.chooser import Chooser
 from splitbrain.harness.batch.campaign._search.search_space import Bounds, menu
@@ -102,7 +103,7 @@ def test_a_group_that_serves_the_clients_is_searched_as_one(tmp_path: Path, entr
     roles = {role: {"command": "sleep 1", "count": count} for role, count in (("api", 1), ("store", 3))}
     client = {"command": ["cat"], "workloads": ["register"]}
     space = described(tmp_path, roles=roles, clients=[entry], client=client, claims=["linearizable"])
-    profile = Profile(groups=(("store",),), dependencies=(RoleDependency(caller="store", callee="api"),))
+    profile = Profile(groups=(("store",),), services=services_of(space.system, has_clients=True))
     first = Candidates(space, profile).first
     assert (first["rotation", 0][0].likelihood > 2 * first["swarm", 0][0].likelihood) == is_likely
 
