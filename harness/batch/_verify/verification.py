@@ -107,9 +107,11 @@ class Verification:
         self.obstacle = "no variation that lasts as long as the recorded run has passed"
         lengthened = plan.model_copy(update={"time": recorded_s})
         for number in range(_FULL_LENGTH_TRIES):
-            if (attempt := next(pool.of([variation(lengthened, number)]), None)) is None:
+            ended = list(pool.of([variation(lengthened, number)]))
+            if not ended:
                 self.obstacle += ": give it a larger --budget"
                 return
+            [attempt] = ended
             if attempt.passed:
                 self.obstacle = ""
                 return

@@ -36,7 +36,7 @@ from multiprocessing.connection import Connection, wait
 from queue import SimpleQueue
 from socket import socketpair
 from types import TracebackType
-from typing import Any, NoReturn, Self
+from typing import Any, NoReturn, Self, cast
 
 from splitbrain.harness.batch._workers import cpu_time
 from splitbrain.harness.clusters.linux.interruption import repeat_lost_interrupts, undisturbed
@@ -297,7 +297,7 @@ class _Worker:
         if isinstance(message, _Progress):
             return _Progress(self.tag, message.what)
         self.busy = False
-        answer, used_s = message
+        answer, used_s = cast("tuple[Done, float]", message)
         self._report(used_s)
         if answer.is_stopped:
             self.connection.close()

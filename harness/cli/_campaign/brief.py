@@ -98,8 +98,8 @@ def _of_failures(found: CampaignDocument, failures: Sequence[CampaignFailure], r
 def _of_search(found: CampaignDocument, runs_root: Path) -> Iterator[_Row]:
     yield from (("because", obstacle) for obstacle in summary.obstacles(found))
     experiments = [experiment for account in found["experiments"].values() for experiment in account["each"]]
-    tried = [experiment for experiment in experiments if experiment["state"] != State.UNTRIED]
-    untried = [experiment for experiment in experiments if experiment["state"] == State.UNTRIED]
+    tried = [experiment for experiment in experiments if experiment["state"] != State.UNTRIED.value]
+    untried = [experiment for experiment in experiments if experiment["state"] == State.UNTRIED.value]
     if held := _claims(experiment for experiment in tried if not experiment["failed"]):
         yield "held", _listed(held)
     yield "tried", _tried(found, tried, len(experiments))

@@ -15,9 +15,8 @@ from splitbrain.harness.batch.campaign._results.findings import findings
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning._resolving.experiment import resolve
-from splitbrain.harness.running.planning.plan import Plan, PluginSpec
+from splitbrain.harness.running.planning.plan import Plan, PluginSpec, load
 from splitbrain.harness.running.run_directory import RunFolder
 
 SCHEDULE = "last-failure"
@@ -31,7 +30,7 @@ def plans(spaces: Sequence[SearchSpace], record: Record, runs_root: Path) -> Ite
         for run in latest.values():
             if run.folder and _is_within(run, space) and not _has_passed_since(run, record):
                 with suppress(UsageError, OSError):  # the run was deleted, or its faults name nodes that are gone
-                    yield _for_today(plan_file.load(RunFolder(runs_root / run.folder).plan), space)
+                    yield _for_today(load(RunFolder(runs_root / run.folder).plan), space)
 
 
 def _is_within(run: Run, space: SearchSpace) -> bool:
