@@ -1,0 +1,8 @@
+command: ./server
+count: 1
+environment: {TWIN: bad}
+client:
+  http:
+    read-write:
+      read: {request: "GET /kv/{key}", done: {200: body, 404: null}}
+      write: {request: "PUT /kv/{key}", body: "{value}", done: 200}
