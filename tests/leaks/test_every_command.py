@@ -101,6 +101,9 @@ SESSIONS = {
         Step(_CAMPAIGN.format(target="PLUGIN", runs="b") + " --seeds 1 --verbose", FAILS, "b/campaigns/*/*.html"),
         Step("findings --runs b --tries 1 --jobs 1", FAILS, "b/*/*/finding.md"),
     ],
+    "test": [
+        Step("test PLUGIN --runs c --nemesis kill --workload read-write --nodes 1 --budget 1h --jobs 1", FAILS),
+    ],
     "compare": [
         Step("compare --plan plan.yaml --no-extra-runs --jobs 1 --csv a.csv --markdown a.md", writes="a.csv a.md"),
     ],

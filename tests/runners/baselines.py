@@ -74,7 +74,7 @@ class Gate:
         return baseline.load(self.file, [self.case])
 
     def status(self, run: Checked, accepted: Sequence[baseline.Accepted], *, collects: bool = False) -> CaseStatus:
-        outcome: Any = SimpleNamespace(history=run.history)
+        outcome: Any = SimpleNamespace(history=run.history, unconnected=None)
         sightings = tuple(_violation(anomaly, outcome) for anomaly in run.result.anomalies)
         tests = run.result.stats.get("tests", {})
         judged = Judged("suite", False, run.result.verdict, run.result.why, sightings, tests=tests)

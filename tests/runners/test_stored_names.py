@@ -44,7 +44,7 @@ def test_every_stored_form_refers_to_the_same_test(tmp_path: Path, stored: str, 
     gate = Gate(tmp_path)
     run = checked(Finished(1, f"1..2\nok 1 other in 3ms\nnot ok 2 {today} in 7ms\n"), report="output")
     [anomaly] = run.result.anomalies
-    outcome: Any = SimpleNamespace(history=run.history)
+    outcome: Any = SimpleNamespace(history=run.history, unconnected=None)
     failure = remembered.failure_of(gate.case, 1, date.today())
     failure |= {"anomaly": "command-failed", "subject": "suite", "causes": [stored]}
     old_entry, new_entry = (Accepted("suite", "command-failed", "known", cause=name) for name in (stored, today))

@@ -428,7 +428,8 @@ class Runner:
         entry = run.to_json()
         if seen:
             entry["seen"] = seen.to_json()
-        self._recorder.append({"run": entry} if run.is_evidence else {"measuring": entry})
+        is_uneventful = run.is_measuring and run.verdict not in (Verdict.FAIL, Verdict.ERROR)
+        self._recorder.append({"measuring": entry} if is_uneventful else {"run": entry})
         self.ended.append(run)
         self._proven = proven_by([run], self._settings.runs_root, self._proven)
         self._has_violation |= bool(run.failures)

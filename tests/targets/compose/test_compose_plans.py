@@ -200,7 +200,7 @@ def test_the_vendors_library_stub_is_replaced(tmp_path: Path) -> None:
         ("  b:\n    image: IMAGE\n    depends_on: {a: {condition: service_healthy}}", 6, "has a health check"),
         ("    labels: {com.antithesis.exclude_from_faults: kil}", 4, "did you mean kill"),
         ("x-splitbrain:\n  clients: [b]", 5, "there is no role or node 'b'"),
-        ("x-splitbrain:\n  port: 1\n  claim: []", 6, "did you mean claims"),
+        ("x-splitbrain:\n  port: 1\n  claimz: []", 6, "did you mean claims"),
         ("x-splitbrain:\n  images: {b: c}", 5, "no service or image is called 'b'"),
         ("x-splitbrain: [a]", 4, "expected a mapping of settings"),
         ("  b: {image: IMAGE}\nx-splitbrain:\n  port: 1", 5, "the client could connect to several roles"),
