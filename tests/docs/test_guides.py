@@ -33,6 +33,7 @@ PREPARATIONS = {
     "runs.md": "",
     "simulator.md": FAILED_RUN,
     "systems.md": NEW_SERVER,
+    "test.md": "",
     "test-commands.md": NEW_SERVER,
     "test-runners.md": "",
     "verdicts.md": "",

@@ -138,9 +138,9 @@ def test_a_verdict_names_what_the_clients_leave_out() -> None:
 
 
 def generated() -> tuple[dict[str, Any], Experiment]:
-    """Generates settings, and returns them with the experiment of a run with kills."""
+    """Generates settings, and returns them with the experiment of a run with faults."""
     assert "splitbrain test" in write_for_compose(Path("new"), Path("compose.yaml"), "python", None)
-    check_nodes(experiment := planned("new/new.yaml", nemeses=["kill"]))
+    check_nodes(experiment := planned("new/new.yaml", nemeses=["partition", "kill"]))
     return yaml.safe_load(Path("new/new.yaml").read_text()), experiment
 
 
