@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import json
+import shutil
 from typing import Any
 
 CARTS = ("test", "crdt", "--workload", "cart", "--name", "carts", "--jobs", "1")
 BUG = ("--bug", "forgets-removals")
 
 # The first two runs need about a tenth of this.
-SHORT = ("--cpu-budget", "15s")
+SHORT = ("--cpu-budget", "12s")
 
 
 def recorded(splitbrain: Any, name: str, call: int) -> list[dict[str, Any]]:
@@ -41,6 +42,21 @@ def test_a_failure_is_explained_and_recurs_until_it_is_fixed(splitbrain: Any) ->
     assert (first["schedule"], first["verdict"]) == ("last-failure", "pass")
 
 
+def test_a_failure_whose_run_was_deleted_prevents_a_pass(splitbrain: Any) -> None:
+    assert splitbrain(*CARTS, *BUG, "--budget", "1h").returncode == 1
+    shutil.rmtree(splitbrain.folder / "runs/crdt")
+    done = splitbrain(*CARTS, *SHORT)
+    assert done.returncode == 3 and "its plan failed earlier" in done.stdout, done.stdout
+    assert "splitbrain verify" not in done.stdout
+
+
+def test_a_change_that_breaks_a_system_is_found_by_the_repeated_command(splitbrain: Any) -> None:
+    store = ("test", "quorum", "--workload", "read-write", "--name", "store", "--jobs", "1")
+    assert splitbrain(*store, *SHORT).returncode == 0
+    assert splitbrain(*store, "--bug", "timestamps-by-clock", "--budget", "1h").returncode == 1
+    assert recorded(splitbrain, "store", 1)[0]["schedule"] == "contention"
+
+
 def test_a_pass_says_what_is_untried_and_the_next_command_goes_on(splitbrain: Any) -> None:
     done = splitbrain("test", "raft", *SHORT, "--jobs", "1")
     assert done.returncode == 0 and done.stdout.startswith("✓ pass  raft: no claim was violated in"), done.stdout
@@ -50,8 +66,9 @@ def test_a_pass_says_what_is_untried_and_the_next_command_goes_on(splitbrain: An
     assert "what each fault costs" not in done.stdout
 
     found = splitbrain.json("test", "raft", *SHORT, "--jobs", "1")
-    assert (found["verdict"], found["call"], found["measuring"]["runs"]) == ("pass", 1, 0)
+    assert (found["verdict"], found["call"]) == ("pass", 1)
     earlier, later = (
         {run["seed"] for run in recorded(splitbrain, "raft", call) if "is_measuring" not in run} for call in (0, 1)
     )
-    assert later and earlier.isdisjoint(later)
+    assert earlier.isdisjoint(later)
+    assert recorded(splitbrain, "raft", 1)[0]["schedule"] == "contention", "the system may have changed"

@@ -68,7 +68,7 @@ def test_every_output_of_a_run_says_it_first_and_blames_no_fault(
     done = splitbrain("run", "honest", "--nodes", "3", "--expect", "linearizable", *KILLS, *SHORT, **stores)
     warning, remedy, verdict, *_, report = done.stdout.splitlines()
     assert done.returncode == 1 and verdict.startswith("✗ fail")
-    assert warning.startswith(f"warning: {HEADLINE}, so these 3 nodes") and "add --nodes 1" in remedy
+    assert warning.startswith(f"warning: {HEADLINE}, so these 3 nodes") and "set `nodes` to 1" in remedy
     assert "No fault is blamed" in done.stdout and "kill-" not in done.stdout
 
     folder = splitbrain.folder / Path(report.strip()).parent

@@ -4,12 +4,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from splitbrain.harness.batch._overload.subject import Subject
 from splitbrain.harness.batch.campaign._isolation.survey import Survey
 from splitbrain.harness.batch.campaign._profiling import stored_profiles
-from splitbrain.harness.batch.campaign._recording.record import Record, Recorder
+from splitbrain.harness.batch.campaign._recording.record import Record, Recorder, without_repeats
 from splitbrain.harness.batch.campaign._search import last_failures
 from splitbrain.harness.batch.campaign._search.chooser import Chooser
 from splitbrain.harness.batch.campaign._search.overloading import Overloading
@@ -33,6 +33,7 @@ class Agenda:
         from_seed: The seed from which unused seeds are taken.
         is_blind: Whether the targets are searched without measuring them.
         failed_plans: The plans of earlier failures, which are repeated before anything else.
+        may_have_changed: Whether the first runs of a simulation are made again. If nothing changed, they are cached.
     """
 
     spaces: Sequence[SearchSpace]
@@ -43,6 +44,7 @@ class Agenda:
     from_seed: int
     is_blind: bool = False
     failed_plans: Sequence[Plan] = ()
+    may_have_changed: bool = False
 
 
 def run_phases(agenda: Agenda, runner: Runner, recorder: Recorder, end_measuring: Callable[[], None]) -> None:
@@ -55,15 +57,18 @@ def run_phases(agenda: Agenda, runner: Runner, recorder: Recorder, end_measuring
     seeds, first_seed = before.seeds(agenda.from_seed), next(before.seeds(agenda.from_seed))
     runner.measure_for(last_failures.SCHEDULE, agenda.failed_plans)
     Overloading(runner, recorder, seeds).search(agenda.subjects, is_whole_campaign=not spaces)
-    profiles = {} if agenda.is_blind else stored_profiles.completed(spaces, recorder, runner, first_seed)
+    profiles = {}
+    if not agenda.is_blind:
+        profiles = stored_profiles.completed(spaces, recorder, runner, first_seed, again=agenda.may_have_changed)
     runner.measure_for(SITUATION, failover_plans(agenda.tours, profiles, [*before.runs, *runner.ended]))
     end_measuring()
     isolation.profiles = profiles
     runner.survey(seeds, isolation, isolation.without_faults())
     runner.measure([] if agenda.is_blind else isolation.measuring_plans(first_seed), None)
     runner.survey(seeds, isolation, isolation.with_faults())
-    first_runs = [run for run in runner.ended if run.is_measuring]
-    chooser = Chooser(spaces, profiles, [*before.runs, *first_runs], call=len(before.calls), fits=runner.fits)
+    call = len(before.calls)
+    first_runs = [replace(run, call=call) for run in runner.ended if run.is_measuring]
+    chooser = Chooser(spaces, profiles, without_repeats([*before.runs, *first_runs]), call, fits=runner.fits)
     for scope in chooser.scopes():
         if scope != before.scopes.get(scope.target):
             recorder.append_scope(scope)

@@ -161,7 +161,7 @@ def running(menus: Sequence[SearchSpace], recorder: Recorder, settings: Settings
     """
     with settings.pool(settings.workers if all(menu.bounds.cluster == "sim" for menu in menus) else 1) as workers:
         yield (runner := Runner(menus, recorder, settings, watch, workers))
-    if runner.budget.is_limited and all(run.is_measuring and not run.failures for run in runner.ended):
+    if runner.budget.is_limited and not any(run.searches or run.failures for run in runner.ended):
         _log.warning("note: the budget had no room for a run of the search; raise it if that happens again")
     if failed := {run.folder for run in runner.to_replay}:
         runner.budget.release()

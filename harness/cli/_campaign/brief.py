@@ -10,6 +10,7 @@ from pathlib import Path
 from rich.table import Table
 
 from splitbrain.harness.batch.campaign._overview.sentences import missing_failovers
+from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.batch.campaign._search.account import State
 from splitbrain.harness.batch.campaign._search.schedule import AT_RANDOM
 from splitbrain.harness.cli import show
@@ -29,15 +30,18 @@ _Row = tuple[str, str]
 """A label, and its text without markup."""
 
 
-def show_brief(found: CampaignDocument, runs_root: Path) -> None:
-    """Prints the JSON document of a campaign that has stopped at its first failure, if it had one."""
+def show_brief(found: CampaignDocument, runs_root: Path, target: str, passes: Sequence[Run]) -> None:
+    """Prints the answer of a campaign that stops at its first failure. `passes` are those of this invocation."""
     out = show.console()
     failures = [failure for failure in found["failures"] if failure["here"]]
-    out.print(_headline(found, failures))
+    out.print(_headline(found, failures, target))
     if failures:
         for line in _explanation(failures[0]):
             out.print(f"  {show.plain(line)}".rstrip())
-    rows = _of_failures(found, failures, runs_root) if failures else _of_search(found, runs_root)
+    elif found["problems"]:
+        for line in found["problems"][0]["why"].splitlines():
+            out.print(f"  {show.plain(line)}")
+    rows = _of_failures(found, failures, runs_root) if failures else _of_search(found, runs_root, passes)
     out.print()
     _print_rows(rows)
     if not failures and (table := list(tables.table_lines(found, runs_root))):
@@ -59,13 +63,14 @@ def _print_rows(rows: Iterable[_Row]) -> None:
         out.print(grid, soft_wrap=False)
 
 
-def _headline(found: CampaignDocument, failures: Sequence[CampaignFailure]) -> str:
+def _headline(found: CampaignDocument, failures: Sequence[CampaignFailure], target: str) -> str:
     verdict = show.verdict(found["verdict"])
     if failures:
         return f"{verdict}  {wording.named(failures[0])}"
-    targets = show.plain(", ".join(found["experiments"]) or found["name"])
+    outcomes = {Verdict.PASS.value: "no claim was violated", Verdict.ERROR.value: "the test could not be carried out"}
+    outcome = outcomes.get(found["verdict"], "too little was tested")
     stopped = "; stopped early" if found.get("stopped") else ""
-    return f"{verdict}  [bold]{targets}[/]: no claim was violated in {_effort(found)}{stopped}"
+    return f"{verdict}  [bold]{show.plain(target)}[/]: {outcome} in {_effort(found)}{stopped}"
 
 
 def _effort(found: CampaignDocument) -> str:
@@ -95,36 +100,47 @@ def _of_failures(found: CampaignDocument, failures: Sequence[CampaignFailure], r
         yield "next", f"{shlex.join(['splitbrain', 'shrink', str(folder)])}  # finds a smaller run that fails"
 
 
-def _of_search(found: CampaignDocument, runs_root: Path) -> Iterator[_Row]:
-    yield from (("because", obstacle) for obstacle in summary.obstacles(found))
+def _of_search(found: CampaignDocument, runs_root: Path, passes: Sequence[Run]) -> Iterator[_Row]:
+    if not found["problems"]:
+        yield from (("because", obstacle) for obstacle in summary.obstacles(found))
+        yield from _coverage(found, passes)
+    for failure in found["failures"][:1]:
+        command = shlex.join(["splitbrain", "verify", str(runs_root / failure["run"])])
+        advice = f"; `{command}` tells whether that is fixed" if (runs_root / failure["run"]).is_dir() else ""
+        yield "earlier", f"{printed(failure['claim'])} was violated before{advice}"
+    if found.get("page"):
+        yield "page", str(found["page"])
+    yield "next", _next_step(found, runs_root, has_progressed=bool(passes))
+
+
+def _next_step(found: CampaignDocument, runs_root: Path, *, has_progressed: bool) -> str:
+    if any(run["run"] for run in (*found["problems"], *found["unproven"])):
+        return summary.next_step(found, (), runs_root)
+    if found["problems"] or (found["verdicts"][Verdict.INCONCLUSIVE.value] and found["verdict"] != Verdict.PASS.value):
+        return "`splitbrain campaign` with this target and --keep all saves every run, and their reports say more"
+    if not has_progressed:
+        return "raise the budget, as with --budget 10m"
+    return "the same command goes on with the untried; --budget 10m searches for longer"
+
+
+def _coverage(found: CampaignDocument, passes: Sequence[Run]) -> Iterator[_Row]:
+    """`held` and `tried` are about this invocation, because the system may have changed since the earlier ones."""
     experiments = [experiment for account in found["experiments"].values() for experiment in account["each"]]
     tried = [experiment for experiment in experiments if experiment["state"] != State.UNTRIED.value]
     untried = [experiment for experiment in experiments if experiment["state"] == State.UNTRIED.value]
-    if held := _claims(experiment for experiment in tried if not experiment["failed"]):
+    if held := list(dict.fromkeys(printed(claim) for run in passes for claim in run.claims)):
         yield "held", _listed(held)
-    yield "tried", _tried(found, tried, len(experiments))
+    loads = [run.schedule for run in passes if not run.nemeses]
+    families = sorted({family for run in passes for family in run.applied})
+    names = ", ".join(dict.fromkeys(filter(None, [*loads, *families])))
+    calls = found["total"]["calls"]
+    in_all = f", in {calls} invocations" if calls > 1 else ""
+    count = f" ({len(tried):,} of {len(experiments):,} combinations of claim, fault and place{in_all})"
+    yield "tried", (names or "nothing") + (count if experiments else "")
+    yield from (("load", item["text"]) for item in found["overload"])
     for place, gap in enumerate(_untried(tried, untried)):
         yield "" if place else "untried", gap
     yield from (("failover", sentence) for sentence in missing_failovers(found).values())
-    if earlier := [failure for failure in found["failures"] if failure["run"]]:
-        command = shlex.join(["splitbrain", "verify", str(runs_root / earlier[0]["run"])])
-        yield "earlier", f"{printed(earlier[0]['claim'])} was violated before; `{command}` tells whether that is fixed"
-    if found.get("page"):
-        yield "page", str(found["page"])
-    is_unfinished = found["verdict"] == Verdict.PASS.value or not (found["problems"] or found["unproven"])
-    if is_unfinished:
-        yield "next", "the same command goes on with the untried; --budget 10m searches for longer"
-    else:
-        yield "next", summary.next_step(found, (), runs_root).replace("the same command", "`splitbrain campaign`")
-
-
-def _tried(found: CampaignDocument, tried: Sequence[ExperimentDocument], total: int) -> str:
-    if not tried:
-        return "; ".join(item["text"] for item in found["overload"]) or "nothing yet"
-    loads = [experiment["variant"] for experiment in tried if not experiment["family"]]
-    families = sorted({experiment["family"] for experiment in tried} - {""})
-    names = ", ".join(dict.fromkeys([*loads, *families]))
-    return f"{names} ({len(tried):,} of {total:,} combinations of claim, fault and place)"
 
 
 def _untried(tried: Sequence[ExperimentDocument], untried: Sequence[ExperimentDocument]) -> Iterator[str]:

@@ -22,7 +22,7 @@ from splitbrain.harness.batch.campaign._isolation.survey import Survey
 from splitbrain.harness.batch.campaign._phases import Agenda, run_phases
 from splitbrain.harness.batch.campaign._profiling import stored_profiles
 from splitbrain.harness.batch.campaign._recording.record import Record, Recorder, Run
-from splitbrain.harness.batch.campaign._results import findings
+from splitbrain.harness.batch.campaign._results import findings, own_evidence
 from splitbrain.harness.batch.campaign._search import last_failures, overloading
 from splitbrain.harness.batch.campaign._search.candidates import any_plan
 from splitbrain.harness.batch.campaign._search.named_faults import named_faults
@@ -93,8 +93,8 @@ class _Options(TypedDict):
     stop_on_violation: NotRequired[bool]
     verbose: NotRequired[bool]
     is_brief: NotRequired[bool]
-    """True for `splitbrain test`. It first repeats the failures of the last invocation, makes tables only for
-    databases, and passes once the claims of one workload are checked. It lists the others as untried."""
+    """True for `splitbrain test`. It repeats earlier failures and the first runs, makes tables only for databases,
+    and passes once the claims of one workload are checked. It lists the others as untried."""
 
 
 def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given: Unpack[_Options]) -> int:
@@ -170,7 +170,9 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
                 runner.running(menus, recorder, settings, progress.watch) as running,
             ):
                 progress.follow(running, _measuring_runs([] if given["blind"] else menus, subjects, before))
-                agenda = Agenda(menus, subjects, tours, survey, before, from_seed, given["blind"], failed_plans)
+                agenda = Agenda(
+                    menus, subjects, tours, survey, before, from_seed, given["blind"], failed_plans, is_brief
+                )
                 run_phases(agenda, running, recorder, progress.end_measuring)
                 progress.end_search()
         except (KeyboardInterrupt, HarnessError) as stop:
@@ -193,15 +195,20 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
             found["claims_file"] = str(generated.path)
             if generated.variables:
                 found["claims_variables"] = generated.variables
+    if is_brief:
+        found = own_evidence.on_own_evidence(found, menus, record)
     if ending is not None:
         found = _stopped_early(found, ending)
     found = with_page(found, runs_root)
     if as_json:
         echo(json.dumps(found))
+    elif is_brief:
+        with saving():
+            show_brief(found, runs_root, specs[0].name, own_evidence.passes(record))
     else:
         show = campaign_table.show_answer if given.get("verbose", True) else show_summary
         with saving():
-            (show_brief if is_brief else show)(found, runs_root)
+            show(found, runs_root)
     if ending is not None:
         if found["verdict"] != "fail":
             raise ending

@@ -122,7 +122,7 @@ class Survey:
             return
         for level in self.rows[name]:
             with suppress(NothingClaimed):  # its row says that it was not tested
-                spec = _at_level(space.target, level)
+                spec = at_level(space.target, level)
                 self._levels.append(own if level == requested else Level(name_at(name, level), menu(spec, bounds)))
 
     def __bool__(self) -> bool:
@@ -186,7 +186,7 @@ def _workload(space: SearchSpace) -> str | None:
     return next((name for wanted in TRANSACTIONAL for name, model in models.items() if model == wanted), None)
 
 
-def _at_level(target: PluginSpec, level: str) -> PluginSpec:
+def at_level(target: PluginSpec, level: str) -> PluginSpec:
     """Returns the target at another level. The claims that its file states are about its own level."""
     options = {**target.options, ISOLATION: level}
     if kind := target_files.definition(options):

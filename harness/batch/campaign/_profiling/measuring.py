@@ -35,8 +35,8 @@ class Step(StrEnum):
     """The purposes of the first runs, in their order. Without `CONTENTION`, the first load is a light one."""
 
     CONTENTION = "contention"
-    SWEEP = "sweep"
     CRASHES = "crashes"
+    SWEEP = "sweep"
     FAILOVER = "failover"
     WRONG_CLOCK = "wrong clock"
     LARGE_VALUES = "large values"
@@ -125,8 +125,9 @@ class _FirstRuns:
 
     def _with_faults(self) -> _Runs:
         space, profile = self._space, self._profile
-        early = self._affordable([(Step.SWEEP, self._of_schedule(SWEEP))], share=1 / 2)
-        early += self._affordable([(Step.CRASHES, first_plans.crashes(space, profile, self._cost_left))])
+        sweep = self._affordable([(Step.SWEEP, self._of_schedule(SWEEP))], share=1 / 2)
+        crashes = self._affordable([(Step.CRASHES, first_plans.crashes(space, profile, self._cost_left))])
+        early = [*crashes, *sweep]  # a short budget should not pass a system that it has never restarted
         may_fail_over = Step.FAILOVER in self._steps and self._may_fail_over()
         if may_fail_over and (failover := first_plans.failover(space, profile)):
             early.append((Step.FAILOVER, failover))

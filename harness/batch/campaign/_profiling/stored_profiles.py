@@ -57,8 +57,13 @@ def _settings(menu: SearchSpace) -> str:
     return hashlib.sha256(text.encode(errors="replace")).hexdigest()[:12]
 
 
-def completed(menus: Sequence[SearchSpace], recorder: Recorder, runner: Runner, first_seed: int) -> dict[str, Profile]:
-    """Returns the profiles, after those of the targets' first runs that no earlier invocation has finished."""
+def completed(
+    menus: Sequence[SearchSpace], recorder: Recorder, runner: Runner, first_seed: int, *, again: bool = False
+) -> dict[str, Profile]:
+    """Returns the profiles, after those of the targets' first runs that no earlier invocation has finished.
+
+    With `again`, a simulated target gets all of them. Real runs are not cached, and would never get any further.
+    """
 
     def readings_of(batch: Batch) -> Sequence[Readings | None]:
         if batch.is_trial:
@@ -68,7 +73,9 @@ def completed(menus: Sequence[SearchSpace], recorder: Recorder, runner: Runner, 
     runner.profiles = profiles = stored(menus, recorder.read())
     for menu in menus:
         known = profiles.get(menu.target.name)
-        if known and not known.pending:
+        if known and again and menu.bounds.cluster == "sim":
+            known = Profile(first_seed=known.first_seed)
+        elif known and not known.pending:
             continue
         profile = conduct(first_runs(menu, known or Profile(first_seed=first_seed)), readings_of)
         profiles[menu.target.name] = profile

@@ -14,7 +14,7 @@ import fcntl
 import json
 import os
 from collections import deque
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from types import TracebackType
@@ -317,6 +317,20 @@ class NamedFault(NamedTuple):
     target: str
     family: str
     obstacle: str
+
+
+def without_repeats(runs: Sequence[Run]) -> list[Run]:
+    """Leaves out the passing first runs that a later invocation has made again. Equal runs add no evidence."""
+    latest = {_first_run_key(run): run.call for run in runs if run.is_measuring and run.searches}
+    return [
+        run
+        for run in runs
+        if not (run.is_measuring and run.verdict is Verdict.PASS and latest.get(_first_run_key(run), 0) > run.call)
+    ]
+
+
+def _first_run_key(run: Run) -> tuple[object, ...]:
+    return run.target, run.schedule, run.workload, run.nemeses, run.seed
 
 
 @dataclass(frozen=True, slots=True)

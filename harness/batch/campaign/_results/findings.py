@@ -19,7 +19,7 @@ from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch.campaign._isolation.table import system_of, table
 from splitbrain.harness.batch.campaign._overview.document import experiments, untried_faults
 from splitbrain.harness.batch.campaign._overview.sentences import with_own_options
-from splitbrain.harness.batch.campaign._recording.record import FORMAT, ClaimKey, Failure, Record, Run
+from splitbrain.harness.batch.campaign._recording.record import FORMAT, ClaimKey, Failure, Record, Run, without_repeats
 from splitbrain.harness.batch.campaign._results.log_notes import log_notes
 from splitbrain.harness.batch.campaign._results.overload import amplification, tipping_points
 from splitbrain.harness.batch.campaign._results.reached import never_hit
@@ -335,7 +335,7 @@ def document(
         "skipped": sum(len(run.skipped) for run in here),
         "total": {"runs": len(searched), "verdicts": _verdicts(searched), "calls": len(record.calls)},
         "failures": found,
-        "claims": [promise.to_json() for promise in promises(record.runs, call)],
+        "claims": [promise.to_json() for promise in promises(without_repeats(record.runs), call)],
         "unchecked": [{"target": target, "workload": workload, "claim": claim} for target, workload, claim in left],
         "uninjected": absent,
         "undisturbed": without_fault,

@@ -149,7 +149,8 @@ def _of_random(schedule: RandomSchedule, permitted: Permitted, random: Random) -
             dropped.append(part[0].name)
     if schedule.parts and not choices:
         return
-    for own in product(*choices):
+    for chosen in product(*choices):
+        own = list({fault.name: fault for fault in chosen}.values())  # a stand-in may be of another part's family
         added = _added(schedule, own, permitted, random)
         faults = [*own, *added]
         wants_faults = schedule.others or permitted.space.bounds.families

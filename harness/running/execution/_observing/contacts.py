@@ -66,6 +66,6 @@ def _remedy(experiment: Experiment, members: Sequence[SystemNode], *, are_copies
     elif definition == target_files.PROGRAM:
         single = f"set `count: 1` in {'its role' if has_roles else 'the target file'}"
     else:
-        single = "add --nodes 1"
+        single = "set `nodes` to 1"
     example = ", as with {peers}" if definition == target_files.PROGRAM else ""
     return f"To test a single server, {single}. To test a cluster, tell each node its peers{example}."
