@@ -9,7 +9,7 @@ that only ever came with one crash is a symptom of that crash. A *call* is one i
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Hashable, Iterable, Mapping, Sequence
+from collections.abc import Collection, Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cache
 
@@ -41,7 +41,7 @@ from splitbrain.harness.contracts._documents.campaign import (
 from splitbrain.harness.contracts._documents.fields import VerdictName
 from splitbrain.harness.contracts._load.traits import FORMER_NAMES
 from splitbrain.harness.contracts.faults.description import Effect, installed_description
-from splitbrain.harness.contracts.observations import CRASH, FAILED_RESTART, NO_CRASH, NO_RECOVERY
+from splitbrain.harness.contracts.observations import CRASH, DEFAULT_CLAIMS, FAILED_RESTART, NO_CRASH, NO_RECOVERY
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule.tally import RunResult, Tally
 
@@ -308,7 +308,8 @@ def document(
     left = unchecked_in(record, call)
     absent = uninjected(record, call)
     without_fault = undisturbed(record, call)
-    worst = verdict(here, call, [*left, *absent, *without_fault])
+    required = {(target, claim) for target, _, claim in record.calls[call].claims} if call < len(record.calls) else ()
+    worst = verdict(here, call, [*left, *absent, *without_fault], required)
     doubtful = _unproven(here) or [run for run in here if run.doubt and worst is Verdict.INCONCLUSIVE]
     distinct = findings(record.runs)
     found = [finding.to_json(call) for finding in distinct]
@@ -365,13 +366,20 @@ def unchecked_in(record: Record, call: int) -> list[ClaimKey]:
     return unchecked(record.calls[call].claims, record.runs, call) if call < len(record.calls) else []
 
 
-def verdict(here: Sequence[Run], call: int, left: Sequence[object] = ()) -> Verdict:
+def verdict(
+    here: Sequence[Run], call: int, left: Sequence[object] = (), required: Collection[tuple[str, str]] = ()
+) -> Verdict:
     """Returns the overall verdict for the runs of one invocation of the command.
 
-    A pass needs a pass of every claim, no unproven run, and nothing in `left`, such as an unchecked claim.
+    A pass needs a pass of every claim, no unproven run, and nothing in `left`, such as an unchecked claim. If only
+    some claims are `required`, each given with its target, the others may stay undecided.
     """
     telling = [run for run in here if not run.is_in_vain]
-    claims = Verdict.worst(promise.verdict for promise in promises(telling, call))
+    claims = Verdict.worst(
+        promise.verdict
+        for promise in promises(telling, call)
+        if promise.verdict is not Verdict.INCONCLUSIVE or not required or (promise.target, promise.claim) in required
+    )
     tally = Tally.of(run for run in here if run.is_evidence)
     return tally.verdict(is_enough=claims is Verdict.PASS and not left and not _unproven(here))
 
@@ -382,13 +390,18 @@ def _unproven(runs: Sequence[Run]) -> list[Run]:
     A run in vain is none of them: the search has chosen badly, and its experiments stay untried.
     """
     searched = [run for run in runs if run.searches and run.is_evidence and not run.is_in_vain]
-    decided = [run for run in searched if run.verdict in (Verdict.PASS, Verdict.FAIL)]
+    decided = [run for run in searched if run.verdict in (Verdict.PASS, Verdict.FAIL) or _has_passed_a_claim(run)]
     tested = {(system_of(run), family) for run in decided for family in run.applied}
     return [
         run
         for run in Tally.of(searched).inconclusive
         if run.is_outage or any((system_of(run), family) not in tested for family in run.applied)
     ]
+
+
+def _has_passed_a_claim(run: Run) -> bool:
+    """A default claim does not count, because it may hold in a system that serves nothing."""
+    return any(verdict is Verdict.PASS for claim, verdict in run.verdicts.items() if claim not in DEFAULT_CLAIMS)
 
 
 def _verdicts(runs: Sequence[Run]) -> dict[VerdictName, int]:

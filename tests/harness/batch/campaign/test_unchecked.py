@@ -74,3 +74,12 @@ def test_a_first_run_checks_a_claim_only_under_a_fault() -> None:
     first = ran(is_measuring=True, attempt=Attempt(claims=("held",)))
     runs = first, replace(first, nemeses=(), applied=()), replace(first, attempt=None)
     assert [result(run, claims=(HELD,))["verdict"] for run in runs] == ["pass", "inconclusive", "inconclusive"]
+
+
+def test_a_claim_that_is_not_required_may_stay_undecided() -> None:
+    claims = {"held": PASS, "data": UNSURE}
+    runs = ran(1), ran(2, UNSURE, nemeses=("clock",), applied=("clock",), claims=claims)
+    assert result(*runs, claims=(HELD,))["verdict"] == "pass"
+    assert result(*runs, claims=(HELD, DATA))["verdict"] == "inconclusive"
+    unserved = replace(runs[1], claims={"no-crash": PASS, "held": UNSURE})
+    assert result(runs[0], unserved, claims=(HELD,))["verdict"] == "inconclusive"
