@@ -60,7 +60,7 @@ def test_the_twin_that_waits_for_its_standby_passes_its_failovers(tmp_path: Path
 def test_a_gate_says_that_the_primary_never_changed(tmp_path: Path) -> None:
     standing = gate(tmp_path)
     assert "the primary never changed during a partition of 90s, so no failover was tested" in standing.why
-    assert "deposed-leader" in standing.experiments.searched and "deposed-leader" in standing.experiments.untried
+    assert "absent-member" in standing.experiments.searched and "deposed-leader" not in standing.experiments.schedules
 
 
 def measured(space: SearchSpace, runs: Path) -> tuple[Profile, list[Plan]]:

@@ -173,7 +173,7 @@ def test_variants_of_a_target_are_used_unless_the_user_set_the_option() -> None:
 @needs_supervisor
 def test_only_a_standalone_target_is_tested_on_a_single_node() -> None:
     single = [plan for plan in plans(menu(PluginSpec(name="hashicorp-raft"), Bounds())) if plan.nodes == 1]
-    assert single and all(set(plan.families) <= {"kill", "power"} for plan in single)
+    assert single and all(set(plan.families) <= {"kill", "power", "clock"} for plan in single)
     assert all("replicas" not in claim.id for claim in resolve(single[0]).claims)
     assert min(plan.nodes for plan in usual_plans()) == 3
 
