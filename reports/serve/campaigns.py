@@ -180,8 +180,7 @@ def _calls(record: Record) -> list[CallFacts]:
     for place in reversed(range(max(0, len(record.calls) - CALLS_MAX), len(record.calls))):
         mine = runs.get(place, [])
         count = Counter(run.verdict.value for run in mine)
-        worst = verdict(
-            mine, place, [*unchecked_in(record, place), *uninjected(record, place), *undisturbed(record, place)]
-        )
+        left = [*unchecked_in(record, place), *uninjected(record, place), *undisturbed(record, place)]
+        worst = verdict(mine, place, left, record.calls[place].claims)
         found.append(CallFacts(record.calls[place].at_s, worst.value, len(mine), count, seen[place], new[place]))
     return found

@@ -308,7 +308,7 @@ def document(
     left = unchecked_in(record, call)
     absent = uninjected(record, call)
     without_fault = undisturbed(record, call)
-    required = {(target, claim) for target, _, claim in record.calls[call].claims} if call < len(record.calls) else ()
+    required = record.calls[call].claims if call < len(record.calls) else ()
     worst = verdict(here, call, [*left, *absent, *without_fault], required)
     doubtful = _unproven(here) or [run for run in here if run.doubt and worst is Verdict.INCONCLUSIVE]
     distinct = findings(record.runs)
@@ -367,18 +367,19 @@ def unchecked_in(record: Record, call: int) -> list[ClaimKey]:
 
 
 def verdict(
-    here: Sequence[Run], call: int, left: Sequence[object] = (), required: Collection[tuple[str, str]] = ()
+    here: Sequence[Run], call: int, left: Sequence[object] = (), required: Collection[ClaimKey] = ()
 ) -> Verdict:
     """Returns the overall verdict for the runs of one invocation of the command.
 
     A pass needs a pass of every claim, no unproven run, and nothing in `left`, such as an unchecked claim. If only
-    some claims are `required`, each given with its target, the others may stay undecided.
+    some claims are `required`, the others may stay undecided.
     """
+    needed = {(target, claim) for target, _, claim in required}
     telling = [run for run in here if not run.is_in_vain]
     claims = Verdict.worst(
         promise.verdict
         for promise in promises(telling, call)
-        if promise.verdict is not Verdict.INCONCLUSIVE or not required or (promise.target, promise.claim) in required
+        if promise.verdict is not Verdict.INCONCLUSIVE or not needed or (promise.target, promise.claim) in needed
     )
     tally = Tally.of(run for run in here if run.is_evidence)
     return tally.verdict(is_enough=claims is Verdict.PASS and not left and not _unproven(here))
