@@ -137,10 +137,10 @@ def test_a_verdict_names_what_the_clients_leave_out() -> None:
         assert len(target.caveats(["n1", "n2"])) == count
 
 
-def generated() -> tuple[dict[str, Any], Experiment]:
+def generated(*nemeses: str) -> tuple[dict[str, Any], Experiment]:
     """Generates settings, and returns them with the experiment of a run with faults."""
     assert "splitbrain test" in write_for_compose(Path("new"), Path("compose.yaml"), "python", None)
-    check_nodes(experiment := planned("new/new.yaml", nemeses=["partition", "kill"]))
+    check_nodes(experiment := planned("new/new.yaml", nemeses=list(nemeses)))
     return yaml.safe_load(Path("new/new.yaml").read_text()), experiment
 
 
@@ -155,7 +155,7 @@ def test_generated_settings_keep_the_meaning_of_the_existing_ones() -> None:
         client={"python": "client.py:Client"},
         test=[{"command": "sh -c 'echo $$HOME'", "when": "final"}],
     )
-    fields, experiment = generated()
+    fields, experiment = generated("kill")
     before, after = (one.plan.target.options["compose"] for one in (planned(), experiment))
     assert (fields["ignore"], after["test"]) == (["/var/run/docker.sock"], before["test"])
     assert Path(after["client"]["python"].removesuffix(":Client")).samefile("client.py")
@@ -174,6 +174,6 @@ def test_generated_settings_keep_the_meaning_of_the_existing_ones() -> None:
 )
 def test_generated_settings_name_a_test_service(name: str, service: dict[str, Any], is_test: bool) -> None:
     write({"a": {"ports": ["80"]}, "b": {"ports": ["81"]}, name: service})
-    _, experiment = generated()
+    _, experiment = generated("partition", "kill")
     assert list(suite(experiment)) == [name] * is_test
     assert experiment.plan.families == ["partition", "kill"]
