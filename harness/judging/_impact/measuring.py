@@ -141,7 +141,7 @@ def measured(facts: Facts, *, with_models: bool) -> Measurement:
         failovers=None if changes is None else len(changes),
         outage_s=outage.seconds if outage else None,
         is_outage_open=bool(outage and outage.is_open),
-        outage_share=outage.share if outage else None,
+        outage_share=_share_of_keys(outage, loss),
         acknowledged_writes=None if facts.why_writes_are_unknown and loss.count is None else acknowledged,
         lost_writes=loss.count,
         is_loss_exact=loss.is_exact,
@@ -169,6 +169,12 @@ def has_waited(history: History, patience_s: float) -> bool:
     if not patience_s or "settle" not in marks or "final" not in marks:
         return False
     return marks["final"].time - marks["settle"].time >= round(patience_s * 1e9)
+
+
+def _share_of_keys(outage: Outage | None, loss: Loss) -> float | None:
+    """If some losses may be hidden, the other keys may only seem to have been served."""
+    may_hide_losses = bool(loss.count) and not loss.is_exact
+    return outage.share if outage and not may_hide_losses else None
 
 
 def _is_pass(result: Result | None) -> bool:

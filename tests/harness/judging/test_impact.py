@@ -194,6 +194,19 @@ def test_a_lost_write_leaves_only_eventual_consistency() -> None:
     assert measure(registers(1, 1), "register", has_waited=False).figures.lost_writes is None
 
 
+@pytest.mark.parametrize(("final_value", "share"), [(29, 0.5), (28, None)])
+def test_the_share_of_an_outage_is_unknown_if_other_keys_may_hide_losses(final_value: int, share: float | None) -> None:
+    script = phases()
+    for second in range(1, END_S):
+        script.op(second + 0.5, f="write", key="served", value=second)
+        outcome, error = (FAIL, "unavailable") if 5 <= second < 25 else (OK, None)
+        script.op(second, "n1", outcome, f="write", key="refused", value=second, error=error)
+    for node in ("n1", "n2"):
+        script.op(36, node, key="served", value=final_value).op(36, node, key="refused", value=29)
+    figures = measure(script, "register").figures
+    assert (round(figures.outage_s), figures.outage_share) == (19, share)
+
+
 @pytest.mark.parametrize(("final", "lost", "is_exact"), [((3, 3), 0, True), ((3, 1), 0, False), ((1, 1), 2, False)])
 def test_a_counter_shows_a_lower_bound(final: tuple[int, int], lost: int, is_exact: bool) -> None:
     script = phases().op(36, "n1", value=final[0]).op(36, "n2", value=final[1])
