@@ -422,6 +422,8 @@ class Runner:
         logged, effects = self._examples.news(run.logged), _effects(done)
         if run.target in self._with_situations:
             run = replace(run, **effects.costs._asdict())
+        if run.verdict is Verdict.INCONCLUSIVE:
+            run = replace(run, has_missed_load=effects.has_missed_load)
         return replace(run, properties=news, logged=logged, calls=effects.calls, ratios=effects.ratios)
 
     def _record(self, run: Run, done: Done, seen: Observations | None = None) -> None:

@@ -129,6 +129,7 @@ class RunEntry(TypedDict):
     circumstances: NotRequired[Json]
     remark: NotRequired[str]
     has_own_faults: NotRequired[bool]
+    has_missed_load: NotRequired[bool]
     attempt: NotRequired[Json]
     seen: NotRequired[Json]
 

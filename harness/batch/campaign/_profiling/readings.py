@@ -275,6 +275,8 @@ def profile_of(readings: Sequence[Readings], first_seed: int) -> Profile:
     durations_s = {name: _rounded(max(one.durations_s.get(name, 0) for one in readings)) for name in names}
     if latencies_s := [run.durations_s["latency_s"] for run in readings if "latency_s" in run.durations_s]:
         durations_s["latency_s"] = _rounded(min(latencies_s))  # under contention, operations mostly wait for each other
+    if "load_s" in readings[0].durations_s:
+        durations_s["load_s"] = _rounded(readings[0].durations_s["load_s"])  # faults may hold a command up
 
     def roles_that(event: str) -> list[str]:
         disks = [(node, counts) for one in readings for node, counts in (one.disks or {}).items()]

@@ -75,6 +75,7 @@ _OMITTED_IF_EMPTY = (
     "circumstances",
     "remark",
     "has_own_faults",
+    "has_missed_load",
 )
 
 ClaimKey = tuple[str, str, str]
@@ -177,6 +178,8 @@ class Run:
     """What went wrong in a run that no claim covers, such as a node that did not start again."""
     has_own_faults: bool = False
     """Whether the target's tests have injected a fault themselves."""
+    has_missed_load: bool = False
+    """Whether the load succeeded, but a kind of fault met none of it, or the load ended before a fault could begin."""
 
     @property
     def searches(self) -> bool:
@@ -194,7 +197,7 @@ class Run:
     def is_in_vain(self) -> bool:
         """Whether the run decided nothing because one of its faults had no effect. That says nothing of the system."""
         lacks_fault = not set(self.nemeses) <= set(self.applied) or bool(self.attempt and self.attempt.lacks_failover)
-        return lacks_fault and self.verdict is Verdict.INCONCLUSIVE and not self.is_outage
+        return (lacks_fault or self.has_missed_load) and self.verdict is Verdict.INCONCLUSIVE and not self.is_outage
 
     @property
     def is_broken(self) -> bool:
@@ -252,6 +255,7 @@ class Run:
             "circumstances": self.circumstances.model_dump(mode="json", exclude_defaults=True),
             "remark": self.remark,
             "has_own_faults": self.has_own_faults,
+            "has_missed_load": self.has_missed_load,
         }
         for name in _OMITTED_IF_EMPTY:
             if not entry.get(name):
@@ -308,6 +312,7 @@ class Run:
             circumstances=Circumstances.from_json(entry.get("circumstances")),
             remark=_text(entry.get("remark", "")),
             has_own_faults=entry.get("has_own_faults", False),
+            has_missed_load=entry.get("has_missed_load", False),
         )
 
 

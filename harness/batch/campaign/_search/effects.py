@@ -56,6 +56,7 @@ class Effects:
         rare: The rare kinds of request that a sweep saw, the most urgent first.
         isolation: What the run showed about a transactional database.
         costs: What its faults cost.
+        has_missed_load: See `Run.has_missed_load`.
     """
 
     applied: tuple[AppliedFault, ...] = ()
@@ -67,6 +68,7 @@ class Effects:
     isolation: Reading | None = None
     failovers: int | None = None
     costs: Observation = field(default_factory=Observation)
+    has_missed_load: bool = False
 
 
 class EffectsObserver:
@@ -96,7 +98,18 @@ class EffectsObserver:
             rare=sweeping.rare_places(reported_kinds, system.roles),
             isolation=outcome.isolation.reading if outcome.isolation else None,
             costs=Observation.of(outcome),
+            has_missed_load=_has_missed_load(outcome),
         )
+
+
+def _has_missed_load(outcome: Outcome) -> bool:
+    """A load without any success may have ended early because the system broke, which is not the fault's timing."""
+    coverages = [claim.coverage for claim in outcome.claims if claim.coverage.get("ok_ops")]
+    families = [family for coverage in coverages for family in coverage["families"].values()]
+    begun = {span["id"] for span in outcome.faults}
+    if families and not begun.issuperset(outcome.experiment.planned.scripted):
+        return True
+    return any(not family["ops"] or family.get("requests") == 0 for family in families)
 
 
 def _ratios(outcome: Outcome, system: System) -> tuple[Ratio, ...]:

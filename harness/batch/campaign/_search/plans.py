@@ -20,6 +20,7 @@ from splitbrain.harness.batch.campaign._search.schedule import (
     TrialSchedule,
 )
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace, measures_time
+from splitbrain.harness.batch.campaign._search.short_loads import within_commands
 from splitbrain.harness.contracts._load.traits import traits_of
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.target import Trial
@@ -89,6 +90,8 @@ def plan_of(space: SearchSpace, profile: Profile, draft: Draft, seed: int, depth
         return _without_overload(space, plan)
     keeps_script = isinstance(draft.schedule, ScriptedSchedule) and draft.schedule.is_indivisible
     plan = _without_further_claims(space, draft, fitted(plan, profile, depth, keeps_script=keeps_script))
+    if profile.load_s and not (traits_of(draft.workload).has_clients or isinstance(draft.schedule, TrialSchedule)):
+        plan = within_commands(plan, profile.load_s, Streams(seed).stream("short load"), keeps_pauses=keeps_script)
     return _without_overload(space, plan)
 
 

@@ -1,0 +1,117 @@
+"""The faults of a campaign fall inside a test command that ends by itself, and a run that misses it is in vain."""
+
+from __future__ import annotations
+
+import sys
+from dataclasses import replace
+from functools import partial
+from itertools import permutations
+from pathlib import Path
+from random import Random
+from typing import Any
+
+import pytest
+
+from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
+from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.batch.campaign._results.findings import verdict
+from splitbrain.harness.batch.campaign._search.effects import EffectsObserver
+from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
+from splitbrain.harness.batch.campaign._search.short_loads import within_commands
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.planning._script.entries import Entry
+from splitbrain.harness.running.planning.plan import Plan
+from tests.harness.batch.campaign.planning import described, first_plans, plans_named
+from tests.harness.batch.campaign.runs import PASS, UNSURE, ran
+from tests.supervised import needs_supervisor
+
+MEASURED = Profile(load_s=0.2, groups=(), syncing=("store",))
+
+
+def store(folder: Path, kind: str = "durable") -> SearchSpace:
+    program = [str(Path(sys.executable).resolve()), "-IS", str(Path(__file__).with_name("brief_check.py"))]
+    roles = {"store": {"command": [*program, kind], "port": 7000}, "tests": {"idle": True}}
+    return described(folder, roles=roles, spare=["tests"], test=[{"command": [*program, "check"], "when": "once"}])
+
+
+def scripted(*times_s: tuple[float, float]) -> Plan:
+    script = [Entry.of("pause", {}, at_s=at_s, lasts_s=lasts_s) for at_s, lasts_s in times_s]
+    return Plan.build({"target": "raft", "time": 100}).model_copy(update={"script": script})
+
+
+def undisturbed_s(script: list[Entry], until_s: float) -> float:
+    """The time before `until_s` in which no fault is active."""
+    free_s, end_s = 0.0, 0.0
+    for entry in (entry for entry in script if entry.at <= until_s):
+        free_s += max(entry.at - end_s, 0)
+        end_s = max(end_s, entry.at + entry.lasts)
+    return free_s
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_a_script_keeps_its_order_and_durations(seed: int) -> None:
+    random = Random(seed)
+    plan = scripted(*sorted((random.randint(1, 40), random.randint(1, 9)) for _ in range(random.randint(1, 6))))
+    script = within_commands(plan, 0.5, random).script
+    assert [entry.lasts for entry in script] == [entry.lasts for entry in plan.script]
+    assert script[0].at > 0 and undisturbed_s(script, script[-1].at) < 0.5
+    for (old, new), (other_old, other_new) in permutations(zip(plan.script, script, strict=True), 2):
+        assert old.at + old.lasts > other_old.at or round(new.at + new.lasts, 3) <= other_new.at
+
+
+def test_an_indivisible_script_only_begins_earlier() -> None:
+    first, second = within_commands(scripted((3, 1), (20, 1)), 0.5, Random(0), keeps_pauses=True).script
+    assert first.at < 0.5 and second.at - first.at == pytest.approx(17)
+
+
+def test_a_load_that_outlasts_the_script_changes_nothing() -> None:
+    plan = scripted((3, 1), (20, 1))
+    assert within_commands(plan, 30, Random(0)) == plan
+
+
+@needs_supervisor
+@pytest.mark.parametrize("load_s", [0.001, 0.2, 3])
+def test_every_plan_is_valid_and_begins_its_faults_in_time(tmp_path: Path, load_s: float) -> None:
+    for depth in range(3):
+        for name, plan in first_plans(store(tmp_path), MEASURED.model_copy(update={"load_s": load_s}), depth):
+            experiment = resolve(Plan.build(plan.model_dump(mode="json")))
+            scheduled = [nemesis for nemesis in experiment.nemeses if not nemesis.family.startswith("sweep")]
+            starts_s = [entry.at for entry in plan.script[:1]] or [nemesis.interval_s for nemesis in scheduled]
+            assert all(start_s <= max(load_s, 0.01) for start_s in starts_s), name
+
+
+@needs_supervisor
+@pytest.mark.parametrize(
+    ("schedule", "kind", "expected"),
+    [
+        ("outages", "durable", Verdict.PASS),
+        ("crash-points", "durable", Verdict.PASS),
+        ("crash-points", "forgetful", Verdict.FAIL),
+    ],
+)
+def test_the_faults_meet_a_short_command(tmp_path: Path, schedule: str, kind: str, expected: Verdict) -> None:
+    plan = plans_named(schedule, store(tmp_path, kind), MEASURED)[0]
+    result = run_and_judge(plan, [], tmp_path, Keep.NONE)
+    assert Verdict.worst(claim.verdict for claim in result.judged) is expected, result
+
+
+@needs_supervisor
+def test_a_script_that_outlasts_the_command_has_missed_it(tmp_path: Path) -> None:
+    plan = plans_named("outages", store(tmp_path), MEASURED)[0]
+    late = plan.script[0].model_copy(update={"at": 20})
+    plan = plan.model_copy(update={"script": [*plan.script, late], "time": 30})
+    result = run_and_judge(plan, [], tmp_path, Keep.NONE, partial(EffectsObserver, None))
+    assert (result.applied, result.result.verdict) == (("kill",), UNSURE)
+    assert result.seen.has_missed_load
+
+
+def test_a_run_that_has_missed_the_load_does_not_prevent_a_pass() -> None:
+    paused: dict[str, Any] = {"nemeses": ("pause",), "applied": ("pause",)}
+    undecided = ran(2, UNSURE, **paused)
+    missed = replace(undecided, has_missed_load=True)
+    assert Run.of(missed.to_json(), 0) == missed
+    assert verdict([ran(1), undecided], 0) is UNSURE
+    assert verdict([ran(1), missed], 0) is PASS
+    assert verdict([missed], 0) is UNSURE
