@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
+from typing import NamedTuple
 
 import yaml
 
@@ -12,6 +13,7 @@ from splitbrain.harness.batch._comparing import conditions, contenders
 from splitbrain.harness.batch._comparing.comparison import judged_on_something
 from splitbrain.harness.batch._gate import baseline, claims_file
 from splitbrain.harness.contracts.errors import PlanError, UsageError
+from splitbrain.harness.images._offline import without_fetching
 from splitbrain.harness.running.execution._loads.clients import load_class
 from splitbrain.harness.running.execution._starting.admission import check_commands
 from splitbrain.harness.running.planning._nemeses.unused_options import refuse_unused_options
@@ -24,8 +26,23 @@ from splitbrain.harness.running.planning.plan import Plan
 _OF_A_TARGET = {"command", "programs", "roles", "services", "compose", "x-splitbrain"}
 
 
-def lint(files: Sequence[Path]) -> tuple[int, list[str]]:
-    """Returns the number of cases in the claims files, and a line for each mistake in any file."""
+class Result(NamedTuple):
+    """The number of `cases` in the claims files, a line for each mistake, and a line for each image that was absent."""
+
+    cases: int
+    mistakes: list[str]
+    unchecked: list[str]
+
+
+def lint(files: Sequence[Path]) -> Result:
+    """Builds nothing, downloads nothing, and asks no container engine."""
+    with without_fetching() as reasons:
+        cases, mistakes = _check_all(files)
+    unchecked = [f"{why}, so its command, users, health check and test templates were not checked" for why in reasons]
+    return Result(cases, mistakes, unchecked)
+
+
+def _check_all(files: Sequence[Path]) -> tuple[int, list[str]]:
     cases: list[claims_file.Case] = []
     mistakes: list[str] = []
     baselines = []

@@ -23,7 +23,8 @@ def command(files: tuple[Path, ...], as_json: bool) -> int:
     """Check claims files, baselines, target files, compose files and plans without running them.
 
     It checks the syntax, the names and the options, and that each claim suits its workload. A baseline is checked
-    against the claims files that are given with it.
+    against the claims files that are given with it. It builds and downloads no image, and says what it could not check
+    without one.
 
     \b
     Examples:
@@ -34,14 +35,17 @@ def command(files: tuple[Path, ...], as_json: bool) -> int:
     from splitbrain.harness.contracts.errors import UsageError
     from splitbrain.harness.running.planning._secrets.password_patterns import redacted
 
-    cases, mistakes = _linting.lint(files)
+    cases, mistakes, unchecked = _linting.lint(files)
     mistakes = list(map(redacted, mistakes))
+    unchecked = list(map(redacted, unchecked))
     if as_json:
-        document: LintDocument = {"cases": cases, "mistakes": mistakes}
+        document: LintDocument = {"cases": cases, "mistakes": mistakes, "unchecked": unchecked}
         echo(json.dumps(document))
     else:
         for line in mistakes:
             echo(line, err=True)
+        for line in unchecked:
+            echo(f"note: {line}", err=True)
         if not mistakes:
             echo(f"{cases} case{'' if cases == 1 else 's'}, no mistakes" if cases else "no mistakes")
     return UsageError.exit_code if mistakes else 0

@@ -21,7 +21,7 @@ from typing import IO
 
 from splitbrain.harness.contracts._steps import step
 from splitbrain.harness.contracts.errors import HarnessError, UsageError
-from splitbrain.harness.images import _engines, _platform, _skopeo, archives, cache, tools
+from splitbrain.harness.images import _engines, _offline, _platform, _skopeo, archives, cache, tools
 from splitbrain.harness.images.tools import ToolError
 
 REPOSITORY = "splitbrain-service"
@@ -56,6 +56,8 @@ def fetch(reference: str, *, pull: str = "missing") -> str:
     if _ARCHIVE.fullmatch(anchored(reference, Path())):
         with archive(reference) as found:
             return cache.add(found)
+    if _offline.is_active():
+        return _cached_or_stand_in(reference)
     if pull != "always" and (image := _local(reference, may_download=pull != "never")):
         return image
     if pull == "never":
@@ -66,10 +68,16 @@ def fetch(reference: str, *, pull: str = "missing") -> str:
     return image
 
 
+def _cached_or_stand_in(name: str) -> str:
+    if name.startswith(f"{REPOSITORY}:"):
+        return _offline.STAND_IN  # `build` has noted the reason
+    return cache.named(name) or _offline.stand_in(f"the image {name} is not in the cache")
+
+
 def local(name: str) -> str | None:
     """Looks for an image in the local engines, and then among earlier downloads. Returns the image's ID, or None if the
     image is not found."""
-    return _local(name, may_download=True)
+    return cache.named(name) if _offline.is_active() else _local(name, may_download=True)
 
 
 def _local(name: str, *, may_download: bool) -> str | None:
@@ -125,6 +133,9 @@ def build(context: str, options: Sequence[str]) -> str:
     """Runs `docker build` or `podman build` with `options`, and returns an image name that can be passed to `fetch`.
     Raises `UsageError`."""
     name = f"{REPOSITORY}:{hashlib.sha256(repr((context, options, _platform.NATIVE)).encode()).hexdigest()[:16]}"
+    if _offline.is_active():
+        _offline.stand_in(f"the image of {context} was not built")
+        return name
     _log.warning("building %s", context)
     try:
         with cache.locked(name):

@@ -10,6 +10,7 @@ from typing import Any
 from pydantic import ValidationError
 
 from splitbrain.harness.contracts.suggestions import listed, no_such
+from splitbrain.harness.images._offline import STAND_IN
 from splitbrain.harness.running.planning._loads import capacity
 from splitbrain.harness.running.planning._reading import documents
 from splitbrain.harness.running.planning._reading.documents import Document
@@ -105,7 +106,9 @@ def of(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
     if on_host or {"port", "clients", "api"} & chosen.model_fields_set:
         described["clients"] = chosen.clients or _serving(chosen, client.client.usual_port, services, document)
     elif "test" not in chosen.model_fields_set and not any(service.tests for service in services.values()):
-        raise document.error(NOTHING_TO_CHECK.format(service=list(services)[-1], file=project.document.file))
+        if all(service.image != STAND_IN for service in services.values()):
+            raise document.error(NOTHING_TO_CHECK.format(service=list(services)[-1], file=project.document.file))
+        described["test"] = []  # an image that is not at hand may hold test templates
     if pool := references.pool(project.content):
         described["subnet"] = str(pool.subnet)
     in_images = (time_s for image, _ in images.values() for time_s in image.certificates())

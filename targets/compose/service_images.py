@@ -10,6 +10,7 @@ from pathlib import Path
 from splitbrain.harness.contracts import _placement
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.images import cache, sources
+from splitbrain.harness.images._offline import image_with
 from splitbrain.harness.images.image import Image
 from splitbrain.targets.compose import references
 from splitbrain.targets.compose.fields import Build, Content, Service
@@ -47,7 +48,7 @@ def of(project: Project, replacements: Mapping[str, str], base: Path) -> dict[st
             if reference not in fetched:
                 pull = service.pull_policy if reference == service.image else "missing"
                 fetched[reference] = sources.fetch(reference, pull=pull if pull in ("always", "never") else "missing")
-            found[name] = Image(fetched[reference]), reference
+            found[name] = image_with(fetched[reference]), reference
     return found
 
 
@@ -58,7 +59,7 @@ def replaced(project: Project, replacements: Mapping[str, str], base: Path) -> d
         if service.replicas and (given := replacements.get(name) or replacements.get(str(service.image))):
             with _about(project, name, "image"):
                 reference = sources.anchored(given, base)
-                found[name] = Image(sources.fetch(reference, pull="missing")), reference
+                found[name] = image_with(sources.fetch(reference, pull="missing")), reference
     return found
 
 

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.images.image import Image
+from splitbrain.harness.images._offline import image_with
 from splitbrain.harness.running.planning._reading.documents import Document
 from splitbrain.targets.compose import references, suite_services, words
 from splitbrain.targets.compose.planned import PlannedService
@@ -25,7 +25,7 @@ def with_templates(project: Project, services: Mapping[str, PlannedService]) -> 
             planned = services[node]
             shared = [] if planned.one_shot else [volume for volume, count in users.items() if count > service.replicas]
             try:
-                tests = suite_templates.listing(Image(planned.image), planned.mounts, shared)
+                tests = suite_templates.listing(image_with(planned.image), planned.mounts, shared)
             except UsageError as problem:
                 raise references.error(project.document, ("services", name, *problem.fields), str(problem)) from None
             found[node] = planned.model_copy(update={"tests": tests})

@@ -118,6 +118,36 @@ def test_the_linter_checks_target_files_and_plans_as_what_they_are(splitbrain: A
     assert "did you mean kill" in second
 
 
+_UNBUILT = """\
+services:
+  db: {image: "localhost:1/absent:17", user: postgres, expose: [5432], pull_policy: always}
+  app: {build: ., depends_on: {db: {condition: service_healthy}}}
+x-splitbrain:
+  client: postgresql
+  claims: [serializable]
+"""
+
+
+def test_lint_checks_a_compose_file_without_its_images(splitbrain, tmp_path):
+    (tmp_path / "bin").mkdir()
+    for tool in ("docker", "podman", "skopeo"):
+        (tmp_path / "bin" / tool).write_text(f"#!/bin/sh\necho {tool} >> {tmp_path}/called\nexit 1\n")
+        (tmp_path / "bin" / tool).chmod(0o755)
+    (tmp_path / "Dockerfile").write_text("FROM scratch\n")
+    (tmp_path / "good.yaml").write_text(_UNBUILT)
+    (tmp_path / "bad.yaml").write_text(_UNBUILT.replace("serializable", "serialisable"))
+    path = f"{tmp_path / 'bin'}:{os.environ['PATH']}"
+    done = splitbrain("lint", "good.yaml", PATH=path)
+    assert (done.returncode, done.stdout) == (0, "no mistakes\n")
+    built, downloaded = done.stderr.splitlines()
+    assert built.startswith(f"note: the image of {tmp_path} was not built, so its command")
+    assert downloaded.startswith("note: the image localhost:1/absent:17 is not in the cache, so its command")
+    done = splitbrain("lint", "bad.yaml", PATH=path)
+    assert done.returncode == 2
+    assert "did you mean serializable" in done.stderr
+    assert not (tmp_path / "called").exists()
+
+
 def test_lint_recognizes_a_plan_in_a_markdown_fence(splitbrain, tmp_path):
     (tmp_path / "plan.yaml").write_text("```yaml\ntarget: raft\ntime: 5s\n```\n")
     assert splitbrain("lint", str(tmp_path / "plan.yaml")).stdout == "no mistakes\n"

@@ -27,6 +27,8 @@ class LintDocument(TypedDict):
 
     cases: int
     mistakes: list[str]
+    unchecked: NotRequired[list[str]]
+    """A line for each image that was not at hand, with what could not be checked without it."""
 
 
 class UsageErrorDocument(TypedDict):
