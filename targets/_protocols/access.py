@@ -35,9 +35,8 @@ class Security:
     tls_start: TlsStart = TlsStart.NEVER
     login: Credentials | None = None
 
-    @property
-    def tls_after_greeting(self) -> Tls | None:
-        return self.tls if self.tls_start is TlsStart.AFTER_GREETING else None
+    def tls_after_greeting(self, node: str) -> Tls | None:
+        return self.tls.to(node) if self.tls_start is TlsStart.AFTER_GREETING else None
 
     def access(self, servers: Servers) -> Access:
         return Access(servers.cluster, servers.system, servers.port_of, self)
@@ -52,4 +51,5 @@ class Access(Servers):
     def dialer(self, node: str, port: int | None = None) -> Dial:
         """Returns the function that connects to a node, by default to its port for the protocol."""
         dial = partial(self.dial, node, port)
-        return Encrypted(dial, self.security.tls.encrypt) if self.security.tls_start is TlsStart.AT_ONCE else dial
+        is_encrypted = self.security.tls_start is TlsStart.AT_ONCE
+        return Encrypted(dial, self.security.tls.to(node).encrypt) if is_encrypted else dial

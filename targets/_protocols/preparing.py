@@ -199,7 +199,7 @@ class _Listener:
         """A server without TLS may wait for the rest of what it takes for a request."""
         try:
             async with asyncio.timeout(ANSWER_S_MAX):
-                await self._security.tls.encrypt(writer)
+                await self._security.tls.to(self._node).encrypt(writer)
         except TimeoutError:
             raise NotSent("the TLS handshake got no answer") from None
 

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import os
+import re
 import ssl
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from typing import Any
 
@@ -20,6 +21,16 @@ TlsOption = bool | Mapping[str, str] | None
 _PEM_FIELDS = ("ca", "certificate", "key")
 
 _CERTIFICATE_ALERTS = ("CERTIFICATE", "UNKNOWN_CA")
+
+_TOO_WEAK = {
+    "EE_KEY_TOO_SMALL": "has a key that is too short; issue one with at least 2,048 bits of RSA",
+    "CA_KEY_TOO_SMALL": "has an issuer whose key is too short; issue one with at least 2,048 bits of RSA",
+    "CA_MD_TOO_WEAK": "is signed with a weak digest, such as SHA-1; sign it with SHA-256",
+}
+"""OpenSSL's reasons for refusing a matching pair."""
+
+_HOST_NAME = re.compile(r"(?=.*[a-z])(?!-)[a-z0-9-]{1,63}(?<!-)(?:\.(?!-)[a-z0-9-]{1,63}(?<!-))*", re.IGNORECASE)
+"""A name that TLS may carry. Java's servers end a handshake that has any other, such as one with an underscore."""
 
 _NO_CHECK_TIME = 0x200000
 """OpenSSL's `X509_V_FLAG_NO_CHECK_TIME`. A simulation's clock may be earlier than any certificate."""
@@ -44,6 +55,9 @@ class Tls:
     certificate: str | None = None
     key: str | None = field(default=None, repr=False)
 
+    server_name: str | None = field(default=None, compare=False)
+    """The name that the handshake announces. A proxy may route by it, and a server may choose its certificate."""
+
     @classmethod
     def of(cls, protocol: str, option: Any) -> Tls:
         """Parses the option `tls`. Raises `UsageError`."""
@@ -65,18 +79,22 @@ class Tls:
             raise UsageError(f"{protocol}: {problem}") from None
         return tls
 
+    def to(self, node: str) -> Tls:
+        """Returns the settings for a connection to a node."""
+        return replace(self, server_name=node if _HOST_NAME.fullmatch(node) else None)
+
     async def start(self, wire: Wire) -> None:
         """Encrypts the rest of a connection, which may be new or already in use.
 
         Raises `Untrusted`, or `NotSent` if the handshake fails for another reason. Either closes the connection.
         """
         with _handshake():
-            await wire.start_tls(_context(self))
+            await wire.start_tls(_context(self), self.server_name)
 
     async def encrypt(self, writer: asyncio.StreamWriter) -> None:
         """Like `start`, for the connection of a stream."""
         with _handshake():
-            await start_tls(writer, _context(self))
+            await start_tls(writer, _context(self), self.server_name)
 
 
 def demands_certificate(problem: Exception) -> bool:
@@ -117,9 +135,17 @@ def _context(tls: Tls) -> ssl.SSLContext:
         try:
             with _piped(tls.certificate) as certificate, _piped(tls.key) as key:
                 context.load_cert_chain(certificate, key, password=_refuse_passphrase)
-        except OSError:
-            raise ValueError("tls.certificate and tls.key are not a certificate and its private key") from None
+        except OSError as problem:
+            raise ValueError(_why_unusable(problem)) from None
     return context
+
+
+def _why_unusable(problem: OSError) -> str:
+    reason = getattr(problem, "reason", None) or ""
+    quoted = f" (OpenSSL: {reason.lower().replace('_', ' ')})" if reason else ""
+    if reason in _TOO_WEAK:
+        return f"tls.certificate {_TOO_WEAK[reason]}{quoted}"
+    return f"tls.certificate and tls.key are not a certificate and its private key{quoted}"
 
 
 def _refuse_passphrase() -> str:

@@ -53,10 +53,10 @@ async def open_streams(
         raise NotSent(plain(str(problem))) from problem
 
 
-async def start_tls(writer: asyncio.StreamWriter, context: ssl.SSLContext) -> None:
+async def start_tls(writer: asyncio.StreamWriter, context: ssl.SSLContext, server_name: str | None = None) -> None:
     """Performs a TLS handshake. Raises `OSError`. Any error also closes the connection."""
     try:
-        await writer.start_tls(context)
+        await writer.start_tls(context, server_hostname=server_name)
     except BaseException:
         with suppress(OSError, RuntimeError):
             writer.transport.abort()
@@ -111,9 +111,9 @@ class Wire:
         with suppress(OSError, RuntimeError):
             self._writer.transport.abort()
 
-    async def start_tls(self, context: ssl.SSLContext) -> None:
+    async def start_tls(self, context: ssl.SSLContext, server_name: str | None = None) -> None:
         """Performs a TLS handshake. Raises `OSError`. Any error also closes the connection."""
-        await start_tls(self._writer, context)
+        await start_tls(self._writer, context, server_name)
 
     async def whole(self, talk: Callable[[], Awaitable[Said]]) -> Said:
         """Calls `talk` and returns its result. `talk` must send one request and read the whole response.

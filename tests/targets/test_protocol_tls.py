@@ -91,6 +91,24 @@ def test_both_sides_verify_certificates(tmp_path, loop):
 
 
 @needs("openssl")
+@pytest.mark.parametrize(("node", "announced"), [("n1", "n1"), ("db.example", "db.example"), ("my_db", None)])
+def test_the_handshake_names_the_server(tmp_path, node, announced):
+    context, names = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), []
+    context.load_cert_chain(*self_signed(tmp_path, "server"))
+    context.sni_callback = lambda _socket, name, _context: names.append(name)
+    assert asyncio.run(converse(Tls.of("redis", True).to(node), context)) == b"secret\n"
+    assert names == [announced]
+
+
+@needs("openssl")
+def test_a_weak_pair_is_not_called_a_mismatch(tmp_path):
+    words = "openssl req -x509 -newkey rsa:1024 -nodes -keyout key -out certificate -subj /CN=client"
+    subprocess.run(words.split(), cwd=tmp_path, check=True, capture_output=True)
+    with pytest.raises(UsageError, match=r"has a key that is too short.*OpenSSL: ee key too small"):
+        Tls.of("redis", {name: (tmp_path / name).read_text() for name in ("certificate", "key")})
+
+
+@needs("openssl")
 def test_an_encrypted_key_causes_no_prompt(tmp_path):
     certificate, key = self_signed(tmp_path, "client")
     encrypted = subprocess.check_output(["openssl", "pkey", "-in", key, "-aes128", "-passout", "pass:word"], text=True)

@@ -28,7 +28,7 @@ def unique_name(kind: str) -> str:
 
 
 def connection(servers: Access, node: str, login: Login = None) -> Connection:
-    return Connection(servers.dialer(node), unique_name("q"), login, servers.security.tls_after_greeting)
+    return Connection(servers.dialer(node), unique_name("q"), login, servers.security.tls_after_greeting(node))
 
 
 def group_in(stream: Mapping[str, Any], line: Connection) -> dict[str, Any]:

@@ -96,7 +96,7 @@ class Nats:
         self._names = await prepared(NAME, access, GREETING, create)
 
     def client(self, workload: str, servers: Servers, node: str) -> NatsClient:
-        dial, tls = self._security.access(servers).dialer(node), self._security.tls_after_greeting
+        dial, tls = self._security.access(servers).dialer(node), self._security.tls_after_greeting(node)
         return CLIENTS[workload](dial, unique_name("c"), self._kept(servers), self._login, tls)
 
     def own_copies(self, workload: str, servers: Servers) -> Copies | None:

@@ -56,7 +56,7 @@ class Access:
         """Opens a connection without logging in. Raises `NotSent`."""
         line = await Line.open(partial(self.servers.dial, *endpoint))
         if self.tls:
-            await self.tls.start(line)
+            await self.tls.to(endpoint.node).start(line)
         return line
 
     async def open(self, endpoint: Endpoint) -> Line:

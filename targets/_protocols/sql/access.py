@@ -64,7 +64,8 @@ class Access:
         return session
 
     async def _logged_in(self, node: str) -> Session:
-        log_in = partial(self.flavor.open, partial(self.servers.dial, node), self.login)
+        login = replace(self.login, tls=self.login.tls.to(node))
+        log_in = partial(self.flavor.open, partial(self.servers.dial, node), login)
         for _ in range(_TURNS_MAX if self.entry.is_scarce else 0):
             with suppress(Unanswered):
                 return await log_in()

@@ -14,9 +14,11 @@ from splitbrain.harness.contracts._plugin_options import spelled_options
 from splitbrain.harness.contracts._wire_protocol import ACCEPTED, WireProtocol
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.option_signatures import options_of
+from splitbrain.harness.running.planning._reading import documents
 from splitbrain.harness.running.planning._secrets import withholding
 from splitbrain.harness.running.planning._secrets.secret_references import TEXT, in_file, map_texts
 from splitbrain.targets.program import templates
+from splitbrain.targets.program._protocol.certificate_files import refuse_binary
 from splitbrain.targets.program.field_types import Text, beside, folder_of, invalid
 from splitbrain.targets.program.variables import substituted
 
@@ -44,7 +46,9 @@ class _Options(BaseModel):
             return raw
         match raw.get("password"):
             case {"from": name, **others} if not others:  # a secret, whatever the file is called
-                raw = {**raw, "password": f"${{{in_file(beside(folder, str(name)), TEXT)}}}"}
+                file = beside(folder, str(name))
+                documents.read_text(file)  # refuses an unknown encoding, while the file can still be named
+                raw = {**raw, "password": f"${{{in_file(file, TEXT)}}}"}
         return _embedded(raw, folder)
 
 
@@ -74,7 +78,9 @@ def _embedded(value: Any, folder: Path) -> Any:
     if not isinstance(value, Mapping):
         return value
     if list(value) == ["from"]:
-        return withholding.embedded(beside(folder, str(value["from"])), folder)
+        file = beside(folder, str(value["from"]))
+        refuse_binary(file)
+        return withholding.embedded(file, folder, documents.read_text(file))
     return {name: _embedded(inner, folder) for name, inner in value.items()}
 
 

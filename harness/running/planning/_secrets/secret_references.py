@@ -63,7 +63,9 @@ def read(source: str) -> str | None:
     file, label = location(source)
     with suppress(OSError, ValueError, UsageError):
         if file and file.is_file():
-            if label in (TEXT, FILE):
+            if label == TEXT:
+                return documents.read_text(file)
+            if label == FILE:
                 with file.open("rb") as opened:
                     return os.fsdecode(opened.read(documents.SIZE_BYTES_MAX))
             status = file.stat()

@@ -38,11 +38,11 @@ def named_in(fields: Mapping[str, Any]) -> list[Path]:
     return found
 
 
-def embedded(file: Path, folder: Path) -> str:
-    """Returns the text of a file for a plan: a reference for a secrets file, and otherwise the contents.
+def embedded(file: Path, folder: Path, text: str | None = None) -> str:
+    """Returns the `text` of a file for a plan: a reference for a secrets file, and otherwise the contents.
 
     A file that refers to variables is a template, whatever its name.
     """
-    text = file.read_text(encoding="utf-8")
+    text = file.read_text(encoding="utf-8") if text is None else text
     is_secret = secret_paths.is_secret(file, folder) and "${" not in text
     return f"${{{references.in_file(file, references.TEXT)}}}" if is_secret else text
