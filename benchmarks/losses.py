@@ -3,7 +3,8 @@
 The part `table` runs a campaign in which the primary is killed, paused and cut off. At the end of each run, the
 vendor's own client reads every server. The acknowledged writes that the surviving primary lacks must equal the
 table's cell. The part `gate` runs a campaign on a synchronous deployment, which must pass, and then checks the
-generated claims with other seeds.
+generated claims with other seeds. That campaign has only the table's workload, because the claims of all the others
+would need several times the budget.
 
 A DEPLOYMENT is a name, or the path of any target file whose client is a protocol. By default, all named deployments
 get the part `table`, and the synchronous ones also the part `gate`. The exit code is 1 if any check fails.
@@ -42,7 +43,8 @@ def parser() -> Parser:
     parser.add_argument("--nemesis", type=one_of(*SITUATIONS), help="check only the row of this fault")
     parser.add_argument("--seed", type=positive, default=1, help="the first seed of the campaigns")
     parser.add_argument("--gate-seed", type=positive, default=1000, help="the first seed of the gate")
-    parser.add_argument("--cpu-budget", default="10m", help="the budget of the campaign in the part `gate`")
+    parser.add_argument("--cpu-budget", default="6m", help="the budget of the campaign in the part `gate`")
+    parser.add_argument("--workload", default="append", help="the workloads of that campaign, separated by commas")
     parser.add_argument("--jobs", type=positive, default=1, help="the number of parallel runs")
     parser.add_argument("--work", type=Path, help="keep the installed programs and the runs in this directory")
     parser.add_argument("--reader", type=Path, help="the script that reads a server; see benchmarks/losing/reading.py")
@@ -103,8 +105,8 @@ def check_row(row: Mapping[str, Any], runs: Path) -> bool:
 
 
 def check_gate(subject: Subject, given: argparse.Namespace) -> bool:
-    options = ["--cpu-budget", given.cpu_budget, "--from-seed", given.seed, "--jobs", given.jobs]
-    campaign = subject.answer("campaign", subject.target_file, *options)
+    options = ["--workload", given.workload, "--cpu-budget", given.cpu_budget, "--from-seed", given.seed]
+    campaign = subject.answer("campaign", subject.target_file, *options, "--jobs", given.jobs)
     print(f"  campaign: {campaign['verdict']} after {campaign['runs']} runs")
     if not campaign.get("claims_file"):
         print("  the campaign has generated no claims")
