@@ -49,7 +49,10 @@ _LOST_REPLIES_S = 10.0
 """The duration of a run that only loses replies. A duplicate shows at the first hit of its kind of request."""
 
 _KILL_INTERVAL_S = 3.0
-"""The mean time between two kills of a sweep, in addition to the time of a restart."""
+"""The mean time between two kills of a sweep, in addition to the time of a restart or a recovery."""
+
+_RECOVERIES_MIN = 6
+"""The least duration of a sweep whose hits end connections or nodes, in declared recovery times, as of random faults."""
 
 _ABSENCE_AT_S, _ABSENCE_S = 0.5, 6.0
 """When a member of a group is taken away, and for how long. That outlasts the usual elections."""
@@ -126,6 +129,11 @@ def _sweep_s(subject: Subject, rate: float) -> float:
     if not subject.depth and _has_clients(subject):
         return _FIRST_SWEEP_S
     return round(max(subject.script_s(rate, _SWEEP_S), _FIRST_SWEEP_S), 1)
+
+
+def _with_recoveries_s(subject: Subject, time_s: float) -> float:
+    """Prolongs a sweep until a system that recovers slowly has the time to do so several times."""
+    return round(max(time_s, _RECOVERIES_MIN * (subject.space.recovery_s or 0)), 1)
 
 
 def _has_clients(subject: Subject) -> bool:
@@ -213,7 +221,7 @@ def _lost_replies(subject: Subject, callers: dict[str, Any]) -> Schedule:
     return RandomSchedule(
         "lost-replies",
         [[fault("sweep", interval="300ms", behaviours="lose-reply", **callers)]],
-        time_s=round(subject.script_s(_RATE, _LOST_REPLIES_S), 1),
+        time_s=_with_recoveries_s(subject, subject.script_s(_RATE, _LOST_REPLIES_S)),
         load=Load(rates=(_RATE,), crowds=0, patience=1, symptom=LOST_WRITES),
         conditions=_conditions(subject),
     )
@@ -221,12 +229,12 @@ def _lost_replies(subject: Subject, callers: dict[str, Any]) -> Schedule:
 
 def _sweep_of_crashes(subject: Subject, callers: dict[str, Any]) -> Schedule:
     """Kills either side of each kind of request, between two steps that should have been one."""
-    interval_s = _KILL_INTERVAL_S + subject.restart_s
+    interval_s = _KILL_INTERVAL_S + max(subject.restart_s, subject.space.recovery_s or 0)
     time_s = subject.script_s(_RATE, _SWEEP_S, restarts=round(_SWEEP_S / interval_s))
     return RandomSchedule(
         "sweep-of-crashes",
         [[fault("sweep-kill", interval=f"{interval_s:.2f}s", **callers)]],
-        time_s=round(time_s, 1),
+        time_s=_with_recoveries_s(subject, time_s),
         load=Load(rates=(_RATE,), crowds=0, operations=round(_RATE * _SWEEP_S), symptom=LOST_WRITES),
         conditions=_conditions(subject),
     )

@@ -161,8 +161,8 @@ def test_loads_of_real_systems_vary_and_faults_leave_them_time_to_recover(target
         assert experiment.claims
         if not experiment.nemeses:
             continue
-        is_sweep = any(family.startswith("sweep") for family in experiment.plan.families)  # it keeps its own pace
-        assert is_sweep or experiment.plan.timed_faults or experiment.plan.await_recovery >= 3 * offered.recovery_s
+        assert experiment.plan.timed_faults or experiment.plan.await_recovery >= 3 * offered.recovery_s
+        assert all(one.interval_s > offered.recovery_s for one in experiment.nemeses if one.family == "sweep-kill")
         assert all(one.interval_s <= experiment.plan.time / 4 for one in experiment.nemeses)
 
 
