@@ -30,9 +30,13 @@ class KeyedLoad(Generator, Generic[_Value]):
             return PENDING, self
         random = ctx.random.random
         thread = pick(ctx.free, ctx.random)
-        key = int(random() * self.keys)
+        key = self._key(random())
         draw = int(random() * self.shares[-1])
         return self._operation(draw, key, thread, ctx.crew.processes[thread])
+
+    def _key(self, fraction: float) -> int:
+        """Returns the key for a random number from 0 to 1."""
+        return int(fraction * self.keys)
 
     @abstractmethod
     def _operation(self, draw: int, key: int, thread: int, process: int) -> Answer:

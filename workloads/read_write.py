@@ -30,9 +30,10 @@ class ReadWrite(Register):
         keys: int = 20,
         rate: float = 200,
         mix: Mapping[str, int] | None = None,
+        writes_per_key: int | None = None,
         concurrency: int = 10,
     ) -> None:
         mix = {"read": 1, "write": 1} if mix is None else mix
-        super().__init__(keys=keys, rate=rate, mix=mix, concurrency=concurrency)
+        super().__init__(keys=keys, rate=rate, mix=mix, writes_per_key=writes_per_key, concurrency=concurrency)
         if self.mix["cas"]:
             raise UsageError("read-write: mix allows only read, write and delete; use the register workload for cas")

@@ -32,6 +32,11 @@ from splitbrain.workloads.connected import Connected, part
 
 FUNCTIONS = ("read", "write", "cas", "delete")
 
+_KEYS_IN_USE = 8
+"""The keys that a load with `writes_per_key` uses at a time. So few are soon read again after a crash."""
+
+_WRITES_MAX = 1_000_000_000
+
 Seen = Table[Table[int | None]]
 """For each thread and key, the last value that the thread saw, or None."""
 
@@ -45,6 +50,8 @@ class Register(BaseWorkload):
     Args:
         keys: number of registers.
         mix: relative frequency of `read`, `write`, `cas` and `delete`; `{read: 5, write: 4, cas: 1}` by default.
+        writes_per_key: if set, the load uses eight keys at a time, and replaces the oldest after this many writes. The
+            others keep old values and deletions, whose loss no write hides. After the last key comes the first.
     """
 
     name: ClassVar[str] = "register"
@@ -77,11 +84,15 @@ class Register(BaseWorkload):
         keys: int = 20,
         rate: float = 200,
         mix: Mapping[str, int] | None = None,
+        writes_per_key: int | None = None,
         concurrency: int = 10,
     ) -> None:
         usual = {"read": 5, "write": 4, "cas": 1, "delete": 0}
         super().__init__(rate=rate, concurrency=concurrency, mix=mix, default_mix=usual)
         self.keys = integer(self.name, "keys", keys, min=1, max=KEYS_MAX)
+        self._writes_per_key = 0
+        if writes_per_key is not None:
+            self._writes_per_key = integer(self.name, "writes_per_key", writes_per_key, min=1, max=_WRITES_MAX)
 
     @property
     def deletes(self) -> bool:
@@ -91,12 +102,23 @@ class Register(BaseWorkload):
     def operations(self) -> Generator:
         shares = tuple(accumulate(self.mix[f] for f in FUNCTIONS))
         nothing: Table[int | None] = Table.of([None] * self.keys)
-        return Load(shares, self.keys, 1, Table.of([nothing] * self.concurrency))
+        return Load(shares, self.keys, 1, Table.of([nothing] * self.concurrency), self._writes_per_key)
 
 
 @node
 class Load(KeyedLoad[int | None]):
     """A generator of `read`, `write` and `cas` operations on registers."""
+
+    writes_per_key: int = 0
+
+    def _key(self, fraction: float) -> int:
+        if not self.writes_per_key:
+            return int(fraction * self.keys)
+        oldest = self.fresh // self.writes_per_key
+        return (oldest + int(fraction * _KEYS_IN_USE)) % self.keys
+
+    def _with(self, fresh: int, seen: Seen) -> Load:
+        return Load(self.shares, self.keys, fresh, seen, self.writes_per_key)
 
     def _operation(self, draw: int, key: int, thread: int, process: int) -> Answer:
         reads, writes, swaps, _ = self.shares
@@ -104,13 +126,13 @@ class Load(KeyedLoad[int | None]):
             return Operation("read", key, None, process), self
         fresh = self.fresh
         if draw < writes:
-            return Operation("write", key, fresh, process), Load(self.shares, self.keys, fresh + 1, self.seen)
+            return Operation("write", key, fresh, process), self._with(fresh + 1, self.seen)
         if draw >= swaps:
             return Operation("write", key, None, process), self
         seen = self.seen[thread][key]
         if seen is None:
             return Operation("read", key, None, process), self
-        return Operation("cas", key, [seen, fresh], process), Load(self.shares, self.keys, fresh + 1, self.seen)
+        return Operation("cas", key, [seen, fresh], process), self._with(fresh + 1, self.seen)
 
     def update(self, ctx: Context, event: Operation) -> Generator:
         if event.type is Type.INVOKE or event.type is Type.INFO:
@@ -122,7 +144,7 @@ class Load(KeyedLoad[int | None]):
         row = self.seen[thread]
         if row[key] == value:
             return self
-        return Load(self.shares, self.keys, self.fresh, self.seen.put(thread, row.put(key, value)))
+        return self._with(self.fresh, self.seen.put(thread, row.put(key, value)))
 
 
 def seen_by(event: Operation) -> int | None:

@@ -234,3 +234,24 @@ def test_a_refused_swap_tells_the_value_found() -> None:
 def test_errors_say_what_they_say_about_the_operation(answer: Exception, kind: type[Exception]) -> None:
     with pytest.raises(kind):
         asked(answer, Operation("write", 3, 5))
+
+
+@pytest.mark.parametrize("writes_per_key", [1, 5, 20])
+def test_with_writes_per_key_the_load_leaves_its_earlier_keys_alone(writes_per_key: int) -> None:
+    asked = invocations(played(800, keys=1000, mix={"write": 3, "delete": 1}, writes_per_key=writes_per_key))
+    writes = 1
+    for op in asked:
+        assert 0 <= op.key - writes // writes_per_key < 8
+        writes += op.value is not None
+    last_values = {op.key: op.value for op in asked}
+    assert None in last_values.values() and any(last_values.values())
+
+
+def test_with_writes_per_key_the_first_key_follows_the_last() -> None:
+    assert {op.key for op in invocations(played(keys=12, writes_per_key=3))[-500:]} == set(range(12))
+
+
+@pytest.mark.parametrize("writes_per_key", [0, -1, "many", 1.5])
+def test_writes_per_key_is_a_positive_integer(writes_per_key: Any) -> None:
+    with pytest.raises(UsageError, match="writes_per_key"):
+        Register(writes_per_key=writes_per_key)
