@@ -24,6 +24,9 @@ _SURVIVORS = {
 
 OF_POWER_LOSS = tuple(_SURVIVORS)
 
+SEPARATING = ("names", "removals", "data")
+"""The outcomes in which only the names survive, or only the data."""
+
 
 def survivors(outcome: str) -> str:
     """Returns what the disk keeps in an outcome of a power loss, or "" if there is no such outcome."""

@@ -68,8 +68,6 @@ _CALLS = {
     "sync-across-pages": "a sync of several pages of `{}`",
 }
 
-_GROWING = ("after-create", "after-append", "after-grow")
-
 _DISCARDING = ("after-remove", "after-rename", "after-truncate")
 """The events with which a checkpoint or a compaction gets rid of the data that it has saved elsewhere."""
 
@@ -209,9 +207,9 @@ def shows_compaction(point: str) -> bool:
     return not is_in_start(point) and any(kind in _DISCARDING for kind, _ in _events(point))
 
 
-def shows_growth(point: str) -> bool:
-    """Returns whether a node that passes a point has created or extended a file while it served."""
-    return not is_in_start(point) and any(kind in _GROWING for kind, _ in _events(point))
+def discards_data(point: str) -> bool:
+    """Returns whether a serving node has just removed, replaced or truncated a file at a point."""
+    return not is_in_start(point) and _events(point)[0][0] in _DISCARDING
 
 
 def counted(points: Iterable[Mapping[str, Any]], spans: Iterable[Mapping[str, Any]]) -> list[Row]:

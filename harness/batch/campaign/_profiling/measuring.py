@@ -19,8 +19,10 @@ from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._profiling.readings import Instruments, Readings, profile_of
 from splitbrain.harness.batch.campaign._schedules import catalogue, groups_of
 from splitbrain.harness.batch.campaign._schedules.clocks import WRONG_CLOCK
+from splitbrain.harness.batch.campaign._schedules.crash_points import CRASH_POINTS, is_store
 from splitbrain.harness.batch.campaign._schedules.sweeps import SWEEP
 from splitbrain.harness.batch.campaign._search.clients import LARGE_VALUES
+from splitbrain.harness.batch.campaign._search.crash_sweeps import can_go_first
 from splitbrain.harness.batch.campaign._search.reused_disks import with_reused_disks
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.batch.campaign._search.value_sizes import PADDED_MAX
@@ -125,14 +127,16 @@ class _FirstRuns:
 
     def _with_faults(self) -> _Runs:
         space, profile = self._space, self._profile
-        sweep = self._affordable([(Step.SWEEP, self._of_schedule(SWEEP))], share=1 / 2)
+        is_left_to_search = self._is_swept_first()
+        sweep = [] if is_left_to_search else self._affordable([(Step.SWEEP, self._of_schedule(SWEEP))], share=1 / 2)
         crashes = self._affordable([(Step.CRASHES, first_plans.crashes(space, profile, self._cost_left))])
         early = [*crashes, *sweep]  # a short budget should not pass a system that it has never restarted
         may_fail_over = Step.FAILOVER in self._steps and self._may_fail_over()
         if may_fail_over and (failover := first_plans.failover(space, profile)):
             early.append((Step.FAILOVER, failover))
         yield from self._take(early)
-        yield from self._take(self._affordable([(Step.WRONG_CLOCK, self._of_schedule(WRONG_CLOCK))]))
+        if not is_left_to_search:
+            yield from self._take(self._affordable([(Step.WRONG_CLOCK, self._of_schedule(WRONG_CLOCK))]))
 
     def _with_large_values(self) -> _Runs:
         space = self._space
@@ -187,6 +191,13 @@ class _FirstRuns:
         schedules = catalogue(space, profile, 0, Streams(profile.first_seed).stream("catalogue/0"))
         schedule = next((schedule for schedule in schedules if schedule.name == name), None)
         return first_plans.of_schedule(space, profile, schedule) if schedule else None
+
+    def _is_swept_first(self) -> bool:
+        """Returns whether the search will begin with crash points, which are then likelier than requests and clocks."""
+        if Step.SWEEP not in self._steps or not is_store(self._space, self._profile):
+            return False
+        sweep = self._of_schedule(CRASH_POINTS)
+        return sweep is not None and can_go_first(sweep.plan.workload.name)
 
     def _are_workloads_alike(self) -> bool:
         """Returns whether other workloads would show nothing new. A group's connections do not depend on its load."""

@@ -85,7 +85,8 @@ def wrong_clock(subject: Subject) -> Schedule:
         about="clock",
         load=Load(
             rates=(_RATE,),
-            crowds=1,
+            # A lone node leaves no client waiting, and a crowd would overwrite its few keys before it saw them lost.
+            crowds=int(len(subject.system.nodes) > 1),
             crowded_rates=(_RATE,),
             operations=round(_RATE * _SCRIPT_S_MAX / 2),
             is_impatient=True,

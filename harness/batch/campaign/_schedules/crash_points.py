@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Any
 
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._schedules.subject import USUAL_NODES, Subject
 from splitbrain.harness.batch.campaign._search.schedule import Conditions, Load, RandomSchedule, Schedule, fault
+from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.contracts._abilities.simulated_disks import FILLING
 from splitbrain.harness.contracts._draws.outcomes import FAILED_CALL
 from splitbrain.harness.contracts._draws.points import ANY, TRIGGER
@@ -22,7 +25,7 @@ _INTERVAL_S_MIN, _LATER_INTERVAL_S_MIN = 0.25, 0.125
 Later runs need more hits, because they repeat the common outcomes with other values before a compaction adds its own.
 """
 
-_FIRST_INTERVALS = (24, 72, 72, 72)
+_FIRST_INTERVALS = (24, 48, 72, 72)
 """The lengths of the first runs, one for each size of value. They leave a short campaign time for other faults."""
 
 _LATER_S_MAX = 30.0
@@ -30,6 +33,12 @@ _LATER_S_MAX = 30.0
 
 _RATE = 200
 """The request rate of small values. Files must grow fast enough to be extended, rotated and compacted."""
+
+_OVERLAPPING_SYNCS_MS = (2, 14)
+"""The syncs of a store's first two runs. At their low rates, only then do writes meet a commit or a compaction."""
+
+_UNSYNCED_RUN = 1
+"""The run of a store's sweep that finds the files as the first start left them, so that it may lose them."""
 
 _AFTER_FAILED_CALL = ("250ms", "1500ms")
 """The times until the power loss. After the first, little has been overwritten. The second outlasts a retry's pause."""
@@ -55,6 +64,12 @@ def schedules(subject: Subject) -> list[Schedule]:
     return [_schedule(subject, faults) for faults in sweeps]
 
 
+def is_store(space: SearchSpace, profile: Profile) -> bool:
+    """Returns whether a system is a single program that keeps files. Its likeliest bugs need a crash."""
+    is_alone = len(space.system_with(USUAL_NODES).nodes) == 1
+    return space.runs_programs and is_alone and bool(profile.syncing or profile.renaming)
+
+
 def _writers(subject: Subject) -> list[str]:
     """Returns the roles that keep files. A sweep of any other might find no point, and be inconclusive."""
     return [role for role in subject.system.roles if role in (*subject.stores, *subject.profile.renaming)]
@@ -78,19 +93,30 @@ def _time_s(subject: Subject) -> float | None:
 
 
 def _sweep(subject: Subject, family: str, **options: Any) -> PluginSpec:
-    return fault(family, interval=_interval(subject), **{TRIGGER: {"point": ANY}}, **options)
+    trigger: dict[str, Any] = {"point": ANY}
+    if _leaves_setup_unsynced(subject):  # after a crash, the files of the first start are on the disk
+        trigger["first_start"] = False
+    return fault(family, interval=_interval(subject), **{TRIGGER: trigger}, **options)
+
+
+def _leaves_setup_unsynced(subject: Subject) -> bool:
+    return is_store(subject.space, subject.profile) and subject.depth == _UNSYNCED_RUN
 
 
 def _schedule(subject: Subject, faults: Sequence[PluginSpec]) -> Schedule:
-    """Returns a sweep whose values and keys `_search.crash_sweeps` chooses."""
+    """Returns a sweep whose load `_search.crash_sweeps` chooses."""
     is_alone = subject.space.is_standalone or not subject.groups
     is_first_filling = faults[0].options.get("kinds") == FILLING and not subject.depth
     # A command may compact files that no load would. The other runs can hit the first start, and leave timers alone.
-    has_commands = subject.profile.commands and subject.depth % 3
+    has_commands = subject.profile.commands and subject.depth % 3 and not _leaves_setup_unsynced(subject)
     # Each hit ends a command, so the commands are nearly as frequent.
     commands = [fault("operator", interval=_interval(subject))] if has_commands else []
     # Slow syncs and stalls let threads overlap in new ways, but a fast server reaches more points.
     is_fast = is_alone and subject.depth % 4 != 3
+    conditions = Conditions(nodes=(1 if is_alone else USUAL_NODES,), is_harsh=True, is_fast=is_fast)
+    if is_store(subject.space, subject.profile) and subject.depth <= _UNSYNCED_RUN:
+        synced_setups = int(not _leaves_setup_unsynced(subject))
+        conditions = replace(conditions, sync_ms=_OVERLAPPING_SYNCS_MS, synced_setups=synced_setups)
     return RandomSchedule(
         CRASH_POINTS,
         [[part] for part in (*faults, *commands)],
@@ -105,5 +131,5 @@ def _schedule(subject: Subject, faults: Sequence[PluginSpec]) -> Schedule:
             writes_only=True,
             churns=True,
         ),
-        conditions=Conditions(nodes=(1 if is_alone else USUAL_NODES,), is_harsh=True, is_fast=is_fast),
+        conditions=conditions,
     )

@@ -52,7 +52,7 @@ _KILL_INTERVAL_S = 3.0
 """The mean time between two kills of a sweep, in addition to the time of a restart or a recovery."""
 
 _RECOVERIES_MIN = 6
-"""The least duration of a sweep whose hits end connections or nodes, in declared recovery times, as of random faults."""
+"""The least duration of a sweep of lost replies or kills, in declared recovery times. Random faults get as many."""
 
 _ABSENCE_AT_S, _ABSENCE_S = 0.5, 6.0
 """When a member of a group is taken away, and for how long. That outlasts the usual elections."""

@@ -50,6 +50,9 @@ _RATION = 2
 _OUT_OF_TURN = 0.75
 """The factor for a candidate whose workload is not next in turn. It outweighs the jitter, but not a greater novelty."""
 
+_FIRST_SWEEP_SHARE = 4
+"""The runs that the sweep of crashes gets for each run of another open sweep: one for each size of value."""
+
 _KNOWN_FAILURE = 0.1
 """The share of its value that a run keeps if it is expected to repeat a failure. It may still hold another one."""
 
@@ -91,11 +94,15 @@ class _Target:
         return [part for part in self._first_sweeps if not self.crashes.is_over(part[1])]
 
     def _parts_in_turn(self, parts: list[Part], sweep_period: int) -> list[Part]:
-        """Returns an open sweep for one run in every `sweep_period`, and otherwise the other schedules."""
-        sweeps = [part for part in self.open_sweeps() if part in parts]
+        """Returns an open sweep for one run in every `sweep_period`, and otherwise the other schedules.
+
+        The first run of each further sweep counts as one of the others, so that the first sweep gets to all its loads.
+        """
+        sweeps, runs = [part for part in self.open_sweeps() if part in parts], self.ledger.runs_of_part
         if sweeps and self.ledger.runs_of_schedule.total() % sweep_period == 0:
-            return [min(sweeps, key=self.ledger.runs_of_part.__getitem__)]
-        return [part for part in parts if part not in sweeps] or parts
+            return [min(sweeps, key=lambda part: runs[part] // (_FIRST_SWEEP_SHARE if part == sweeps[0] else 1))]
+        unbegun = [part for part in sweeps[1:] if not runs[part]]
+        return unbegun[:1] or [part for part in parts if part not in sweeps] or parts
 
     def ranked(self, families: Collection[str], sweep_period: int) -> Iterator[Candidate]:
         """Yields the best candidate of each schedule. The first is the one to choose, if its run fits the budget."""

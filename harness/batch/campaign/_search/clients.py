@@ -21,14 +21,15 @@ from splitbrain.harness.contracts.observations import DEFAULT_CLAIMS
 from splitbrain.harness.contracts.units import format_duration
 from splitbrain.harness.contracts.workload import LOST_WRITES
 from splitbrain.harness.running.execution._loads.rereading import REGISTERS
+from splitbrain.harness.running.planning._resolving.factories import make
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
 CLIENTS = (5, 10, 15)
 CROWDS = (24, 48)
 """The possible client counts for a crowded run. Some clients stay free while others wait for an isolated node."""
 
-_MANY_KEYS = 200
-"""The number of registers with which the live data grows for seconds. Each costs a read after a crash."""
+_CHURNED_KEYS, _CHURNED_LARGE_KEYS = 60, 40
+"""The registers of a load that churns, with small and with large values. Every client reads each of them at the end."""
 
 LARGE_VALUES = ("4KB", "64KB", "300KB")
 """The value sizes for a third of the runs of a server that accepts large values."""
@@ -50,9 +51,9 @@ _LARGE_RATE_MIN = 5
 
 
 def plan_fields(
-    space: SearchSpace, draft: Draft, load: Load, rate: float, is_crowded: bool, random: Random
+    space: SearchSpace, draft: Draft, load: Load, rate: float, size: int, is_crowded: bool, random: Random
 ) -> dict[str, Any]:
-    """Returns the workload with its options, and the number of clients."""
+    """Returns the workload with its options, and the number of clients. `size` is that of the values."""
     variants = space.loads[draft.workload]
     if load.keys_max and not is_crowded:
         variants = _with_keys_up_to(variants, load.keys_max)
@@ -64,13 +65,27 @@ def plan_fields(
         options = {**options, **random.choice(revealing)}
     if load.writes_only and not any(map(measures_time, draft.checked)):
         options = {**options, **_without_reads(space, draft.workload)}
-    if load.churns and draft.workload in REGISTERS:
-        options = {"mix": _churning_mix(space, draft), **({"keys": _MANY_KEYS} if load.has_many_keys else {})}
     clients = random.choice(CROWDS if is_crowded else load.clients or CLIENTS)
+    if load.churns and draft.workload in REGISTERS:
+        keys = _CHURNED_LARGE_KEYS if size > in_bytes(PADDED_MAX) else _CHURNED_KEYS
+        options, clients = {"mix": _churning_mix(space, draft), "keys": keys}, CLIENTS[0]
     return {
         "workload": PluginSpec(name=draft.workload, options={**options, "rate": rate}),
         "concurrency": max(clients, len(space.system_with(draft.nodes).serving)),
     }
+
+
+def with_resting_keys(plan: Plan) -> Plan:
+    """Returns a plan whose load of registers goes through its keys once, so that data of every age meets each crash.
+
+    A load that uses all keys all the time overwrites a lost value before it reads it, and never has an old one.
+    """
+    if plan.workload.name not in REGISTERS:
+        return plan
+    load = make("workloads", plan.workload, concurrency=plan.concurrency)
+    writes = plan.time * load.rate * (load.mix["write"] + load.mix["cas"]) / sum(load.mix.values())
+    options = plan.workload.options | {"writes_per_key": max(ceil(writes / load.keys), 1)}
+    return plan.model_copy(update={"workload": PluginSpec(name=plan.workload.name, options=options)})
 
 
 def _churning_mix(space: SearchSpace, draft: Draft) -> dict[str, int]:
@@ -151,9 +166,7 @@ def overflowing_buffers(plan: Plan) -> Plan:
         return plan
     size = in_bytes(LARGE_VALUES[-1])
     rate = ceil(_OVERFLOWING_BYTES / size / plan.time)
-    # With many keys, the reads after each crash would add as much data again.
-    options = {name: value for name, value in plan.workload.options.items() if name != "keys"}
-    workload = PluginSpec(name=plan.workload.name, options=options | {"rate": rate})
+    workload = PluginSpec(name=plan.workload.name, options=plan.workload.options | {"rate": rate})
     interval = {"interval": format_duration(round(plan.time / _OVERFLOWING_INTERVALS, 3))}
     nemeses = [PluginSpec(name=nemesis.name, options=nemesis.options | interval) for nemesis in plan.nemeses]
-    return plan.model_copy(update={"value_size": size, "workload": workload, "nemeses": nemeses})
+    return with_resting_keys(plan.model_copy(update={"value_size": size, "workload": workload, "nemeses": nemeses}))

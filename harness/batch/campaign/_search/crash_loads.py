@@ -1,40 +1,55 @@
-"""Chooses the load of each run of a sweep of crash points, from what the previous run has shown.
+"""The loads through which a sweep of crash points goes. A store treats pages, megabytes and small records differently.
 
-The values grow from run to run, because a store treats small records, pages and megabytes in different ways. The keys
-are few while a store should collect garbage, and many while its files should grow.
+Each load is as short as its purpose allows, so that the first minute has room for all of them.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Sequence
 from dataclasses import replace
+from math import ceil
 from typing import NamedTuple
 
-from splitbrain.harness.batch.campaign._search.schedule import Load
-from splitbrain.harness.batch.campaign._search.value_sizes import PAGES, SIZES
-from splitbrain.harness.contracts._draws.points import shows_compaction, shows_growth
-
-_RATE_OF_LARGE = 100
-"""The highest request rate from `PAGES` on. Files still grow fast enough to be extended, rotated and compacted."""
+from splitbrain.harness.batch.campaign._search.schedule import RandomSchedule
+from splitbrain.harness.batch.campaign._search.value_sizes import HUNDREDS, MEGABYTES, PAGES, SIZES, TENS
 
 
 class CrashLoad(NamedTuple):
-    """The load of one run. `step` counts the changes of the values, which begin again after the largest size."""
+    """The load of one run.
 
-    step: int = 0
-    has_many_keys: bool = False
+    Attributes:
+        size: The position of its values in `SIZES`, or None for integers.
+        operations: The most operations that it plans.
+        overflows: Whether it is enlarged until it fills the largest usual write buffers.
+    """
 
-    def after(self, points: Collection[str]) -> CrashLoad:
-        """Returns the load that follows a run with this one, which passed `points`."""
-        has_grown, has_compacted = any(map(shows_growth, points)), any(map(shows_compaction, points))
-        if has_grown and has_compacted:
-            return CrashLoad(self.step + 1, not self.has_many_keys)
-        return CrashLoad(self.step + 1, has_many_keys=not has_grown)
+    size: int | None
+    operations: int
+    overflows: bool = False
 
-    def applied_to(self, load: Load, size: int | None) -> Load:
-        """Returns a schedule's load with these keys. `size` is a position in `SIZES`, or None for integers."""
-        load = replace(load, has_many_keys=self.has_many_keys)
-        if size is None:
-            return load
-        rates = [min(rate, _RATE_OF_LARGE) for rate in load.rates] if size >= PAGES else load.rates
-        return replace(load, sizes=SIZES[size], rates=rates)
+    def applied_to(self, schedule: RandomSchedule) -> RandomSchedule:
+        """Returns a schedule with this load. One of the usual duration keeps its operations, for the slow timers."""
+        load = schedule.load
+        if schedule.time_s:
+            load = replace(load, rates=[min(rate, ceil(self.operations / schedule.time_s)) for rate in load.rates])
+        return replace(schedule, load=load if self.size is None else replace(load, sizes=SIZES[self.size]))
+
+
+_INTEGERS = CrashLoad(None, 2400)
+
+_LOADS = (
+    CrashLoad(TENS, 2400),  # enough for a checkpoint after every thousand writes
+    CrashLoad(HUNDREDS, 1000),
+    CrashLoad(PAGES, 700),  # a few megabytes
+    CrashLoad(MEGABYTES, 500),
+)
+
+OVERFLOWING = _LOADS[MEGABYTES]._replace(overflows=True)
+
+
+def in_turn(accepted: range, first: int) -> Sequence[CrashLoad]:
+    """Returns a load for each accepted size of value. They begin with the size `first`, or else with the largest."""
+    if not accepted:
+        return [_INTEGERS]
+    start = min(first, accepted[-1])
+    return [_LOADS[(start + step) % len(accepted)] for step in accepted]

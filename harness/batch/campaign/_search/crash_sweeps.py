@@ -1,8 +1,8 @@
 """Continues the sweeps of a target until each known outcome of each crash point has been tried.
 
 A sweep goes through its loads (`crash_loads`), and tries the outcomes anew with each size of value. It then replays
-earlier runs up to the moments that no new load has reached again, and hits them there. Its heaviest load grows if the
-lighter ones have caused no compaction.
+earlier runs up to the moments that no new load has reached again, and hits them there. If no load has caused a
+compaction, the first sweep adds a heavier one.
 
 A crash in the first start that leaves a node unable to serve would end every run before its load, and hide all other
 defects. After one such run, the sweeps leave the first start out.
@@ -11,14 +11,14 @@ defects. After one such run, the sweeps leave the first start out.
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.batch.campaign._schedules.crash_points import CRASH_POINTS
-from splitbrain.harness.batch.campaign._search import clients, sweeping
+from splitbrain.harness.batch.campaign._search import clients, crash_loads, sweeping
 from splitbrain.harness.batch.campaign._search.candidates import Candidate
 from splitbrain.harness.batch.campaign._search.crash_loads import CrashLoad
 from splitbrain.harness.batch.campaign._search.drafting import Draft
@@ -26,21 +26,30 @@ from splitbrain.harness.batch.campaign._search.experiments import Disturbance, P
 from splitbrain.harness.batch.campaign._search.schedule import RandomSchedule
 from splitbrain.harness.batch.campaign._search.value_sizes import HUNDREDS, MEGABYTES, PAGES, TENS, accepted_sizes
 from splitbrain.harness.contracts._abilities.simulated_disks import FILLING
-from splitbrain.harness.contracts._draws.outcomes import FAILED_CALL
-from splitbrain.harness.contracts._draws.points import IN_FIRST_START, TRIGGER, is_in_start, shows_compaction
+from splitbrain.harness.contracts._draws.outcomes import FAILED_CALL, SEPARATING
+from splitbrain.harness.contracts._draws.points import (
+    IN_FIRST_START,
+    TRIGGER,
+    discards_data,
+    is_in_start,
+    shows_compaction,
+)
 from splitbrain.harness.contracts._load.traits import traits_of
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.execution._loads.rereading import REGISTERS
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
 _LOADS_MIN = 3
-"""The least number of loads in a sweep. Without other values, they differ in their keys and their seeds."""
+"""The least number of loads in a sweep. Without other values, they differ in their seeds."""
 
 _FIRST_SIZES = {FAILED_CALL: HUNDREDS, FILLING: PAGES}
-"""The values with which the sweeps of disk faults begin. The former takes turns with the sweep of crashes, which begins
-with `TENS`. A short write needs a record that spans blocks."""
+"""The values with which the sweeps of disk faults begin. A short write needs a record that spans blocks."""
 
 _YIELD_OF_A_REPLAY = 3
 """A replay tries its own outcome, and often one or two after it. A new load is better only if it tries more."""
+
+_TRIES_OF_DISCARDS = 2
+"""How often a crash follows each removal, replacement or truncation first. Its harm depends on what the file held."""
 
 _DEPARTURES_MAX = 3
 """How often a replay may be replayed in turn. Each departure adds all counts to the plan."""
@@ -49,16 +58,21 @@ _VAIN_RUNS_MAX = 2
 """The runs in a row without a new outcome after which a sweep is over: a new load, and a replay."""
 
 
+def can_go_first(workload: str) -> bool:
+    """Returns False for an application's API or own tests. It has more races than mistakes in its use of files."""
+    load = traits_of(workload)
+    return load.has_clients and not load.needs_preparation
+
+
 def goes_first(candidate: Candidate) -> bool:
     """Returns whether a candidate is a sweep with which the search of a single server begins.
 
-    Kills need none beside power losses, which leave their states too. An application that is tested through its API or
-    by its own tests has more races than mistakes in its use of files.
+    Kills need none beside power losses, which leave their states too.
     """
-    (schedule, number), load = candidate.part, traits_of(candidate.draft.workload)
-    if schedule != CRASH_POINTS or not load.has_clients or load.needs_preparation:
+    schedule, number = candidate.part
+    if schedule != CRASH_POINTS or not can_go_first(candidate.draft.workload):
         return False
-    return number == 0 or candidate.draft.faults[0].options.get("kinds") == FAILED_CALL
+    return number == 0 or candidate.draft.faults[0].options.get("kinds") in (FAILED_CALL, FILLING)
 
 
 class _Original(NamedTuple):
@@ -74,15 +88,15 @@ class _Progress:
     """The finished runs of one sweep.
 
     Attributes:
-        load: The load of the next run.
+        step: The number of times that the load has changed.
         has_had_all_loads: Whether the sweep has had each size of value that the target accepts.
         latest_yield: The number of outcomes that the latest run was the first to try.
-        hits_of_load: The hits of the runs that had `load` already.
+        hits_of_load: The hits of the runs that had the current load already.
     """
 
     runs: int = 0
     vain_runs: int = 0
-    load: CrashLoad = field(default_factory=CrashLoad)
+    step: int = 0
     has_had_all_loads: bool = False
     latest_yield: int = 0
     hits_of_load: Counter[Disturbance] = field(default_factory=Counter)
@@ -117,7 +131,7 @@ class CrashSweeps:
         is_judged = run.verdict in (Verdict.PASS, Verdict.FAIL)
         of_points = [count for count in run.attempt.faults if count.disturbance.place.kind is PlaceKind.CRASH_POINT]
         hits = {count.disturbance: count.times if is_judged else 0 for count in of_points}
-        self._count(self._progress[run.attempt.part], hits, run.workload)
+        self._count(run.attempt.part, hits, run.workload)
         self._omits_first_start |= bool(hits) and all(is_in_start(outcome.place.name) for outcome in hits)
         if plan and run.verdict is Verdict.PASS and _departures(plan) < _DEPARTURES_MAX:
             for outcome in hits:
@@ -125,12 +139,11 @@ class CrashSweeps:
         self._originals = {outcome: original for outcome, original in self._originals.items() if self._is_owed(outcome)}
 
     def draft_of(self, candidate: Candidate) -> Draft:
-        """Returns the draft of any candidate. That of a sweep gets the values and keys that are due."""
+        """Returns the draft of any candidate. That of a sweep gets the load that is due."""
         draft = candidate.draft
         if candidate.part[0] != CRASH_POINTS or not isinstance(draft.schedule, RandomSchedule):
             return draft
-        load = self._load(candidate).applied_to(draft.schedule.load, self._size(candidate))
-        return replace(draft, schedule=replace(draft.schedule, load=load))
+        return replace(draft, schedule=self._load(candidate).applied_to(draft.schedule))
 
     def plan(self, candidate: Candidate, fresh: Plan) -> Plan:
         """Returns the next plan of a sweep. `fresh` is the one with a new load."""
@@ -141,7 +154,7 @@ class CrashSweeps:
             if self._is_owed(outcome) and (original.part, original.plan.workload.name, original.claims) == wanted:
                 self._replayed.add(outcome)
                 return self._replay(original.plan, outcome)
-        if self._needs_more_data(candidate):
+        if self._load(candidate).overflows:
             fresh = clients.overflowing_buffers(fresh)
         hits = self._hits_that_count(candidate)
         for nemesis in filter(sweeping.is_sweep_of_points, fresh.nemeses):
@@ -150,30 +163,50 @@ class CrashSweeps:
 
     def _load(self, candidate: Candidate) -> CrashLoad:
         """Returns the load of a sweep's next run. Each unfinished run is presumed to exhaust its own."""
-        progress = self._progress[candidate.part[1]]
-        return progress.load._replace(step=progress.load.step + max(candidate.depth - progress.runs, 0))
+        part, draft = candidate.part[1], candidate.draft
+        # A store begins with records that tear, and files that rotate. An application's own steps need neither.
+        usual = PAGES if len(self._profile.services) <= 1 else TENS
+        loads = self._loads(part, draft.workload, _FIRST_SIZES.get(draft.faults[0].options.get("kinds", ""), usual))
+        progress = self._progress[part]
+        return loads[(progress.step + max(candidate.depth - progress.runs, 0)) % len(loads)]
 
-    def _size(self, candidate: Candidate) -> int | None:
-        """Returns the position in `SIZES` of the values of a sweep's next run, or None for integers."""
-        sizes = accepted_sizes(self._profile, candidate.draft.workload)
-        if not sizes:
-            return None
-        first = min(_FIRST_SIZES.get(candidate.draft.faults[0].options.get("kinds", ""), TENS), sizes[-1])
-        return (first + self._load(candidate).step) % len(sizes)
+    def _loads(self, part: int, workload: str, first_size: int) -> Sequence[CrashLoad]:
+        """Returns the loads of a sweep, in their order. Only a load of registers can overflow the buffers."""
+        sizes = accepted_sizes(self._profile, workload)
+        can_overflow = part == 0 and MEGABYTES in sizes and workload in REGISTERS
+        heavier = [crash_loads.OVERFLOWING] if can_overflow and self._lacks_compaction() else []
+        return [*crash_loads.in_turn(sizes, first_size), *heavier]
 
     def _hits_that_count(self, candidate: Candidate) -> Mapping[Disturbance, int]:
         """Returns the hits that a run need not repeat. An outcome that was harmless may do harm with other values.
 
-        The many outcomes of a start would use up the hits, and are not repeated. The heaviest load needs all of its
-        hits for the compaction that it is to cause.
+        The many outcomes of a start would use up the hits, and are not repeated.
         """
-        progress = self._progress[candidate.part[1]]
-        if self._size(candidate) in (None, MEGABYTES) or progress.has_had_all_loads:
+        progress, size = self._progress[candidate.part[1]], self._load(candidate).size
+        if size is None or progress.has_had_all_loads:
             return self._hits
+        if size == MEGABYTES:
+            return self._hits_that_spare_compactions()
         return {
             outcome: times if is_in_start(outcome.place.name) else progress.hits_of_load[outcome]
             for outcome, times in self._hits.items()
         }
+
+    def _hits_that_spare_compactions(self) -> Mapping[Disturbance, int]:
+        """Returns counts that save a load's few compactions for their last steps, at which data is discarded.
+
+        Each hit ends a compaction. In their own order, the many outcomes of its first steps would end them all.
+        """
+        discards = [outcome for outcome in self._hits if discards_data(outcome.place.name)]
+        due = [outcome for outcome in discards if self._hits[outcome] < _TRIES_OF_DISCARDS]
+        if not due:
+            return self._hits
+        postponed = {
+            outcome: max(times, 1)
+            for outcome, times in self._hits.items()
+            if not (is_in_start(outcome.place.name) or outcome.outcome in SEPARATING)
+        }
+        return {**self._hits, **postponed, **dict.fromkeys(due, 0)}
 
     def _continued_trigger(self, sweep: PluginSpec, hits: Mapping[Disturbance, int]) -> dict[str, Any]:
         trigger = dict(sweep.options[TRIGGER])
@@ -183,23 +216,22 @@ class CrashSweeps:
             trigger["first_start"] = False
         return trigger
 
-    def _needs_more_data(self, candidate: Candidate) -> bool:
-        """Returns whether this is the first sweep's heaviest load, and the earlier ones have caused no compaction."""
-        is_heaviest = candidate.part[1] == 0 and self._size(candidate) == MEGABYTES
+    def _lacks_compaction(self) -> bool:
+        """Returns whether loads have passed crash points, but have caused no compaction."""
         of_loads = [seen.place.name for seen in self._hits if not is_in_start(seen.place.name)]
-        return is_heaviest and bool(of_loads) and not any(map(shows_compaction, of_loads))
+        return bool(of_loads) and not any(map(shows_compaction, of_loads))
 
-    def _count(self, progress: _Progress, hits: dict[Disturbance, int], workload: str) -> None:
+    def _count(self, part: int, hits: dict[Disturbance, int], workload: str) -> None:
+        progress = self._progress[part]
         progress.runs += 1
         progress.latest_yield = sum(1 for outcome, times in hits.items() if times and not self._hits[outcome])
         progress.known.update(hits)
         progress.hits_of_load.update(hits)
         self._hits.update(hits)
         if self._has_exhausted_load(progress, hits):
-            progress.load = progress.load.after([outcome.place.name for outcome in hits])
+            progress.step += 1
             progress.hits_of_load.clear()
-        loads = max(len(accepted_sizes(self._profile, workload)), _LOADS_MIN)
-        progress.has_had_all_loads |= progress.load.step >= loads
+        progress.has_had_all_loads |= progress.step >= max(len(self._loads(part, workload, TENS)), _LOADS_MIN)
         progress.vain_runs = 0 if progress.latest_yield or not progress.has_had_all_loads else progress.vain_runs + 1
         is_complete = progress.has_had_all_loads and all(self._hits[outcome] for outcome in progress.known)
         progress.is_over |= is_complete or not progress.known or progress.vain_runs >= _VAIN_RUNS_MAX

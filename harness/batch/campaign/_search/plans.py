@@ -22,6 +22,7 @@ from splitbrain.harness.batch.campaign._search.schedule import (
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace, measures_time
 from splitbrain.harness.batch.campaign._search.short_loads import within_commands
 from splitbrain.harness.contracts._load.traits import traits_of
+from splitbrain.harness.contracts.faults.description import Effect, installed_description
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.target import Trial
 from splitbrain.harness.contracts.units import duration_s
@@ -86,13 +87,23 @@ def plan_of(space: SearchSpace, profile: Profile, draft: Draft, seed: int, depth
     plan = _unfitted_plan(space, profile, draft, seed, depth)
     if not isinstance(draft.schedule, TrialSchedule) and Streams(seed).stream("disks").random() >= _FIRST_STARTS:
         plan = with_reused_disks(space, profile, plan)
-    if space.bounds.time_s or space.bounds.interval_s:
-        return _without_overload(space, plan)
-    keeps_script = isinstance(draft.schedule, ScriptedSchedule) and draft.schedule.is_indivisible
-    plan = _without_further_claims(space, draft, fitted(plan, profile, depth, keeps_script=keeps_script))
-    if profile.load_s and not (traits_of(draft.workload).has_clients or isinstance(draft.schedule, TrialSchedule)):
-        plan = within_commands(plan, profile.load_s, Streams(seed).stream("short load"), keeps_pauses=keeps_script)
+    if not (space.bounds.time_s or space.bounds.interval_s):
+        keeps_script = isinstance(draft.schedule, ScriptedSchedule) and draft.schedule.is_indivisible
+        plan = _without_further_claims(space, draft, fitted(plan, profile, depth, keeps_script=keeps_script))
+        if profile.load_s and not (traits_of(draft.workload).has_clients or isinstance(draft.schedule, TrialSchedule)):
+            plan = within_commands(plan, profile.load_s, Streams(seed).stream("short load"), keeps_pauses=keeps_script)
+    if _needs_old_data(space, draft, plan):
+        plan = clients.with_resting_keys(plan)
     return _without_overload(space, plan)
+
+
+def _needs_old_data(space: SearchSpace, draft: Draft, plan: Plan) -> bool:
+    """Returns whether a plan sweeps crash points, or restarts a node without replicas. A crowd is for contention."""
+    if isinstance(draft.schedule, TrialSchedule) or plan.concurrency in clients.CROWDS:
+        return False
+    is_alone = len(space.system_with(plan.nodes).nodes) == 1
+    has_restarts = any(installed_description(family).has(Effect.RESTARTS) for family in plan.families)
+    return draft.schedule.load.churns or (is_alone and has_restarts)
 
 
 def _without_overload(space: SearchSpace, plan: Plan) -> Plan:
@@ -129,6 +140,8 @@ def _unfitted_plan(space: SearchSpace, profile: Profile, draft: Draft, seed: int
     if space.cluster:
         is_slow = is_harsh and not schedule.conditions.is_fast
         conditions = swarm.cluster_options(space.cluster, random, slow=is_slow, prefers=schedule.conditions.slow)
+        if schedule.conditions.sync_ms:
+            conditions["sync_ms_min"], conditions["sync_ms_max"] = schedule.conditions.sync_ms
         conditions = _fast_enough_to_start(conditions, space, profile)
     is_varied = space.variants and random.random() < schedule.conditions.variants
     variant = random.choice(space.variants) if is_varied else {}
@@ -150,7 +163,8 @@ def _unfitted_plan(space: SearchSpace, profile: Profile, draft: Draft, seed: int
     if wanted_size := clients.value_size(profile, draft, load, random):
         load = clients.with_few_reads(space, draft.workload, load, wanted_size)
         fields["value_size"], rate = clients.affordable_size_and_rate(wanted_size, rate, time_s)
-    return Plan.build(fields | clients.plan_fields(space, draft, load, rate, is_crowded, random))
+    size = fields.get("value_size", 0)
+    return Plan.build(fields | clients.plan_fields(space, draft, load, rate, size, is_crowded, random))
 
 
 def _fast_enough_to_start(conditions: dict[str, Any], space: SearchSpace, profile: Profile) -> dict[str, Any]:

@@ -65,7 +65,6 @@ class Load:
         churns: Whether a load of registers mostly overwrites and deletes, so that the store has garbage to collect.
         sizes: The possible sizes of values, if the target accepts them. By default, most runs have integers.
         clients: The possible numbers of clients outside a crowd, if not the usual ones.
-        has_many_keys: Whether a load that churns has so many registers that the store grows too.
         keys_max: Outside a crowd, the load has as many keys as its variants allow up to this number.
     """
 
@@ -81,7 +80,6 @@ class Load:
     sizes: Sequence[str] = ()
     clients: Sequence[int] = ()
     churns: bool = False
-    has_many_keys: bool = False
     keys_max: int | None = None
 
 
@@ -97,6 +95,7 @@ class Conditions:
             them, under mild conditions. By default, there are runs of both kinds.
         quiet_s: The least time from the end of the faults to the final reads.
         is_fast: Whether no condition is slow even in a harsh run, so that the load makes as many requests as it can.
+        sync_ms: The least and the greatest duration of a sync of a simulated program, if they are not random.
         synced_setups: The probability that the files from the first start are synced before any power loss.
     """
 
@@ -106,6 +105,7 @@ class Conditions:
     is_harsh: bool | None = None
     quiet_s: float = 0
     is_fast: bool = False
+    sync_ms: tuple[float, float] | None = None
     synced_setups: float = SYNCED_SETUPS
 
 

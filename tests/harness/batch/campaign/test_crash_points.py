@@ -127,7 +127,7 @@ def test_a_single_server_is_swept_first_and_a_moment_that_never_recurs_is_replay
     ("seen", "has_compacted"),
     [("after-sync db", False), ("after-truncate wal, in recovery", False), ("after-sync db, after-remove wal", True)],
 )
-def test_the_heaviest_load_grows_unless_a_compaction_was_seen(tmp_path: Path, seen: str, has_compacted: bool) -> None:
+def test_a_heavier_load_follows_unless_a_compaction_was_seen(tmp_path: Path, seen: str, has_compacted: bool) -> None:
     def passes_the_point(plan: Plan, candidate: Candidate) -> tuple[Verdict, Effects]:
         verdict, effects = as_planned(plan, candidate)
         rows = [point("after-sync wal", power=1), point(seen, power=1)]
@@ -137,9 +137,9 @@ def test_the_heaviest_load_grows_unless_a_compaction_was_seen(tmp_path: Path, se
     client = CLIENT | {"workloads": ["read-write"]}
     space = described(tmp_path, count=1, command=["sleep", "1"], port=80, client=client, claims=claims)
     profile = Profile(syncing=("",), large_values=("read-write",))
-    runs = played([space], range(7), passes_the_point, profiles={space.target.name: profile})
-    *_, heaviest = (plan for plan, run in runs.values() if run.schedule == "crash-points")
-    written = heaviest.value_size * heaviest.workload.options["rate"] * heaviest.time
+    runs = played([space], range(9), passes_the_point, profiles={space.target.name: profile})
+    sweeps = [plan for plan, run in runs.values() if run.schedule == "crash-points"]
+    written = max(plan.value_size * plan.workload.options["rate"] * plan.time for plan in sweeps)
     assert written == pytest.approx(30e6 if has_compacted else 200e6, rel=0.05)
     count = counted(sweeping.point_hits([point(seen, power=1)], [""]))
     assert count and count["has_compaction"] is has_compacted
@@ -164,36 +164,62 @@ def swept_registers(folder: Path, profile: Profile, rows: Callable[[int], list[d
 
 @needs_supervisor
 @pytest.mark.parametrize(
-    ("accepted", "digits"), [("large_values", [2, 3, 4, 5]), ("padded_values", [2, 3, 2]), ("", [0, 0, 0])]
+    ("accepted", "digits"), [("large_values", [4, 5, 2, 3]), ("padded_values", [3, 2, 3]), ("", [0, 0, 0])]
 )
-def test_a_sweep_without_news_goes_on_to_larger_values(tmp_path: Path, accepted: str, digits: list[int]) -> None:
+def test_a_sweep_without_news_goes_on_to_other_values(tmp_path: Path, accepted: str, digits: list[int]) -> None:
     profile = SYNCING.model_copy(update={accepted: ("read-write",)} if accepted else {})
     plans = swept_registers(tmp_path, profile, lambda _: [point("after-remove wal", power=1)])
     assert [bisect([1, 10, 100, 1000, 20_000], plan.value_size) for plan in plans] == digits
 
 
 @needs_supervisor
-@pytest.mark.parametrize(
-    ("seen", "keys"),
-    [
-        ("after-write db", [None, 200, 200]),
-        ("after-append wal", [None, None, None]),
-        ("after-create wal, after-remove wal", [None, 200, None]),
-        ("after-grow db, in recovery", [None, 200, 200]),
-    ],
-)
-def test_the_keys_are_many_until_a_file_grows(tmp_path: Path, seen: str, keys: list[int | None]) -> None:
-    plans = swept_registers(tmp_path, SYNCING, lambda _: [point(seen, power=1)])
-    assert [plan.workload.options.get("keys") for plan in plans] == keys
+def test_each_load_goes_through_its_keys_once(tmp_path: Path) -> None:
+    profile = Profile(syncing=("",), large_values=("read-write",))
+    for plan in swept_registers(tmp_path, profile, lambda _: [point("after-remove wal", power=1)]):
+        options = plan.workload.options
+        writes = plan.time * options["rate"] * options["mix"]["write"] / sum(options["mix"].values())
+        assert options["keys"] - 5 < writes / options["writes_per_key"] <= options["keys"]
+
+
+@needs_supervisor
+def test_the_second_run_of_a_store_can_lose_the_files_of_its_first_start(tmp_path: Path) -> None:
+    first, second, _ = swept_registers(tmp_path, SYNCING, lambda _: [point("after-sync wal", power=1)])
+    assert first.nemeses[0].options["sync_setup"] and "sync_setup" not in second.nemeses[0].options
+    assert second.nemeses[0].options["trigger"]["first_start"] is False
+
+
+@needs_supervisor
+def test_the_first_runs_of_other_sweeps_do_not_delay_the_loads_of_the_first(tmp_path: Path) -> None:
+    def passes_a_point(plan: Plan, candidate: Candidate) -> tuple[Verdict, Effects]:
+        verdict, effects = as_planned(plan, candidate)
+        return verdict, replace(effects, sweep_hits=sweeping.point_hits([point("after-sync wal", power=1)], [""]))
+
+    space, profile = servers(tmp_path), Profile(syncing=("",), large_values=("set",))
+    runs = played([space], range(7), passes_a_point, profiles={space.target.name: profile})
+    sweeps = {seed: list(plan.families) for seed, (plan, run) in runs.items() if run.schedule == "crash-points"}
+    assert [sweeps[seed] for seed in (0, 2, 4, 6)] == [["power"]] * 4
+    assert (sweeps[1], sweeps[3]) == (["disk", "kill"], ["disk", "power"])
 
 
 @needs_supervisor
 def test_other_values_repeat_the_outcomes_of_a_serving_node(tmp_path: Path) -> None:
     rows = [point("after-sync wal", power=1), point("after-sync wal, in recovery", power=1)]
     profile = Profile(syncing=("",), large_values=("read-write",))
-    _, second, _, heaviest = swept_registers(tmp_path, profile, lambda _: rows)
-    assert [row["hits"]["power"] for row in second.nemeses[0].options["trigger"]["tried"]] == [0, 1]
+    _, heaviest, smallest, _ = swept_registers(tmp_path, profile, lambda _: rows)
+    assert [row["hits"]["power"] for row in smallest.nemeses[0].options["trigger"]["tried"]] == [0, 2]
     assert all(row["hits"]["power"] for row in heaviest.nemeses[0].options["trigger"]["tried"])
+
+
+@needs_supervisor
+@pytest.mark.parametrize(("tries", "counts"), [(0, [1, 0, 0]), (1, [1, 0, 0]), (2, [0, 2, 0])])
+def test_the_heaviest_load_hits_the_last_steps_of_a_compaction_first(
+    tmp_path: Path, tries: int, counts: list[int]
+) -> None:
+    rows = [point("after-append snapshot", power=0), point("after-remove wal", power=tries)]
+    rows.append(point("during-sync snapshot", power=0) | {"outcome": "names"})
+    _, heaviest, *_ = swept_registers(tmp_path, Profile(syncing=("",), large_values=("read-write",)), lambda _: rows)
+    tried = {row["point"]: row["hits"]["power"] for row in heaviest.nemeses[0].options["trigger"]["tried"]}
+    assert [tried[row["point"]] for row in rows] == counts
 
 
 @needs_supervisor
@@ -204,8 +230,8 @@ def test_a_load_stays_while_it_advances_through_a_compaction(tmp_path: Path) -> 
 
     profile = Profile(syncing=("",), large_values=("read-write",), commands=("compact",))
     plans = swept_registers(tmp_path, profile, advances)
-    assert [bisect([100, 1000], plan.value_size) for plan in plans] == [0, 1, 1, 2]
-    assert ["operator" in plan.families for plan in plans] == [False, True, True, False]
+    assert [bisect([100, 1000, 20_000], plan.value_size) for plan in plans] == [2, 3, 3, 0]
+    assert ["operator" in plan.families for plan in plans] == [False, False, True, False]
 
 
 @needs_supervisor
@@ -220,9 +246,9 @@ def test_a_first_start_that_ended_a_run_is_left_out_of_later_ones(tmp_path: Path
         return verdict, replace(effects, sweep_hits=sweeping.point_hits(rows, [""]))
 
     space = servers(tmp_path, "power")
-    runs = played([space], range(3), hits_the_first_start, profiles={space.target.name: SYNCING})
+    runs = played([space], range(5), hits_the_first_start, profiles={space.target.name: SYNCING})
     sweeps = [plan for plan, run in runs.values() if run.schedule == "crash-points"]
-    assert [plan.nemeses[0].options["trigger"].get("first_start", True) for plan in sweeps] == [True, has_served]
+    assert [plan.nemeses[0].options["trigger"].get("first_start", True) for plan in sweeps] == [True, False, has_served]
     resolve(sweeps[-1])
 
 

@@ -11,7 +11,7 @@ from splitbrain.harness.batch._experiments import conduct
 from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
 from splitbrain.harness.batch.campaign._profiling.measuring import Batch, first_runs
 from splitbrain.harness.batch.campaign._profiling.profile import Profile, RoleDependency
-from splitbrain.harness.batch.campaign._profiling.readings import Instruments
+from splitbrain.harness.batch.campaign._profiling.readings import Instruments, Readings
 from splitbrain.harness.batch.campaign._profiling.services import services_of
 from splitbrain.harness.batch.campaign._search.candidates import Candidates
 from splitbrain.harness.batch.campaign._search.chooser import Chooser
@@ -113,3 +113,29 @@ def test_a_plan_that_does_not_fit_is_passed_over() -> None:
     chooser = Chooser([space], fits=lambda plan: plan.time <= 12)
     assert any(plan.time > 12 for plan in plans_of(space, range(8)))
     assert all(chooser.plan(seed)[0].time <= 12 for seed in range(8))
+
+
+@needs_supervisor
+def test_a_lone_node_keeps_old_values_until_after_its_restart_with_a_wrong_clock(tmp_path: Path) -> None:
+    client = {"command": ["cat"], "workloads": ["read-write"]}
+    space = described(tmp_path, count=1, command=["sleep", "1"], port=80, client=client, claims=["linearizable"])
+    for seed in range(10):
+        [plan] = plans_named("wrong-clock", space, Profile(), seed=seed)
+        assert plan.concurrency < 24 and plan.workload.options["writes_per_key"]
+
+
+@needs_supervisor
+@pytest.mark.parametrize(("syncs", "is_swept_first"), [(1, True), (0, False)])
+def test_a_store_leaves_requests_and_clocks_to_the_search(tmp_path: Path, syncs: int, is_swept_first: bool) -> None:
+    client = {"command": ["cat"], "workloads": ["read-write"]}
+    space = described(tmp_path, count=1, command=["sleep", "1"], port=80, client=client, claims=["linearizable"])
+    system = space.system_with(1)
+    readings = Readings(system, True, 1, disks={system.names[0]: {"syncs": syncs, "renames": 0}})
+    families: set[str] = set()
+
+    def execute(batch: Batch) -> list[Readings]:
+        families.update(family for plan in batch.plans for family in plan.families)
+        return [readings] * len(batch.plans)
+
+    assert not conduct(first_runs(space, Profile()), execute).pending
+    assert families == {"power", "kill"} | (set() if is_swept_first else {"sweep", "clock"})
