@@ -159,11 +159,11 @@ def _unfitted_plan(space: SearchSpace, profile: Profile, draft: Draft, seed: int
     fields |= _waits(space, profile, draft, schedule, time_s) | _faults(space, draft, schedule, scale_s, time_s, random)
     if not traits_of(draft.workload).has_clients:  # it keeps its own pace, and does not show when nodes have recovered
         return Plan.build(fields | {"workload": draft.workload, "await_recovery": 0})
-    load = schedule.load
+    load, size = schedule.load, 0
     if wanted_size := clients.value_size(profile, draft, load, random):
         load = clients.with_few_reads(space, draft.workload, load, wanted_size)
-        fields["value_size"], rate = clients.affordable_size_and_rate(wanted_size, rate, time_s)
-    size = fields.get("value_size", 0)
+        size, rate = clients.affordable_size_and_rate(wanted_size, rate, time_s)
+        fields["value_size"] = size
     return Plan.build(fields | clients.plan_fields(space, draft, load, rate, size, is_crowded, random))
 
 
