@@ -16,7 +16,7 @@ from typing import Any
 from splitbrain.harness.batch._workers.cpu_time import Meter
 from splitbrain.harness.batch._workers.estimates import Estimates
 from splitbrain.harness.batch._workers.parallel import Task, performing, processors
-from splitbrain.harness.batch._workers.worker_processes import Done, Pool
+from splitbrain.harness.batch._workers.worker_processes import Done, Pool, StopsTasks
 from splitbrain.harness.contracts import _steps
 from splitbrain.harness.contracts._cost import Cost
 from splitbrain.harness.running.planning.plan import Plan
@@ -187,8 +187,11 @@ class Budget:
         self._running_cpu_s = pool.running_cpu_s() if math.isfinite(left.cpu_s) else 0.0
         safe_s = min(left.wall_s, (left.cpu_s - self._running_cpu_s) / processors())
         if safe_s <= 0:
+            if isinstance(pool, StopsTasks):
+                pool.stop()
+            elif not self._has_stopped_runs:
+                _log.warning("note: the budget is used up; waiting for runs that cannot be stopped")
             self._has_stopped_runs = True
-            pool.stop()
             return _POLL_S_MAX
         return min(max(safe_s, _POLL_S_MIN), _POLL_S_MAX)
 

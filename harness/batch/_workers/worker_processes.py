@@ -36,7 +36,7 @@ from multiprocessing.connection import Connection, wait
 from queue import SimpleQueue
 from socket import socketpair
 from types import TracebackType
-from typing import Any, NoReturn, Self, cast
+from typing import Any, NoReturn, Protocol, Self, cast, runtime_checkable
 
 from splitbrain.harness.batch._workers import cpu_time
 from splitbrain.harness.clusters.linux.interruption import repeat_lost_interrupts, undisturbed
@@ -120,9 +120,6 @@ class Pool(ABC):
     def done(self, timeout_s: float | None = None) -> Iterator[Done]:
         """Waits up to `timeout_s` for an event, and yields the finished tasks."""
 
-    def stop(self) -> None:  # noqa: B027
-        """Asks the tasks in progress to stop. They still appear in `done`, some of them with their results."""
-
     def running_cpu_s(self) -> float:
         """Returns the CPU time that the tasks in progress have used so far, as far as it is known."""
         return 0.0
@@ -159,6 +156,15 @@ class Pool(ABC):
     def _count_cpu_time(self, done: Done) -> None:
         """Counts the CPU time that a result states. A pool whose workers are elsewhere has no other measure."""
         cpu_time.report(getattr(done.result, "cpu_s", 0.0))
+
+
+@runtime_checkable
+class StopsTasks(Protocol):
+    """A pool that can stop its tasks, and stay open. Any other stops them only when its block is left."""
+
+    def stop(self) -> None:
+        """Asks the tasks in progress to stop. They still appear in `done`, some of them with their results."""
+        ...
 
 
 class WorkerPool(Pool):

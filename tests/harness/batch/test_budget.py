@@ -78,12 +78,13 @@ class Machine(Pool):
             del self._tasks[tag]
             yield Done(tag, SimpleNamespace(cpu_s=end_s - began_s))
 
-    def stop(self) -> None:
-        if self.sees_cpu_time:
-            self._tasks = {tag: (began_s, self.now_s) for tag, (began_s, _) in self._tasks.items()}
-
     def running_cpu_s(self) -> float:
         return sum(self.now_s - began_s for began_s, _ in self._tasks.values()) if self.sees_cpu_time else 0
+
+
+class LocalMachine(Machine):
+    def stop(self) -> None:
+        self._tasks = {tag: (began_s, self.now_s) for tag, (began_s, _) in self._tasks.items()}
 
 
 @pytest.mark.parametrize("sees_cpu_time", [True, False], ids=["local", "remote"])
@@ -97,12 +98,25 @@ def test_parallel_runs_of_any_cost_use_a_budget_and_stay_within_a_tenth_of_it(
     for seed in range(15):
         random = Random(seed)
         mean_s = random.choice([5, 20, 500])
-        pool = Machine(random.randint(1, 16), random, mean_s, sees_cpu_time=sees_cpu_time)
+        machine = LocalMachine if sees_cpu_time else Machine
+        pool = machine(random.randint(1, 16), random, mean_s, sees_cpu_time=sees_cpu_time)
         monkeypatch.setattr(cpu_time, "time", SimpleNamespace(monotonic=lambda pool=pool: pool.now_s))
         budget = Budget(limit.wall_s, limit.cpu_s)
         run_all(budget, pool)
         assert budget.used.is_below(limit * 1.1), seed
         assert budget.used_share > (0.75 if mean_s == 5 else 0), seed
+
+
+def test_a_wait_for_runs_that_cannot_be_stopped_is_announced_once(
+    monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    pool = Machine(1, Random(0), mean_s=1e6, sees_cpu_time=False)
+    monkeypatch.setattr(cpu_time, "_account", cpu_time._Account())
+    monkeypatch.setattr(cpu_time, "time", SimpleNamespace(monotonic=lambda: pool.now_s))
+    budget = Budget(wall_s=100)
+    pool.begin("late", print, 200)
+    assert [done.tag for done in budget.wait(pool)] == ["late"]
+    assert caplog.text.count("runs that cannot be stopped") == 1
 
 
 def run_all(budget: Budget, pool: Machine) -> None:
