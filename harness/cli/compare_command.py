@@ -27,7 +27,7 @@ from splitbrain.harness.cli.completion import names
     is_flag=True,
     help='Make only the runs of the plan. A label that needs further runs then says "not tested".',
 )
-@batch_options(scope="Every target still runs the first seed, and each seed that has begun.")
+@batch_options(scope="A seed counts only if every target has finished it.")
 @click.option(
     "--markdown",
     "markdown_file",
@@ -53,7 +53,7 @@ def command(targets: tuple[str, ...], plan_file: Path | None, runs_root: Path, *
     `--nemesis none` compares without faults.
 
     Violations do not fail the command. The exit code is 0 if all targets were measured, 3 if a target served no
-    request, and 4 if a target could not be measured.
+    request or the budget left it no run, and 4 if a target could not be measured.
 
     \b
     Examples:

@@ -2,8 +2,17 @@
 
 from __future__ import annotations
 
-import pytest
+import json
+from collections.abc import Iterable, Iterator
+from itertools import count
+from pathlib import Path
+from typing import Any
 
+import pytest
+from click.testing import CliRunner
+
+from splitbrain.harness.batch._workers import parallel
+from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.batch.published import catalog
 from splitbrain.harness.batch.published.reproduce import Reproduction, SeedResult
 from splitbrain.harness.cli import (
@@ -50,14 +59,56 @@ def test_a_selftest_that_has_spent_its_cpu_budget_is_inconclusive(splitbrain: Sp
 
 
 @pytest.mark.parametrize("budget", ["--budget", "--cpu-budget"])
-def test_a_comparison_that_a_budget_cuts_short_has_the_same_seeds_for_all(splitbrain: Splitbrain, budget: str) -> None:
-    words = ("--nodes", "3", "--time", "1s", "--settle", "0s", "--seed", "4", "--seeds", "50", "--jobs", "1")
-    found = splitbrain.json("compare", "quorum", "multi-leader", *words, budget, "1ms", "--markdown", "table.md")
-    assert found["seeds"] == [4]
+def test_a_comparison_stops_a_seed_that_outlasts_its_budget(splitbrain: Splitbrain, budget: str) -> None:
+    done = splitbrain("compare", "raft", "quorum", "--time", "10h", "--jobs", "1", budget, "4s", "--json")
+    assert done.returncode == 3 and "the budget ended before the first run of raft, quorum" in done.stderr
+    assert json.loads(done.stdout)["targets"] == {}
+
+
+def compared_until(tasks: int, folder: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[int, dict[str, Any]]:
+    """The exit code and the result of a comparison whose budget ends during the task after that many."""
+
+    def spreading(offered: Iterable[parallel.Task], *_: object) -> Iterator[tuple[str, object]]:
+        for task in offered:
+            if next(begun) == tasks:
+                monkeypatch.setattr(Budget, "is_spent", True)
+                return
+            yield task.name, task.function(*task.args, lambda _: None)
+
+    begun = count()
+    monkeypatch.setattr(parallel, "_spreading", spreading)
+    monkeypatch.chdir(folder)
+    words = ("--nodes", "3", "--time", "1s", "--settle", "0s", "--seed", "4", "--seeds", "2", "--budget", "100h")
+    options = (*words, "--markdown", "table.md", "--json")
+    done = CliRunner().invoke(compare_command.command, ["quorum", "multi-leader", *options], standalone_mode=False)
+    assert done.exception is None, done.output
+    return done.return_value, json.loads(done.stdout)
+
+
+def test_a_seed_that_one_target_has_not_finished_counts_for_none(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    exit_code, found = compared_until(3, tmp_path, monkeypatch)
+    assert (exit_code, found["seeds"]) == (0, [4])
     assert found["targets"]["quorum"]["consistent"]["why"].endswith("the budget ended before the extra runs")
-    assert [(target["seeds"], target["seeds_planned"]) for target in found["targets"].values()] == 2 * [([4], 50)]
+    assert [(target["seeds"], target["seeds_planned"]) for target in found["targets"].values()] == 2 * [([4], 2)]
     for file in ("table.md", found["report"]):
-        assert "The budget ended after 1 of 50 seeds." in (splitbrain.folder / file).read_text()
+        assert "The budget ended after 1 of 2 seeds." in (tmp_path / file).read_text()
+
+
+def test_a_target_without_any_run_makes_a_comparison_inconclusive(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    exit_code, found = compared_until(1, tmp_path, monkeypatch)
+    assert (exit_code, list(found["targets"])) == (3, ["quorum"])
+
+
+def test_extra_runs_that_a_budget_cuts_short_count_for_no_target(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    exit_code, found = compared_until(4, tmp_path, monkeypatch)
+    assert (exit_code, found["seeds"]) == (0, [4, 5])
+    assert found["targets"]["quorum"]["consistent"]["why"].endswith("the budget ended before the extra runs")
 
 
 def test_a_bug_that_a_budget_left_no_time_to_find_is_not_missed() -> None:

@@ -92,11 +92,20 @@ def spread(
 
 
 def _spreading(
-    tasks: Iterable[Task], workers: int, hear: Callable[[str, Any], None]
+    tasks: Iterable[Task],
+    workers: int,
+    hear: Callable[[str, Any], None],
+    results: Callable[[WorkerPool, Callable[[], bool]], Iterable[Done]] = WorkerPool.results,
+    cleanup_s: float = CLEANUP_S,
 ) -> Generator[tuple[str, Any], None, None]:
-    """Yields the name and the result of each task as it ends. Takes a task from `tasks` only when it can start."""
-    with WorkerPool(workers, cleanup_s=CLEANUP_S, hear=hear) as pool:
-        for done in pool.results(_starter(tasks, pool)):
+    """Yields the name and the result of each task as it ends. Takes a task from `tasks` only when it can start.
+
+    `results` is as in `performing`. A task that it stops yields nothing.
+    """
+    with WorkerPool(workers, cleanup_s=cleanup_s, hear=hear) as pool:
+        for done in results(pool, _starter(tasks, pool)):
+            if done.is_stopped:
+                continue
             if done.failure is not None:
                 raise HarnessError(f"{done.tag}: {_why(done)}") from done.failure
             yield done.tag, done.result

@@ -85,6 +85,13 @@ def compare(
     by_label = dict(zip(experiments, plans, strict=True))
     runner = _comparison_runs.Runner(by_label, runs_root, jobs or parallel.processors(), *budgets_s)
     runs = runner.measure(wanted)
+    if unmeasured := [label for label in by_label if label not in runs]:
+        echo(f"splitbrain: the budget ended before the first run of {', '.join(unmeasured)}; raise it", err=True)
+    if not runs:
+        if as_json:
+            nothing: ComparisonDocument = {"targets": {}, "seed": wanted[0], "seeds": [], "report": None}
+            echo(json.dumps(nothing))
+        return Verdict.INCONCLUSIVE.exit_code
     omitted = "--no-extra-runs omitted the test" if no_extra_runs else ""
     if not has_default_faults and not plans[0].families:
         omitted = "the plan asks for no faults"
@@ -94,7 +101,7 @@ def compare(
         label: pooling.pooled(label, of_target, extra.get(label)) | {"seeds_planned": count}
         for label, of_target in runs.items()
     }
-    at_own_rates = {label: comparison.judged_on_something(plan) for label, plan in written.items()}
+    at_own_rates = {label: comparison.judged_on_something(written[label]) for label in runs}
     for label, found in runner.tipping_points(at_own_rates, is_wanted=not no_extra_runs).items():
         measured[label][tipping.FIELD] = found.to_json()
     if every:
@@ -102,7 +109,7 @@ def compare(
     page = None
     with saving():
         page = plugins.load("outputs", "compare")(measured, runs_root)
-    caption = _caption(list(experiments.values()), used)
+    caption = _caption([experiments[label] for label in runs], used)
     if as_json:
         document: ComparisonDocument = {
             "targets": measured,
@@ -121,7 +128,8 @@ def compare(
     if csv_file is not None:
         with saving():
             files.write(csv_file, csv_rows.text(measured))
-    return Verdict.worst(map(_verdict, measured.values())).exit_code
+    verdicts = [*map(_verdict, measured.values()), *(Verdict.INCONCLUSIVE for _ in unmeasured)]
+    return Verdict.worst(verdicts).exit_code
 
 
 def _written_plans(
