@@ -21,24 +21,40 @@ FILE = "unconnected.json"
 HEADLINE = "no node ever contacted another"
 
 
+def is_about_data(anomaly: Anomaly) -> bool:
+    """Returns whether copies that disagree could cause a violation. A crash concerns only its own node."""
+    return anomaly.type not in (CRASH, FAILED_RESTART)
+
+
 @dataclass(frozen=True, slots=True)
 class Unconnected:
-    """Nodes between which nothing was sent. They `are_copies` if several have one role, or serve the same clients."""
+    """Nodes between which nothing was sent. They `are_copies` if several have one role, or serve the same clients.
+
+    With `proxies`, they are only a part of the system: copies of a server that those nodes call, and that call no node.
+    """
 
     nodes: tuple[str, ...]
     are_copies: bool
     remedy: str
+    proxies: tuple[str, ...] = ()
 
     @classmethod
     def read(cls, folder: RunFolder | None) -> Unconnected | None:
         """Returns the finding of a run, if it has one. It decides no verdict, so a damaged file is ignored."""
         with suppress(UsageError):
             if folder and (stored := reading.read_if_present(UnconnectedDocument, folder.path / FILE)):
-                return cls(tuple(stored["nodes"]), stored["are_copies"], stored["remedy"])
+                proxies = tuple(stored.get("proxies", ()))
+                return cls(tuple(stored["nodes"]), stored["are_copies"], stored["remedy"], proxies)
         return None
 
     @property
     def message(self) -> str:
+        if self.proxies:
+            callers = " and ".join(self.proxies)
+            return (
+                f"the {len(self.nodes)} copies of a server behind {callers} never contacted each other or called any "
+                f"node, so each has its own data, unless they share it through {callers}, a file or an outside service"
+            )
         return (
             f"{HEADLINE}, so these {len(self.nodes)} nodes are separate systems, unless they share data through "
             "their clients, a file or an outside service"
@@ -50,13 +66,17 @@ class Unconnected:
         return f"{self.message}. {self.remedy}"
 
     def may_explain(self, anomaly: Anomaly) -> bool:
-        """Returns whether a violation may come from copies that disagree. A crash concerns only its own node."""
-        return self.are_copies and anomaly.type not in (CRASH, FAILED_RESTART)
+        """Returns whether a violation may come from copies that disagree.
+
+        A proxy may be a coordinator that shards or replicates, so the faults remain suspects behind one.
+        """
+        return self.are_copies and not self.proxies and is_about_data(anomaly)
 
     def to_json(self) -> UnconnectedDocument:
-        return {
+        document: UnconnectedDocument = {
             "message": self.message,
             "remedy": self.remedy,
             "nodes": list(self.nodes),
             "are_copies": self.are_copies,
         }
+        return document | {"proxies": list(self.proxies)} if self.proxies else document

@@ -10,13 +10,16 @@ from typing import Any
 import pytest
 import yaml
 
+from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.observations import CRASH
 from splitbrain.harness.running._unconnected import FILE, HEADLINE, Unconnected
+from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.reports.finding import write_finding
 from tests import images, selftest_stores
 from tests.cli.conftest import Splitbrain
+from tests.harness.batch.campaign.planning import described
 from tests.schemas.validation import defect
 from tests.supervised import needs_namespaces, needs_supervisor
 
@@ -131,6 +134,59 @@ def test_different_services_are_not_taken_for_copies(splitbrain: Splitbrain) -> 
     roles = {role: {"port": 8080, "command": peer("silent")} for role in ("orders", "cache")}
     unconnected = result_of(splitbrain, {"roles": roles})["unconnected"]
     assert not unconnected["are_copies"] and "check the addresses" in unconnected["remedy"]
+
+
+RELAY = """\
+import itertools, socket, sys
+server = socket.create_server(("", 8080))
+for callee in itertools.cycle(sys.argv[1:] or [""]):
+    with server.accept()[0] as client:
+        if not client.recv(1):
+            continue
+        if callee:
+            with socket.create_connection((callee, 8080)) as onwards:
+                onwards.sendall(b"?")
+                onwards.recv(1)
+        client.send(b"!")
+"""
+
+ASK = """\
+import socket, sys
+for _ in range(8):
+    proxy = socket.create_connection(("proxy", 8080))
+    proxy.sendall(b"?")
+    proxy.recv(1)
+sys.exit(int(sys.argv[1]))
+"""
+
+
+def relay(*callees: str, **fields: int) -> dict[str, Any]:
+    return {**fields, "port": 8080, "command": [sys.executable, "-S", "-c", RELAY, *callees]}
+
+
+@needs_supervisor
+@pytest.mark.parametrize(
+    ("servers", "exit_code", "is_warned"),
+    [
+        pytest.param({"app": relay(count=2)}, 1, True, id="one-role"),
+        pytest.param({"app1": relay(), "app2": relay()}, 1, True, id="equal-roles"),
+        pytest.param({"app": relay(count=2)}, 0, False, id="no-violation"),
+        pytest.param({"app": relay("db", count=2), "db": relay()}, 1, False, id="shared-database"),
+        pytest.param({"app1": relay(), "app2": relay("")}, 1, False, id="different-services"),
+    ],
+)
+def test_copies_behind_a_proxy_are_named_with_a_violation(
+    tmp_path: Path, servers: dict[str, Any], exit_code: int, is_warned: bool
+) -> None:
+    roles = {**servers, "proxy": relay("app1", "app2"), "tests": {"idle": True}}
+    test = {"node": "tests", "command": [sys.executable, "-S", "-c", ASK, str(exit_code)], "when": "once"}
+    target = described(tmp_path, roles=roles, test=[test]).target
+    run = run_and_judge(Plan.build({"target": target, "time": 1, "settle": 0}), [], tmp_path, Keep.NONE)
+    assert run.result.verdict.exit_code == exit_code, run
+    warning = run.warnings.get((target.name, "unconnected"), "")
+    assert warning.startswith("the 2 copies of a server behind proxy never contacted") if is_warned else not warning
+    messages = [violation.message for claim in run.judged for violation in claim.sightings]
+    assert all(message.startswith("python exited with status 1") and "Error" not in message for message in messages)
 
 
 @needs_namespaces

@@ -274,6 +274,8 @@ class UnconnectedDocument(TypedDict):
     """The nodes of the system, without those that only run tests or a setup step."""
     are_copies: bool
     """Whether several of them have one role, or serve the same clients. No fault is then blamed, except for a crash."""
+    proxies: NotRequired[list[str]]
+    """If present, `nodes` are only the copies of a server that these nodes call, and faults are blamed as usual."""
 
 
 def _known_format(version: Json) -> Json:

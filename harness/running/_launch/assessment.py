@@ -24,7 +24,7 @@ from splitbrain.harness.judging._isolation.reading import requested_by
 from splitbrain.harness.judging._pass_rule import measuring, unfinished
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running._launch import clock_flaws, default_claims, fatal_refusals
-from splitbrain.harness.running._unconnected import Unconnected
+from splitbrain.harness.running._unconnected import Unconnected, is_about_data
 from splitbrain.harness.running.execution._clients import sent_statements
 from splitbrain.harness.running.execution._settling.patience import patience_s
 from splitbrain.harness.running.execution._settling.waited import with_time_waited
@@ -81,9 +81,8 @@ def assess(
         claims = node_errors.explained(claims, folder.logs)
         claims = [_with_test_times(claim, folder, history) for claim in claims]
         notes += likely_mistakes.notes(experiment.plan.workload.name, claims, spans, folder.logs)
-    outcome = Outcome(
-        experiment, folder, claims, spans, run_stats, history, problem, notes, unconnected=Unconnected.read(folder)
-    )
+    unconnected = _unconnected(folder, claims)
+    outcome = Outcome(experiment, folder, claims, spans, run_stats, history, problem, notes, unconnected=unconnected)
     if experiment.load.has_clients and not (unfaithful or flaws):
         with explaining("the impact of the faults could not be measured", notes.append):
             outcome = _with_impact(outcome, history)
@@ -111,6 +110,15 @@ def _with_statements(outcome: Outcome, history: History) -> Outcome:
     claims = [replace(claim, anomalies=quoting(claim.anomalies)) for claim in outcome.claims]
     isolation = isolation and replace(isolation, examples=quoting(isolation.examples))
     return replace(outcome, claims=claims, isolation=isolation)
+
+
+def _unconnected(folder: RunFolder, claims: Sequence[ClaimVerdict]) -> Unconnected | None:
+    """Copies behind a proxy are normal for shards and stateless servers, so only a violation makes them suspect."""
+    finding = Unconnected.read(folder)
+    if finding is None or not finding.proxies:
+        return finding
+    violations = (anomaly for claim in claims if claim.verdict is Verdict.FAIL for anomaly in claim.anomalies)
+    return finding if any(map(is_about_data, violations)) else None
 
 
 def _with_test_times(claim: ClaimVerdict, folder: RunFolder, history: History) -> ClaimVerdict:

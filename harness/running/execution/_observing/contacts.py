@@ -4,17 +4,23 @@ from __future__ import annotations
 
 import json
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Hashable, Sequence, Set
 
 from splitbrain.harness.contracts._abilities.contacts import CountsContacts
 from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.dependencies import DisruptsDependencies
 from splitbrain.harness.contracts.errors import HarnessError
-from splitbrain.harness.contracts.service import LineService
+from splitbrain.harness.contracts.service import CommandService, LineService
 from splitbrain.harness.contracts.system import SystemNode
 from splitbrain.harness.running._unconnected import FILE, Unconnected
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning._targets import target_files
 from splitbrain.harness.running.run_directory import RunFolder
+
+_Link = tuple[str, str]
+
+_OWN_NAMES = dict.fromkeys(("HOSTNAME", "NAME", "NODES"), "")
+"""Blanks for the variables in which splitbrain tells a node its name. They differ even between copies."""
 
 
 async def record_if_unconnected(experiment: Experiment, cluster: Cluster, folder: RunFolder) -> None:
@@ -23,16 +29,59 @@ async def record_if_unconnected(experiment: Experiment, cluster: Cluster, folder
     members = _members(experiment)
     if len(members) < 2 or not isinstance(network, CountsContacts) or _has_other_channel(experiment, members):
         return
+    names = [node.name for node in members]
     try:
         contacts = await network.contacts()
+        if contacts is None:
+            return
+        between = {(sender, receiver) for sender, receiver in contacts if sender in names and receiver in names}
+        finding = await _behind_proxies(experiment, network, between) if between else _all_apart(experiment)
     except HarnessError:
         return
+    if finding:
+        folder.write(folder.path / FILE, json.dumps(finding.to_json(), indent=1) + "\n")
+
+
+def _all_apart(experiment: Experiment) -> Unconnected:
+    members = _members(experiment)
     names = [node.name for node in members]
-    if contacts is None or any(sender in names and receiver in names for sender, receiver in contacts):
-        return
     are_copies = _has_replicas(members) or _share_clients(experiment, names)
-    finding = Unconnected(tuple(names), are_copies, _remedy(experiment, members, are_copies=are_copies))
-    folder.write(folder.path / FILE, json.dumps(finding.to_json(), indent=1) + "\n")
+    return Unconnected(tuple(names), are_copies, _remedy(experiment, members, are_copies=are_copies))
+
+
+async def _behind_proxies(experiment: Experiment, network: object, contacts: Set[_Link]) -> Unconnected | None:
+    """Returns copies that have only ever answered. A contact has no direction, because a reply is one too."""
+    for copies in _groups_of_copies(experiment):
+        names = {node.name for node in copies}
+        partners = {node for link in contacts if not names.isdisjoint(link) for node in link} - names
+        if not partners or any(names.issuperset(link) for link in contacts):
+            continue
+        calls = await network.dependencies() if isinstance(network, DisruptsDependencies) else ()
+        callers = {caller for caller, callee in calls if callee in names}
+        if partners <= callers and not any(caller in names for caller, _ in calls):
+            remedy = _remedy_behind_proxy(experiment, copies)
+            return Unconnected(tuple(node.name for node in copies), True, remedy, tuple(sorted(partners)))
+    return None
+
+
+def _groups_of_copies(experiment: Experiment) -> list[list[SystemNode]]:
+    """Returns the nodes of each role that has several, and the only nodes of roles that run the same programs."""
+    members = _members(experiment)
+    sizes = Counter(node.role for node in members)
+    groups: dict[Hashable, list[SystemNode]] = {}
+    for node in members:
+        groups.setdefault(node.role if sizes[node.role] > 1 else _software(experiment, node), []).append(node)
+    return [group for group in groups.values() if len(group) > 1]
+
+
+def _software(experiment: Experiment, node: SystemNode) -> Hashable:
+    """Returns a node's image, with the arguments and variables of its programs."""
+    service = getattr(experiment.target, "service", None)
+    if not isinstance(service, CommandService):
+        return node.role
+    daemons = service.daemons(node.name, dict.fromkeys(experiment.system.names, "0.0.0.0"), "/data")
+    programs = [(daemon.argv, frozenset({**daemon.env, **_OWN_NAMES}.items())) for daemon in daemons]
+    return node.container.image if node.container else "", *programs
 
 
 def _members(experiment: Experiment) -> list[SystemNode]:
@@ -69,3 +118,9 @@ def _remedy(experiment: Experiment, members: Sequence[SystemNode], *, are_copies
         single = "set `nodes` to 1"
     example = ", as with {peers}" if definition == target_files.PROGRAM else ""
     return f"To test a single server, {single}. To test a cluster, tell each node its peers{example}."
+
+
+def _remedy_behind_proxy(experiment: Experiment, copies: Sequence[SystemNode]) -> str:
+    if _has_replicas(copies):
+        return _remedy(experiment, copies, are_copies=True)
+    return "To test a single server, keep only one of them. To test a cluster, tell each node its peers."
