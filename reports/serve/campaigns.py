@@ -13,9 +13,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 
 from splitbrain.harness.batch.campaign._recording.record import FILE, FOLDER, Record, Run, lines
-from splitbrain.harness.batch.campaign._results.findings import document, findings, unchecked_in, verdict
-from splitbrain.harness.batch.campaign._results.undisturbed import undisturbed
-from splitbrain.harness.batch.campaign._results.uninjected import uninjected
+from splitbrain.harness.batch.campaign._results.findings import document, findings, verdict_of
 from splitbrain.harness.contracts._documents.campaign import CampaignDocument, CampaignFailure
 from splitbrain.harness.contracts._documents.fields import JsonObject
 from splitbrain.harness.contracts.errors import UsageError
@@ -180,7 +178,6 @@ def _calls(record: Record) -> list[CallFacts]:
     for place in reversed(range(max(0, len(record.calls) - CALLS_MAX), len(record.calls))):
         mine = runs.get(place, [])
         count = Counter(run.verdict.value for run in mine)
-        left = [*unchecked_in(record, place), *uninjected(record, place), *undisturbed(record, place)]
-        worst = verdict(mine, place, left, record.calls[place].claims)
+        worst = verdict_of(record, place)
         found.append(CallFacts(record.calls[place].at_s, worst.value, len(mine), count, seen[place], new[place]))
     return found

@@ -6,6 +6,12 @@ import json
 import shutil
 from typing import Any
 
+import pytest
+
+from splitbrain.harness.batch.campaign._overview.sentences import with_own_options
+from splitbrain.reports.serve.campaigns import Campaigns
+from splitbrain.reports.serve.store import Store
+
 CARTS = ("test", "crdt", "--workload", "cart", "--name", "carts", "--jobs", "1")
 BUG = ("--bug", "forgets-removals")
 
@@ -48,6 +54,8 @@ def test_a_failure_whose_run_was_deleted_prevents_a_pass(splitbrain: Any) -> Non
     done = splitbrain(*CARTS, *SHORT)
     assert done.returncode == 3 and "its plan failed earlier" in done.stdout, done.stdout
     assert "splitbrain verify" not in done.stdout
+    served = Campaigns(Store(splitbrain.folder / "runs")).one("carts")
+    assert [served.verdict, *(call.verdict for call in served.calls)] == ["inconclusive", "inconclusive", "fail"]
 
 
 def test_a_change_that_breaks_a_system_is_found_by_the_repeated_command(splitbrain: Any) -> None:
@@ -64,6 +72,9 @@ def test_a_pass_says_what_is_untried_and_the_next_command_goes_on(splitbrain: An
     assert all(fault in rows["tried"] for fault in ("contention", "kill", "power"))
     assert "claims, under any fault: raft-" in rows["untried"] and "goes on" in rows["next"]
     assert "what each fault costs" not in done.stdout
+    runs = len(recorded(splitbrain, "raft", 0))
+    page = (splitbrain.folder / rows["page"].split()[1]).read_text()
+    assert f"violated in {runs} runs" in done.stdout and f'<p class="lead">{runs} runs' in page
 
     found = splitbrain.json("test", "raft", *SHORT, "--jobs", "1")
     assert (found["verdict"], found["call"]) == ("pass", 1)
@@ -72,3 +83,17 @@ def test_a_pass_says_what_is_untried_and_the_next_command_goes_on(splitbrain: An
     )
     assert earlier.isdisjoint(later)
     assert recorded(splitbrain, "raft", 1)[0]["schedule"] == "contention", "the system may have changed"
+
+
+@pytest.mark.parametrize(
+    ("advice", "is_kept"),
+    [
+        ("raise `time`, or lower the faults' `interval`", False),
+        ("repair the system, or raise `settle` or `recovery` if it only needs longer", False),
+        ("find out why in its log, or raise `test_timeout` if it only needs longer", True),
+    ],
+    ids=["time", "recovery", "test_timeout"],
+)
+def test_advice_about_a_setting_that_the_command_lacks_is_left_out(advice: str, is_kept: bool) -> None:
+    why = f"no kill was injected. To change that, {advice}"
+    assert with_own_options(why, is_test=True) == (why if is_kept else "no kill was injected")

@@ -10,7 +10,7 @@ from splitbrain.harness.batch._overload.subject import Subject
 from splitbrain.harness.batch.campaign._isolation.survey import Survey
 from splitbrain.harness.batch.campaign._profiling import stored_profiles
 from splitbrain.harness.batch.campaign._recording.record import Record, Recorder, without_repeats
-from splitbrain.harness.batch.campaign._search import last_failures
+from splitbrain.harness.batch.campaign._results.own_evidence import LAST_FAILURE
 from splitbrain.harness.batch.campaign._search.chooser import Chooser
 from splitbrain.harness.batch.campaign._search.overloading import Overloading
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
@@ -55,7 +55,7 @@ def run_phases(agenda: Agenda, runner: Runner, recorder: Recorder, end_measuring
     """
     spaces, isolation, before = agenda.spaces, agenda.isolation, agenda.before
     seeds, first_seed = before.seeds(agenda.from_seed), next(before.seeds(agenda.from_seed))
-    runner.measure_for(last_failures.SCHEDULE, agenda.failed_plans)
+    runner.measure_for(LAST_FAILURE, agenda.failed_plans)
     Overloading(runner, recorder, seeds).search(agenda.subjects, is_whole_campaign=not spaces)
     profiles = {}
     if not agenda.is_blind:

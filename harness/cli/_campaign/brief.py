@@ -114,7 +114,7 @@ def _of_search(found: CampaignDocument, runs_root: Path, passes: Sequence[Run]) 
 
 
 def _next_step(found: CampaignDocument, runs_root: Path, *, has_progressed: bool) -> str:
-    if any(run["run"] for run in (*found["problems"], *found["unproven"])):
+    if any(run["run"] for run in found["problems"] or found["unproven"]):
         return summary.next_step(found, (), runs_root)
     if found["problems"] or (found["verdicts"][Verdict.INCONCLUSIVE.value] and found["verdict"] != Verdict.PASS.value):
         return "`splitbrain campaign` with this target and --keep all saves every run, and their reports say more"

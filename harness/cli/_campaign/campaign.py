@@ -21,7 +21,7 @@ from splitbrain.harness.batch.campaign import runner
 from splitbrain.harness.batch.campaign._isolation.survey import Survey
 from splitbrain.harness.batch.campaign._phases import Agenda, run_phases
 from splitbrain.harness.batch.campaign._profiling import stored_profiles
-from splitbrain.harness.batch.campaign._recording.record import Record, Recorder, Run
+from splitbrain.harness.batch.campaign._recording.record import ITEMS_MAX, Record, Recorder, Run
 from splitbrain.harness.batch.campaign._results import findings, own_evidence
 from splitbrain.harness.batch.campaign._search import last_failures, overloading
 from splitbrain.harness.batch.campaign._search.candidates import any_plan
@@ -162,6 +162,10 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         }
         if not survey.rows:
             del call["levels"]
+        if is_brief:
+            call["is_test"] = True
+            owed = [run.folder for space in menus for run in last_failures.unresolved(space, before)]
+            call["repeats"] = owed[:ITEMS_MAX]
         recorder.append({"call": call})
         known_rows = KnownRows(recorder.read())
         try:
@@ -178,10 +182,13 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         except (KeyboardInterrupt, HarnessError) as stop:
             ending = stop
         record = recorder.read()
-    if running and not ending and _has_lost_runs(record, before, running.ended):
-        ending = RecordingError(
-            f"{recorder.path}: the line of a run that did not pass is damaged; run the campaign again to repeat it"
-        )
+        if running and not ending and _has_lost_runs(record, before, running.ended):
+            ending = RecordingError(
+                f"{recorder.path}: the line of a run that did not pass is damaged; run the campaign again to repeat it"
+            )
+        if ending is not None:
+            with suppress(RecordingError):  # that may be what has stopped the campaign
+                recorder.append({"profile": {"stopped": _best_verdict_after(ending).value}})
     missing = {menu.target.name: menu.missing for menu in menus}
     found = findings.document(name, record, len(record.calls) - 1, time.monotonic() - began, missing)
     if running:  # the record lacks some runs, the replays, the start of the workers, and this process
@@ -195,8 +202,6 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
             found["claims_file"] = str(generated.path)
             if generated.variables:
                 found["claims_variables"] = generated.variables
-    if is_brief:
-        found = own_evidence.on_own_evidence(found, menus, record)
     if ending is not None:
         found = _stopped_early(found, ending)
     found = with_page(found, runs_root)
@@ -204,7 +209,7 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         echo(json.dumps(found))
     elif is_brief:
         with saving():
-            show_brief(found, runs_root, specs[0].name, own_evidence.passes(record))
+            show_brief(found, runs_root, specs[0].name, own_evidence.passes(record, found["call"]))
     else:
         show = campaign_table.show_answer if given.get("verbose", True) else show_summary
         with saving():
@@ -235,10 +240,13 @@ def _stopped_early(document: CampaignDocument, ending: BaseException) -> Campaig
     verdict = Verdict(document["verdict"])
     if verdict is Verdict.FAIL:
         return document | {"stopped": True}
-    if isinstance(ending, KeyboardInterrupt):
-        worst = Verdict.worst([verdict, Verdict.INCONCLUSIVE])
-        return document | {"stopped": True, "verdict": worst.value, "exit_code": 128 + signal.SIGINT}
-    return document | {"stopped": True, "verdict": Verdict.ERROR.value, "exit_code": Verdict.ERROR.exit_code}
+    worst = Verdict.worst([verdict, _best_verdict_after(ending)])
+    exit_code = 128 + signal.SIGINT if isinstance(ending, KeyboardInterrupt) else worst.exit_code
+    return document | {"stopped": True, "verdict": worst.value, "exit_code": exit_code}
+
+
+def _best_verdict_after(ending: BaseException) -> Verdict:
+    return Verdict.INCONCLUSIVE if isinstance(ending, KeyboardInterrupt) else Verdict.ERROR
 
 
 def _name(targets: Sequence[str], given: _Options) -> str:

@@ -179,6 +179,8 @@ class TotalCounts(RunCounts):
     """The runs of the whole record."""
 
     calls: int
+    measuring: NotRequired[int]
+    """The runs that measured the system, which `runs` leaves out. Most of them search too."""
 
 
 class CampaignDocument(RunCounts):

@@ -56,6 +56,10 @@ class CallEntry(TypedDict):
     """The target, workload and ID of each claim that it must check."""
     faults: NotRequired[_List[_Triple]]
     """The target and family of each fault that it must inject, and the reason if it cannot."""
+    is_test: NotRequired[bool]
+    """Whether the command is `splitbrain test`, which passes only on the evidence of this invocation."""
+    repeats: NotRequired[_List[str]]
+    """The folders of the earlier failures whose plans must pass."""
 
 
 class FailureEntry(TypedDict):
@@ -135,7 +139,7 @@ class RunEntry(TypedDict):
 
 
 class ProfileEntry(TypedDict, total=False):
-    """The measurements of a target, or its `scope`, or its `overload`. Older readers refuse new kinds of line."""
+    """The measurements of a target, or one of the last three fields. Older readers refuse new kinds of line."""
 
     target: str
     bounds: JsonObject
@@ -146,6 +150,8 @@ class ProfileEntry(TypedDict, total=False):
     scope: Json
     """The experiments that the search can make."""
     overload: OverloadResult
+    stopped: VerdictName
+    """The best verdict that is left to the invocation, because an interrupt or an error has ended it early."""
 
 
 class RecordLine(TypedDict, total=False):

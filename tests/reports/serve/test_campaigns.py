@@ -10,6 +10,8 @@ from pathlib import Path
 import pytest
 
 from splitbrain.harness.batch.campaign._recording.record import FILE, FOLDER, Failure, Recorder, Run
+from splitbrain.harness.batch.campaign._results.own_evidence import LAST_FAILURE
+from splitbrain.harness.contracts._documents.campaign_record import CallEntry
 from splitbrain.reports.serve import campaign_chart
 from splitbrain.reports.serve.campaigns import Campaigns
 from splitbrain.reports.serve.store import Missing, RunName, Store
@@ -47,6 +49,28 @@ def test_calls_and_failures_are_told(tmp_path: Path) -> None:
     name = RunName("raft", kept.folder.split("/")[1])
     assert (stale.failure["times"], stale.smallest, stale.kept) == (2, name, [name])
     assert (doubled.failure["anomaly"], doubled.smallest, doubled.kept) == ("duplicate", None, [])
+
+
+def test_a_test_does_not_pass_before_the_plan_of_an_earlier_failure_has(tmp_path: Path) -> None:
+    failed = ran(2, FAIL)
+    recorded(tmp_path, "x", [failed])
+    repeated = ran(2, is_measuring=True, schedule=LAST_FAILURE)
+    with Recorder(tmp_path, "x") as recorder:
+        for runs in ([ran(3)], [repeated, ran(4)]):
+            call: CallEntry = {"at_s": 1.8e9, "targets": ["raft"], "from_seed": 1}
+            recorder.append({"call": {**call, "is_test": True, "repeats": [failed.folder]}})
+            for run in runs:
+                recorder.append({"run": run.to_json()})
+    assert [call.verdict for call in Campaigns(Store(tmp_path)).one("x").calls] == ["pass", "inconclusive", "fail"]
+
+
+@pytest.mark.parametrize(("run", "expected"), [(ran(1), "inconclusive"), (ran(1, FAIL), "fail")], ids=["pass", "fail"])
+def test_an_interrupted_invocation_does_not_pass(tmp_path: Path, run: Run, expected: str) -> None:
+    recorded(tmp_path, "x", [run])
+    with Recorder(tmp_path, "x") as recorder:
+        recorder.append({"profile": {"stopped": "inconclusive"}})
+    campaign = Campaigns(Store(tmp_path)).one("x")
+    assert (campaign.verdict, campaign.calls[0].verdict) == (expected, expected)
 
 
 def test_a_record_is_read_again_only_when_it_changed(tmp_path: Path) -> None:

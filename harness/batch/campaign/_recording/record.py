@@ -15,7 +15,7 @@ import json
 import os
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from types import TracebackType
 from typing import BinaryIO, NamedTuple, Self
@@ -353,6 +353,12 @@ class Call:
     tours: Mapping[str, TourEntry] = field(default_factory=dict)
     """The targets that have a table of situations."""
     needs_fault: bool = False
+    is_test: bool = False
+    """Whether the command is `splitbrain test` (see `_results.own_evidence`)."""
+    repeats: tuple[str, ...] = ()
+    """The folders of the earlier failures whose plans must pass."""
+    stopped: Verdict | None = None
+    """The best verdict that is left, if the invocation did not reach its end."""
 
     @classmethod
     def from_json(cls, raw: Json) -> Call | None:
@@ -374,6 +380,8 @@ class Call:
             {_text(target): _texts(levels) for target, levels in entry.get("levels", {}).items()},
             {_text(target): _tour(tour) for target, tour in entry.get("tours", {}).items()},
             entry.get("needs_fault", False),
+            entry.get("is_test", False),
+            _texts(entry.get("repeats", ())),
         )
 
 
@@ -421,6 +429,8 @@ class Record:
                 if scope.line == 0:
                     scope_lines[scope.target] = []
                 scope_lines.setdefault(scope.target, []).append(scope)
+            elif calls and "profile" in fields and (stopped := fields["profile"].get("stopped")):
+                calls[-1] = replace(calls[-1], stopped=Verdict(stopped))
             elif "profile" in fields:
                 profiles.append(fields["profile"])
             elif line.strip():
@@ -429,6 +439,10 @@ class Record:
             raise UsageError(f"{file} is empty: remove it to start the campaign again")
         scopes = {target: Scope.joined(parts) for target, parts in scope_lines.items()}
         return cls(tuple(calls), tuple(runs), torn, seen, tuple(profiles), scopes)
+
+    def is_test(self, call: int) -> bool:
+        """Returns whether invocation number `call` is one of `splitbrain test`."""
+        return call < len(self.calls) and self.calls[call].is_test
 
     def seeds(self, first: int | None = None) -> Iterator[int]:
         """Yields an endless sequence of the seeds that have not been run yet.

@@ -20,6 +20,7 @@ from splitbrain.harness.batch.campaign._isolation.table import system_of, table
 from splitbrain.harness.batch.campaign._overview.document import experiments, untried_faults
 from splitbrain.harness.batch.campaign._overview.sentences import with_own_options
 from splitbrain.harness.batch.campaign._recording.record import FORMAT, ClaimKey, Failure, Record, Run, without_repeats
+from splitbrain.harness.batch.campaign._results import own_evidence
 from splitbrain.harness.batch.campaign._results.log_notes import log_notes
 from splitbrain.harness.batch.campaign._results.overload import amplification, tipping_points
 from splitbrain.harness.batch.campaign._results.reached import never_hit
@@ -306,11 +307,7 @@ def document(
     measuring = [run for run in here if run.is_measuring]
     broken = [run for run in here if run.problem]
     left = unchecked_in(record, call)
-    absent = uninjected(record, call)
-    without_fault = undisturbed(record, call)
-    required = record.calls[call].claims if call < len(record.calls) else ()
-    worst = verdict(here, call, [*left, *absent, *without_fault], required)
-    doubtful = _unproven(here) or [run for run in here if run.doubt and worst is Verdict.INCONCLUSIVE]
+    worst = verdict_of(record, call)
     distinct = findings(record.runs)
     found = [finding.to_json(call) for finding in distinct]
     found.sort(key=lambda one: (not one["here"], not one["new"], -one["times"]))
@@ -321,7 +318,7 @@ def document(
         for target, families in (missing or {}).items()
         for family, why in families.items()
     ]
-    return {
+    answer: CampaignDocument = {
         "format": FORMAT,
         "name": name,
         "verdict": worst.value,
@@ -334,15 +331,20 @@ def document(
         "verdicts": _verdicts(searched_here),
         "measuring": {"runs": len(measuring), "verdicts": _verdicts(measuring)},
         "skipped": sum(len(run.skipped) for run in here),
-        "total": {"runs": len(searched), "verdicts": _verdicts(searched), "calls": len(record.calls)},
+        "total": {
+            "runs": len(searched),
+            "verdicts": _verdicts(searched),
+            "calls": len(record.calls),
+            "measuring": len(record.runs) - len(searched),
+        },
         "failures": found,
         "claims": [promise.to_json() for promise in promises(without_repeats(record.runs), call)],
         "unchecked": [{"target": target, "workload": workload, "claim": claim} for target, workload, claim in left],
-        "uninjected": absent,
-        "undisturbed": without_fault,
+        "uninjected": uninjected(record, call),
+        "undisturbed": undisturbed(record, call),
         "unproven": [
-            {"target": run.target, "seed": run.seed, "why": with_own_options(run.doubt), "run": run.folder}
-            for run in doubtful[:PROBLEMS_MAX]
+            {"target": run.target, "seed": run.seed, "why": why, "run": folder}
+            for run, why, folder in _doubts(record, call)[:PROBLEMS_MAX]
         ],
         "limits": _limits(searched),
         "problems": [
@@ -359,6 +361,35 @@ def document(
         "isolation": table(record),
         "situations": situations.table(record),
     }
+    return answer | {"stopped": True} if _stopped(record, call) else answer
+
+
+def verdict_of(record: Record, call: int) -> Verdict:
+    """Returns the verdict of one invocation of the command, for every output."""
+    worst = _verdict_of_campaign(record, call)
+    if worst is Verdict.PASS and any(own_evidence.doubts(record, call)):
+        worst = Verdict.INCONCLUSIVE
+    return Verdict.worst([worst, _stopped(record, call) or worst])
+
+
+def _verdict_of_campaign(record: Record, call: int) -> Verdict:
+    here = [run for run in record.runs if run.call == call]
+    left = [*unchecked_in(record, call), *uninjected(record, call), *undisturbed(record, call)]
+    return verdict(here, call, left, record.calls[call].claims if call < len(record.calls) else ())
+
+
+def _stopped(record: Record, call: int) -> Verdict | None:
+    return record.calls[call].stopped if call < len(record.calls) else None
+
+
+def _doubts(record: Record, call: int) -> list[tuple[Run, str, str]]:
+    """Returns the runs that prevent a pass, each with the reason, and the folder whose report explains that reason."""
+    here = [run for run in record.runs if run.call == call]
+    worst = _verdict_of_campaign(record, call)
+    if worst is Verdict.PASS:
+        return [(run, why, "") for run, why in own_evidence.doubts(record, call)]
+    doubtful = _unproven(here) or [run for run in here if run.doubt and worst is Verdict.INCONCLUSIVE]
+    return [(run, with_own_options(run.doubt, is_test=record.is_test(call)), run.folder) for run in doubtful]
 
 
 def unchecked_in(record: Record, call: int) -> list[ClaimKey]:

@@ -3,39 +3,38 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator
 
+from splitbrain.harness.batch.campaign._isolation.table import system_of
 from splitbrain.harness.batch.campaign._recording.record import Record, Run
-from splitbrain.harness.batch.campaign._search.last_failures import unresolved
-from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
-from splitbrain.harness.contracts._documents.campaign import CampaignDocument
 from splitbrain.harness.contracts.verdict import Verdict
+
+LAST_FAILURE = "last-failure"
+"""What the record calls the schedule of a run that repeats the plan of an earlier failure."""
 
 _NOT_REPEATED = "its plan failed earlier, and has not passed since; raise --budget, or give a new --name to forget it"
 _NO_FAULT = "no run with a fault has passed this time; raise --budget"
 
 
-def passes(record: Record) -> list[Run]:
-    """Returns the runs of the latest invocation in which claims were checked, and held."""
-    here = (run for run in record.runs if run.call == len(record.calls) - 1)
-    return [run for run in here if run.searches and run.verdict is Verdict.PASS]
+def passes(record: Record, call: int) -> list[Run]:
+    """Returns the runs of invocation number `call` in which claims were checked, and held."""
+    return [run for run in record.runs if run.call == call and run.searches and run.verdict is Verdict.PASS]
 
 
-def on_own_evidence(found: CampaignDocument, spaces: Sequence[SearchSpace], record: Record) -> CampaignDocument:
-    """Returns the answer, which is inconclusive instead of a pass if only earlier invocations support it."""
-    if found["verdict"] != Verdict.PASS.value:
-        return found
-    answer = found.copy()
-    answer["unproven"] = [
-        {"target": run.target, "seed": run.seed, "why": why, "run": ""} for run, why in _doubts(spaces, record)
-    ]
-    if answer["unproven"]:
-        answer["verdict"], answer["exit_code"] = Verdict.INCONCLUSIVE.value, Verdict.INCONCLUSIVE.exit_code
-    return answer
+def has_passed_since(failed: Run, runs: Iterable[Run]) -> bool:
+    """Returns whether one of the runs has repeated the plan of a failed one, and passed."""
+    repeats = (run for run in runs if run.schedule == LAST_FAILURE and run.call > failed.call)
+    passed = {(run.target, run.seed, run.nemeses) for run in repeats if run.verdict is Verdict.PASS}
+    return (system_of(failed), failed.seed, failed.nemeses) in passed
 
 
-def _doubts(spaces: Sequence[SearchSpace], record: Record) -> Iterator[tuple[Run, str]]:
-    yield from ((run, _NOT_REPEATED) for space in spaces for run in unresolved(space, record))
-    passed = passes(record)
-    if passed and record.calls[-1].needs_fault and not any(run.applied or run.has_own_faults for run in passed):
+def doubts(record: Record, call: int) -> Iterator[tuple[Run, str]]:
+    """Yields the runs that keep an invocation of `splitbrain test` from passing, each with the reason."""
+    if not record.is_test(call):
+        return
+    passed = passes(record, call)
+    here = [run for run in record.runs if run.call == call]
+    owed = {run.folder: run for run in record.runs if run.call < call and run.folder in record.calls[call].repeats}
+    yield from ((run, _NOT_REPEATED) for run in owed.values() if not has_passed_since(run, here))
+    if passed and record.calls[call].needs_fault and not any(run.applied or run.has_own_faults for run in passed):
         yield passed[-1], _NO_FAULT

@@ -6,7 +6,7 @@ from __future__ import annotations
 from splitbrain.harness.batch.campaign._isolation.table import system_of
 from splitbrain.harness.batch.campaign._recording.record import Record
 
-WHY_UNDISTURBED = "no fault has taken effect: continue the campaign, or give --nemesis none to test it without faults"
+WHY_UNDISTURBED = "no fault has taken effect: repeat the command, or give --nemesis none to test it without faults"
 
 
 def undisturbed(record: Record, call: int) -> list[str]:

@@ -31,18 +31,20 @@ def uninjected(record: Record, call: int) -> list[MissingFault]:
     injected |= measured - searched
     named = record.calls[call].faults if call < len(record.calls) else ()
     return [
-        {"target": fault.target, "family": fault.family, "why": _why(fault, counted, record.scopes.get(fault.target))}
+        {"target": fault.target, "family": fault.family, "why": _why(fault, counted, record, call)}
         for fault in named
         if (fault.target, fault.family) not in injected
     ]
 
 
-def _why(fault: NamedFault, runs: Sequence[Run], scope: Scope | None) -> str:
-    if obstacle := fault.obstacle or _obstacle_of_schedules(fault.family, scope):
+def _why(fault: NamedFault, runs: Sequence[Run], record: Record, call: int) -> str:
+    if obstacle := fault.obstacle or _obstacle_of_schedules(fault.family, record.scopes.get(fault.target)):
         return f"{obstacle}: change that, or remove it from --nemesis"
-    if any(run.target == fault.target and fault.family in run.nemeses for run in runs):
-        return "it took effect in no run: continue the campaign, or raise --time"
-    return "the search ended before its turn: continue the campaign, or raise --seeds or the budget"
+    was_tried = any(run.target == fault.target and fault.family in run.nemeses for run in runs)
+    fact = "it took effect in no run" if was_tried else "the search ended before its turn"
+    if record.is_test(call):
+        return f"{fact}: repeat the command, or raise --budget"
+    return f"{fact}: continue the campaign, or raise {'--time' if was_tried else '--seeds or the budget'}"
 
 
 def _obstacle_of_schedules(family: str, scope: Scope | None) -> str:

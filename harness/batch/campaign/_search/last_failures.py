@@ -14,16 +14,13 @@ from splitbrain.harness.batch.campaign._isolation.survey import at_level
 from splitbrain.harness.batch.campaign._isolation.table import system_of
 from splitbrain.harness.batch.campaign._recording.record import Record, Run
 from splitbrain.harness.batch.campaign._results.findings import findings
+from splitbrain.harness.batch.campaign._results.own_evidence import has_passed_since
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning._targets.protocol_options import ISOLATION
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec, load
 from splitbrain.harness.running.run_directory import RunFolder
-
-SCHEDULE = "last-failure"
-"""What the record calls the schedule of these runs."""
 
 
 def plans(spaces: Sequence[SearchSpace], record: Record, runs_root: Path) -> Iterator[Plan]:
@@ -38,7 +35,7 @@ def unresolved(space: SearchSpace, record: Record) -> list[Run]:
     """Returns the latest run of each failure, if the current options allow it and its plan has not passed since."""
     latest = {finding.runs[-1].folder: finding.runs[-1] for finding in findings(record.runs)}
     allowed = (run for run in latest.values() if run.folder and _is_within(run, space, record))
-    return [run for run in allowed if not _has_passed_since(run, record)]
+    return [run for run in allowed if not has_passed_since(run, record.runs)]
 
 
 def _is_within(run: Run, space: SearchSpace, record: Record) -> bool:
@@ -50,12 +47,6 @@ def _is_within(run: Run, space: SearchSpace, record: Record) -> bool:
     cluster = record.calls[run.call].bounds.get("cluster", "sim") if record.calls else "sim"
     is_same_test = (system_of(run), cluster) == (space.target.name, space.bounds.cluster)
     return is_same_test and run.workload in space.regimes and has_allowed_faults and has_allowed_size
-
-
-def _has_passed_since(failed: Run, record: Record) -> bool:
-    repeats = (run for run in record.runs if run.schedule == SCHEDULE and run.call > failed.call)
-    passed = {(run.target, run.seed, run.nemeses) for run in repeats if run.verdict is Verdict.PASS}
-    return (system_of(failed), failed.seed, failed.nemeses) in passed
 
 
 def _for_today(plan: Plan, run: Run, space: SearchSpace) -> Plan:
