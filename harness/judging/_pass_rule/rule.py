@@ -37,6 +37,7 @@ TRIED = 20
 _MORE_LOAD = "raise `time` or the workload's `rate`"
 _MORE_FAULTS = "raise `time`, or lower the faults' `interval`"
 _CHECK_THE_LOAD = "check that the system starts, and that the client or test command matches it"
+_CHECK_RETRIES = "make it retry until the system serves again, or repair the system if it never does"
 _CHECK_THE_ERROR = "remove the cause of that error, or lower `served_min` if the system is meant to fail so much"
 _CHECK_OVERLOAD = "repair the system, or lower the workload's `rate` if it is overloaded"
 _CHECK_RECOVERY = "repair the system, or raise `settle` or `recovery` if it only needs longer"
@@ -253,6 +254,11 @@ def _faults_happened(name: str, family: FamilyCoverage) -> Iterator[Gap]:
 
 
 def _nothing_succeeded(tested: Coverage) -> Gap:
+    was_served = tested.requests and tested.requests[1]
+    gave_up = [(name, ending) for name, ending in tested.vain_commands.items() if not ending.startswith(PROVED_NOTHING)]
+    if was_served and gave_up and any(family.applied for family in tested.families.values()):
+        command, ending = gave_up[0]
+        return Gap(f"the test command {command} never exited with 0 ({ending})", _CHECK_RETRIES)
     unknown = tested.ops - tested.failed_ops
     counts = f"of {tested.ops:,}, {tested.failed_ops:,} failed, {unknown:,} are indeterminate"
     return Gap(f"no client operation succeeded: {counts}{_error(tested, None)}", _CHECK_THE_LOAD)

@@ -111,6 +111,8 @@ def fitted(plan: Plan, profile: Profile, depth: int, *, keeps_script: bool = Fal
 
 def _costs(plan: Plan, profile: Profile) -> Costs:
     costs = profile.costs or USUAL
+    if profile.load_s and profile.load_s < plan.time:  # the test commands do the same work in any longer plan
+        costs = costs.model_copy(update={"commands": costs.commands * profile.load_s / plan.time})
     return costs if len(profile.services) > 1 else costs.with_nodes(plan.nodes)
 
 

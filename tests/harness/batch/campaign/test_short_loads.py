@@ -13,6 +13,8 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch.campaign._costs.model import Costs
+from splitbrain.harness.batch.campaign._costs.sizing import cost_s
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.batch.campaign._results.findings import verdict
@@ -20,6 +22,7 @@ from splitbrain.harness.batch.campaign._search.effects import EffectsObserver
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.batch.campaign._search.short_loads import within_commands
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._pass_rule.rule import Coverage, FamilyCoverage, gaps
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning._script.entries import Entry
 from splitbrain.harness.running.planning.plan import Plan
@@ -105,6 +108,21 @@ def test_a_script_that_outlasts_the_command_has_missed_it(tmp_path: Path) -> Non
     result = run_and_judge(plan, [], tmp_path, Keep.NONE, partial(EffectsObserver, None))
     assert (result.applied, result.result.verdict) == (("kill",), UNSURE)
     assert result.seen.has_missed_load
+
+
+@needs_supervisor
+def test_a_longer_plan_does_not_make_a_short_command_dearer(tmp_path: Path) -> None:
+    profile = MEASURED.model_copy(update={"costs": Costs(nodes=2, fixed=1, idle=0, commands=5)})
+    plan = plans_named("outages", store(tmp_path), profile)[0]
+    assert cost_s(plan.model_copy(update={"time": 60}), profile) == pytest.approx(2)
+
+
+@pytest.mark.parametrize(("served", "advice"), [(7, "make it retry"), (0, "check that the system starts")])
+def test_a_command_that_gives_up_under_a_fault_is_told_to_retry(served: int, advice: str) -> None:
+    kills = {"kill": FamilyCoverage(applied=1, skipped=0, indeterminate=0, ops=1, ok_ops=0)}
+    tested = Coverage(1, 0, 0, kills, vain_commands={"check": "it exited with 3"}, requests=(8, served))
+    [gap] = gaps(tested, needs_service=True)
+    assert gap.advice.startswith(advice)
 
 
 def test_a_run_that_has_missed_the_load_does_not_prevent_a_pass() -> None:
