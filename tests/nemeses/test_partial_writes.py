@@ -19,7 +19,6 @@ from splitbrain.harness.batch.campaign._search.search_space import Bounds, menu
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning._targets import target_files
 from splitbrain.harness.running.planning.plan import PluginSpec
-from tests.harness.batch.campaign.planning import plans_named
 from tests.supervised import needs_supervisor
 
 pytestmark = needs_supervisor
@@ -99,8 +98,9 @@ def test_a_log_fails_under_a_schedule_until_it_is_repaired(
     for planted, expected in ((bug, Verdict.FAIL), ("", Verdict.PASS)):
         monkeypatch.setenv("BUG", planted)
         space = menu(PluginSpec.of(target_files.expanded({"name": str(LOG)}, tmp_path)), Bounds())
-        plans = plans_named("crash-points", space, Profile(syncing=("",), large_values=("set",)))
-        plan = next(plan for plan in plans if family in plan.families)
+        profiles = {space.target.name: Profile(syncing=("",), large_values=("set",))}
+        chooser = Chooser([space], profiles, only="crash-points")
+        plan = next(plan for plan, _ in map(chooser.plan, range(2)) if family in plan.families)
         assert PAGE < plan.value_size < 4 * PAGE
         result = run_and_judge(with_deadline(plan, None), [], tmp_path, Keep.NONE)
         assert Verdict.worst(claim.verdict for claim in result.judged) is expected, result
