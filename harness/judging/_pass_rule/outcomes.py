@@ -26,6 +26,9 @@ REQUEST = "request of a test command"
 PROVED_NOTHING = "it proved nothing"
 """The ending of a command whose exit with 0 does not count, as when it has run no test."""
 
+NODE_STOPPED = "a fault stopped its node"
+"""Why a command was killed, if its time was not up."""
+
 
 @dataclass(slots=True)
 class Latest:
@@ -120,6 +123,11 @@ def vain_commands(history: History) -> dict[str, str]:
         else:
             endings[kind] = _ending(completed)
     return {kind: ending for kind, ending in endings.items() if kind not in succeeded}
+
+
+def killed_by_faults(history: History) -> list[str]:
+    """Returns the test commands that never exited with 0, and were last killed together with their node."""
+    return [command for command, ending in vain_commands(history).items() if ending.endswith(NODE_STOPPED)]
 
 
 def executions(history: History) -> Iterator[tuple[str, Operation, Operation | None]]:

@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from splitbrain.harness.contracts._load.own_faults import INTERCEPT
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.judging._pass_rule.outcomes import PROVED_NOTHING, REQUEST
+from splitbrain.harness.judging._pass_rule.outcomes import NODE_STOPPED, PROVED_NOTHING, REQUEST
 from splitbrain.harness.judging._pass_rule.planned import INFERRED, RANDOM, UNKNOWN
 
 if TYPE_CHECKING:
@@ -37,6 +37,7 @@ TRIED = 20
 _MORE_LOAD = "raise `time` or the workload's `rate`"
 _MORE_FAULTS = "raise `time`, or lower the faults' `interval`"
 _CHECK_THE_LOAD = "check that the system starts, and that the client or test command matches it"
+OWN_NODE = "run it on a node that no fault affects, in a role with `idle: true`"
 _CHECK_RETRIES = "make it retry until the system serves again, or repair the system if it never does"
 _CHECK_THE_ERROR = "remove the cause of that error, or lower `served_min` if the system is meant to fail so much"
 _CHECK_OVERLOAD = "repair the system, or lower the workload's `rate` if it is overloaded"
@@ -255,10 +256,13 @@ def _faults_happened(name: str, family: FamilyCoverage) -> Iterator[Gap]:
 
 def _nothing_succeeded(tested: Coverage) -> Gap:
     was_served = tested.requests and tested.requests[1]
-    gave_up = [(name, ending) for name, ending in tested.vain_commands.items() if not ending.startswith(PROVED_NOTHING)]
-    if was_served and gave_up and any(family.applied for family in tested.families.values()):
-        command, ending = gave_up[0]
-        return Gap(f"the test command {command} never exited with 0 ({ending})", _CHECK_RETRIES)
+    has_faults = any(family.applied for family in tested.families.values())
+    for command, ending in tested.vain_commands.items():
+        fact = f"the test command {command} never exited with 0 ({ending})"
+        if ending.endswith(NODE_STOPPED):
+            return Gap(fact, OWN_NODE)
+        if was_served and has_faults and not ending.startswith(PROVED_NOTHING):
+            return Gap(fact, _CHECK_RETRIES)
     unknown = tested.ops - tested.failed_ops
     counts = f"of {tested.ops:,}, {tested.failed_ops:,} failed, {unknown:,} are indeterminate"
     return Gap(f"no client operation succeeded: {counts}{_error(tested, None)}", _CHECK_THE_LOAD)
@@ -273,6 +277,7 @@ def _each_kind_succeeded(tested: Coverage) -> Iterator[Gap]:
             yield Gap(f"the test command {command} never succeeded ({ending})", "correct the command")
             continue
         advice = "find out why in its log, or raise `test_timeout` if it only needs longer"
+        advice = OWN_NODE if ending.endswith(NODE_STOPPED) else advice
         yield Gap(f"the test command {command} never exited with 0 ({ending})", advice)
 
 

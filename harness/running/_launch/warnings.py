@@ -28,6 +28,8 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.images import _certificates as certificates
 from splitbrain.harness.judging._overload import prices
 from splitbrain.harness.judging._overload.traffic import Traffic
+from splitbrain.harness.judging._pass_rule.outcomes import killed_by_faults
+from splitbrain.harness.judging._pass_rule.rule import OWN_NODE
 from splitbrain.harness.running.planning._loads import capacity
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.results.outcome import Outcome
@@ -80,6 +82,8 @@ def warnings_of(outcome: Outcome) -> dict[tuple[str, str], str]:
     """Returns the warnings about a run by its target and their kind, for `warn_once`."""
     target = outcome.experiment.plan.target.name
     first = {"unconnected": outcome.unconnected.text} if outcome.unconnected else {}
+    if outcome.history and not outcome.experiment.load.has_clients and (killed := killed_by_faults(outcome.history)):
+        first["killed_command"] = f"a crash cannot be tested if it kills the test command {killed[0]}: {OWN_NODE}"
     return {(target, kind): text for kind, text in (first | outcome.stats.get("warnings", {})).items()}
 
 

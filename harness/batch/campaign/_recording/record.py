@@ -179,7 +179,7 @@ class Run:
     has_own_faults: bool = False
     """Whether the target's tests have injected a fault themselves."""
     has_missed_load: bool = False
-    """Whether the load succeeded, but a kind of fault met none of it, or the load ended before a fault could begin."""
+    """Whether a fault came too late for the load, met none of it, or killed the test command that is the load."""
 
     @property
     def searches(self) -> bool:

@@ -27,6 +27,7 @@ from splitbrain.harness.judging._isolation.reading import Reading
 from splitbrain.harness.judging._overload.amplification import Ratio, ratios
 from splitbrain.harness.judging._overload.service import Interval
 from splitbrain.harness.judging._overload.traffic import Traffic
+from splitbrain.harness.judging._pass_rule.outcomes import killed_by_faults
 from splitbrain.harness.running._launch.run import Outcome
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning.plan import FaultTime
@@ -104,6 +105,8 @@ class EffectsObserver:
 
 def _has_missed_load(outcome: Outcome) -> bool:
     """A load without any success may have ended early because the system broke, which is not the fault's timing."""
+    if outcome.history and killed_by_faults(outcome.history):
+        return True
     coverages = [claim.coverage for claim in outcome.claims if claim.coverage.get("ok_ops")]
     families = [family for coverage in coverages for family in coverage["families"].values()]
     begun = {span["id"] for span in outcome.faults}

@@ -111,6 +111,16 @@ def test_a_script_that_outlasts_the_command_has_missed_it(tmp_path: Path) -> Non
 
 
 @needs_supervisor
+def test_a_crash_that_kills_the_command_is_in_vain_and_warned_of(tmp_path: Path) -> None:
+    test = [{"command": "sleep 2", "when": "once"}]
+    target = described(tmp_path, count=1, port=None, command="sleep 100", test=test).target
+    plan = Plan.build({"target": target, "time": 3, "script": [{"at": 1, "lasts": 0.1, "kill": {}}]})
+    result = run_and_judge(plan, [], tmp_path, Keep.NONE, partial(EffectsObserver, None))
+    assert result.result.verdict is UNSURE and result.seen.has_missed_load
+    assert "`idle: true`" in result.result.why and "`idle: true`" in result.warnings[target.name, "killed_command"]
+
+
+@needs_supervisor
 def test_a_longer_plan_does_not_make_a_short_command_dearer(tmp_path: Path) -> None:
     profile = MEASURED.model_copy(update={"costs": Costs(nodes=2, fixed=1, idle=0, commands=5)})
     plan = plans_named("outages", store(tmp_path), profile)[0]

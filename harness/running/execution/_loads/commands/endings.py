@@ -11,6 +11,7 @@ from splitbrain.harness.contracts._output_limits import REPORT_BYTES_MAX, TAIL_B
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.system import Finished
 from splitbrain.harness.judging._failures.log_excerpt import excerpt
+from splitbrain.harness.judging._pass_rule.outcomes import NODE_STOPPED
 from splitbrain.harness.judging._test_results import aborts, attempts, builds, progress, recorded, scripts
 from splitbrain.harness.judging._test_results.console import go, runners
 from splitbrain.harness.judging._test_results.report import of_files, of_output
@@ -49,7 +50,7 @@ class Endings:
 
     def of(self, command: SuiteCommand, finished: Finished) -> Ending:
         if finished.status != 0 and (finished.killed or finished.timed_out):
-            why = "a fault stopped its node" if finished.killed else "timeout"
+            why = NODE_STOPPED if finished.killed else "timeout"
             return Ending(Type.INFO, {"type": "killed", "text": why})
         if finished.status in command.indeterminate:
             return Ending(Type.INFO, _exit(finished))
