@@ -54,6 +54,7 @@ WITH_EVERY_FIELD = run_with(
     circumstances=Circumstances(primaries=3, vain_wait_s=90, combined=("all-killed",)),
     remark="n1 did not start again",
     has_own_faults=True,
+    has_missed_load=True,
 )
 
 
