@@ -50,8 +50,8 @@ _RATION = 2
 _OUT_OF_TURN = 0.75
 """The factor for a candidate whose workload is not next in turn. It outweighs the jitter, but not a greater novelty."""
 
-_FIRST_SWEEP_SHARE = 4
-"""The runs that the sweep of crashes gets for each run of another open sweep: one for each size of value."""
+_FIRST_SWEEP_RUNS = 4
+"""The runs that the first open sweep gets before the others have their turns: one for each size of value."""
 
 _KNOWN_FAILURE = 0.1
 """The share of its value that a run keeps if it is expected to repeat a failure. It may still hold another one."""
@@ -100,7 +100,7 @@ class _Target:
         """
         sweeps, runs = [part for part in self.open_sweeps() if part in parts], self.ledger.runs_of_part
         if sweeps and self.ledger.runs_of_schedule.total() % sweep_period == 0:
-            return [min(sweeps, key=lambda part: runs[part] // (_FIRST_SWEEP_SHARE if part == sweeps[0] else 1))]
+            return [sweeps[0] if runs[sweeps[0]] < _FIRST_SWEEP_RUNS else min(sweeps, key=runs.__getitem__)]
         unbegun = [part for part in sweeps[1:] if not runs[part]]
         return unbegun[:1] or [part for part in parts if part not in sweeps] or parts
 
@@ -111,6 +111,14 @@ class _Target:
             best = self._best(parts if families else self._parts_in_turn(parts, sweep_period), families)
             parts.remove(best.part)
             yield best
+
+    def plans_of(self, candidate: Candidate, seed: int) -> Iterator[Plan]:
+        """Yields a candidate's plan. Half a sweep of crash points follows, since its first hits try the most."""
+        space, profile = self.candidates.space, self.candidates.profile
+        plan = plan_of(space, profile, self.crashes.draft_of(candidate), seed, candidate.depth)
+        yield plan
+        if candidate.part[0] == CRASH_POINTS and not space.bounds.time_s:
+            yield plan.model_copy(update={"time": round(plan.time / 2, 1)})
 
     def _best(self, parts: Sequence[Part], families: Collection[str]) -> Candidate:
         """Returns the candidate of the highest value. One with an owed claim or one of `families` goes first."""
@@ -298,10 +306,10 @@ class Chooser:
 
     def _best_that_fits(self, target: _Target, seed: int, families: Collection[str]) -> tuple[Candidate, Plan]:
         """Returns a candidate with its new plan. If none fits, the runner will refuse the best one, and end."""
-        space, profile = target.candidates.space, target.candidates.profile
         planned = (
-            (candidate, plan_of(space, profile, target.crashes.draft_of(candidate), seed, candidate.depth))
+            (candidate, plan)
             for candidate in target.ranked(families, self._sweep_period)
+            for plan in target.plans_of(candidate, seed)
         )
         best = next(planned)
         return next((choice for choice in chain([best], planned) if self._fits(choice[1])), best)

@@ -19,6 +19,7 @@ from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.batch.campaign._search import sweeping
 from splitbrain.harness.batch.campaign._search.aims import Aims
 from splitbrain.harness.batch.campaign._search.candidates import Candidate
+from splitbrain.harness.batch.campaign._search.chooser import Chooser
 from splitbrain.harness.batch.campaign._search.effects import Effects
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.batch.campaign._search.stored import Attempt
@@ -199,6 +200,28 @@ def test_the_first_runs_of_other_sweeps_do_not_delay_the_loads_of_the_first(tmp_
     sweeps = {seed: list(plan.families) for seed, (plan, run) in runs.items() if run.schedule == "crash-points"}
     assert [sweeps[seed] for seed in (0, 2, 4, 6)] == [["power"]] * 4
     assert (sweeps[1], sweeps[3]) == (["disk", "kill"], ["disk", "power"])
+
+
+@needs_supervisor
+def test_the_sweeps_take_turns_once_the_first_has_had_its_loads(tmp_path: Path) -> None:
+    def finds_news(plan: Plan, candidate: Candidate) -> tuple[Verdict, Effects]:
+        verdict, effects = as_planned(plan, candidate)
+        rows = [point(f"after-sync file-{plan.seed}", power=1), point("after-sync never-hit", power=0)]
+        return verdict, replace(effects, sweep_hits=sweeping.point_hits(rows, [""]))
+
+    space = servers(tmp_path, "power kill disk")
+    runs = [run for _, run in played([space], range(17), finds_news, profiles={space.target.name: SYNCING}).values()]
+    parts = [run.attempt.part for run in runs if run.schedule == "crash-points"]
+    assert parts == [0, 1, 0, 2, 0, 0, 1, 2, 1, 2, 1]
+
+
+@needs_supervisor
+def test_half_a_sweep_goes_before_another_schedule_that_fits_the_budget(tmp_path: Path) -> None:
+    space = servers(tmp_path)
+    profiles = {space.target.name: SYNCING}
+    whole, _ = Chooser([space], profiles).plan(1)
+    half, _ = Chooser([space], profiles, fits=lambda plan: plan != whole).plan(1)
+    assert (half.time, half.nemeses) == (whole.time / 2, whole.nemeses)
 
 
 @needs_supervisor
