@@ -13,17 +13,25 @@ from splitbrain.targets.toy import Toy
 
 
 class Server(Node):
-    """If it `waits`, the first primary acknowledges a write only when the standby has it, and so loses none."""
+    """If it `waits`, the first primary acknowledges a write only when the standby has it, and so loses none.
 
-    def __init__(self, host: Host, *, timer_s: float | None, waits: bool, reports: bool) -> None:
+    If it is `fenced`, a node that restarts is a standby.
+    """
+
+    def __init__(self, host: Host, *, timer_s: float | None, waits: bool, reports: bool, fenced: bool) -> None:
         super().__init__(host)
         self._timer_s, self._waits, self._reports = timer_s, waits, reports
         self._beat_s, self._beats = min((timer_s or 4) / 4, 1), 0
         self._term, self._leads = 0, self.name == self.nodes[0]
+        self._fenced = fenced
         self._sets: dict[str, set[int]] = {}
         self._heard_ns = self.clock.monotonic()
 
     async def start(self) -> None:
+        if self._fenced:
+            self._leads &= self.disk.read("started") is None
+            self.disk.write("started", b"yes")
+            await self.disk.sync("started")
         self._beat()
 
     def on_status(self, source: str, body: Body) -> Body:
@@ -91,8 +99,9 @@ def pair(
     reports: bool = True,
     manual: bool = False,
     rejoins: bool = False,
+    fenced: bool = False,
 ) -> Toy:
-    options: dict[str, Any] = {"timer_s": timer_s, "waits": waits, "reports": reports}
+    options: dict[str, Any] = {"timer_s": timer_s, "waits": waits, "reports": reports, "fenced": fenced}
     claim = Claim.of("keeps-writes", "set-full", workload="set", nemeses=("partition",))
     service = NodeService(f"{__name__}:Server", options=options, packages=())
     promotion = OperatorCommand(_promote) if manual else None

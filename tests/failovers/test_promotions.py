@@ -75,6 +75,23 @@ def test_the_command_rejoin_gets_the_new_primary_and_a_failure_keeps_the_node_re
     assert any(note.startswith("n1 stayed retired, because `rejoin` failed") for note in outcome.notes)
 
 
+@pytest.mark.parametrize("is_manual", [True, False], ids=["promote", "no-promote"])
+def test_the_operator_replaces_a_primary_that_restarts_as_a_standby(tmp_path: Path, is_manual: bool) -> None:
+    kill = {"at": "2s", "lasts": "200ms", "kill": {"targets": ["n1"]}}
+    store = pair(manual=is_manual, waits=True, fenced=True)
+    outcome, history = run(tmp_path, **store, script=[kill], recovery="15s", expect=["lost-writes", "works-again"])
+    assert outcome.verdict is (Verdict.PASS if is_manual else Verdict.FAIL), [claim.why for claim in outcome.claims]
+    assert retired_nodes(history) == ({"n1": ""} if is_manual else {})
+    assert any(note.endswith("so the operator's command promoted n2") for note in outcome.notes) == is_manual
+
+
+def test_the_operator_leaves_a_primary_alone_that_returns(tmp_path: Path) -> None:
+    pause = {"at": "2s", "lasts": "200ms", "pause": {"targets": ["n1"]}}
+    store = pair(manual=True, waits=True)
+    outcome, history = run(tmp_path, **store, script=[pause], settle="10s", recovery="15s", expect=["works-again"])
+    assert outcome.verdict is Verdict.PASS and not retirements(history)
+
+
 def test_rejoin_needs_a_promotion(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match="set `promote` too"):
         resolve(Plan.build({"target": server(tmp_path, 1, rejoin="true")}))

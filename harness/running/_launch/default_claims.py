@@ -84,7 +84,7 @@ def judge(experiment: Experiment, history: History, logs: Path) -> tuple[list[Cl
     caveats = target.caveats(experiment.plan.node_names) if isinstance(target, HasCaveats) else []
     caveats = [*caveats, *_unobserved_nodes(experiment, history), *own_faults.leftovers(history)]
     caveats += _unclaimed_replicas(experiment, history)
-    caveats += promotions.failed_rejoins(history)
+    caveats += promotions.notes(history)
     if not experiment.plan.expect:
         verdicts, waived = promotions.without_unpromised(verdicts, experiment, history)
         return verdicts, caveats + waived

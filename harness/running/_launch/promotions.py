@@ -2,19 +2,33 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import replace
 
 from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.observations import markers
 from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule.members import retired_nodes, retirements
 from splitbrain.harness.judging.judge import ClaimVerdict
+from splitbrain.harness.running.execution._faults.promotion import VACANCY
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 
 _ABOUT_REPLICAS = ("replicas-agree", "converges")
 
 
-def failed_rejoins(history: History) -> list[str]:
+def notes(history: History) -> list[str]:
+    return [*(_about_vacancy(marker.value) for marker in markers(history, VACANCY)), *_failed_rejoins(history)]
+
+
+def _about_vacancy(details: Mapping[str, str]) -> str:
+    vacancy = "no node became the primary by itself after the faults"
+    if "problem" in details:
+        return f"{vacancy}, and {details['problem']}"
+    return f"{vacancy}, so the operator's command promoted {details['promoted_on']}"
+
+
+def _failed_rejoins(history: History) -> list[str]:
     retired = retired_nodes(history).items()
     return [f"{node} stayed retired, because `rejoin` failed: {problem}" for node, problem in retired if problem]
 

@@ -258,7 +258,7 @@ class _Lifecycle:
     def _clients(self, in_force: InForce, takeovers: Takeovers, spawn: Spawn) -> Callable[[str], Any]:
         """Returns a function that creates a client for a node, in that node's region."""
         experiment, plan = self.experiment, self.experiment.plan
-        may_retire = plan.failover_waits and OfTarget(experiment.target).promotion
+        may_retire = OfTarget(experiment.target).promotion is not None
         cluster = cast("Cluster", Fenced(self.cluster, in_force)) if may_retire else self.cluster
         views = distant_clients.views(cluster, experiment.layout, experiment.system.serving, in_force, spawn)
 
@@ -267,7 +267,7 @@ class _Lifecycle:
             return PayloadClient(client, home) if plan.value_size else client
 
         def make(node: str) -> Any:
-            if not plan.failover_waits:
+            if not (plan.failover_waits or may_retire):
                 return bound_to(node, node)
             return Reconnecting(partial(bound_to, node=node), node, in_force, takeovers)
 

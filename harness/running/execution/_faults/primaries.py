@@ -122,7 +122,9 @@ class PrimaryWatch:
         self._journal, self._spawn = journal, spawn
 
     async def follow_phase(self, phase: object) -> None:
-        if phase == "load" and not _first_fault_asks(self._experiment):
+        if phase == "load" and self._is_on and OfTarget(self._experiment.target).promotion:
+            self._asking = self._spawn(self.ask())  # an operator must know the primary, however short the faults are
+        elif phase == "load" and not _first_fault_asks(self._experiment):
             self.ask_aside()
         elif phase == "final" and self.primaries and self._in_force.changes and not self._asking_finally:
             self._asking_finally = self._spawn(self.ask())  # the primary's final reads decide which writes were lost

@@ -24,6 +24,9 @@ from splitbrain.harness.running.execution._faults.primaries import PrimaryWatch
 from splitbrain.harness.running.execution.journal import Journal
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 
+VACANCY = "vacancy"
+"""The marker of a promotion after the faults. It has the node that was `promoted_on`, or the `problem`."""
+
 _REJOIN_S_MAX = 60.0
 """The time in which `rejoin` must succeed. It is part of a heal, which may take two minutes."""
 
@@ -47,11 +50,26 @@ class Operator:
         self, fault: str, hit: Collection[str], primaries: Sequence[str], limit_s: float
     ) -> dict[str, str]:
         """Replaces those of `primaries` that a fault has `hit`, and returns what the history records about that."""
-        command = self._target.promotion
-        assert command is not None, "only called for a target that has the command"
         stricken = self._stricken(fault, hit, primaries)
         if primaries and not stricken:
             return {"problem": "no standby was promoted, because the fault spared the primary: aim it at `one_primary`"}
+        return await self._replace(fault, stricken, primaries, limit_s)
+
+    async def fill_vacancy(self, limit_s: float) -> None:
+        """Promotes a standby if no node claims the role any more, as when the primary has restarted read-only."""
+        primaries = list(self._watch.primaries)
+        if not primaries or self._in_force.retired or await self._watch.report():
+            return
+        details = await self._replace(VACANCY, primaries, primaries, limit_s)
+        self._journal.mark(VACANCY, details)
+        await self._watch.ask()
+        await self.after_heal(VACANCY)
+
+    async def _replace(
+        self, fault: str, stricken: Sequence[str], primaries: Sequence[str], limit_s: float
+    ) -> dict[str, str]:
+        command = self._target.promotion
+        assert command is not None, "only called for a target that has the command"
         standby = next(iter(self._promoters(command, primaries)), None)
         if standby is None:
             return {"problem": "no node that could run the promotion was up"}

@@ -34,6 +34,9 @@ _PAUSE_S_MIN, _PAUSE_S_MAX, _PAUSE_SHARE = 0.05, 1.0, 0.1
 _OPERATOR_S = 1.0
 """The time until a standby is promoted. The old primary can meanwhile accept writes that the standby lacks."""
 
+_VACANCY_SHARE = 1 / 3
+"""The share of the time to recover after which an operator gives up on the primary. The rest is for its successor."""
+
 
 class Writes:
     """What the clients' writes show of each node. `accepting` holds the nodes that acknowledged their latest write.
@@ -112,11 +115,20 @@ class Takeovers:
         return any(not wait.done() for wait in self._waits.values())
 
     def follow_phase(self, phase: object) -> None:
-        """Ends the waits with the load, which a violation may cut short."""
+        """Ends the waits with the load, which a violation may cut short. The operator stays until the run ends."""
         if phase == "heal":
             self._scheduled_left = 0
             for wait in self._waits.values():
                 wait.cancel()
+            if self._in_force.changes and OfTarget(self._experiment.target).promotion:
+                self._spawn(self._stand_by())
+
+    async def _stand_by(self) -> None:
+        while self._in_force.faults:  # noqa: ASYNC110 - the heals have just begun, and nothing announces their end
+            await asyncio.sleep(_PAUSE_S_MAX)
+        delay_s = _VACANCY_SHARE * failover_wait_s(self._experiment.plan, self._experiment.target)
+        await asyncio.sleep(delay_s)
+        await self._operator.fill_vacancy(delay_s)
 
     def around(self, perform: Perform) -> Perform:
         """Returns a function that performs the operations of a nemesis, and begins the waits that follow them."""
