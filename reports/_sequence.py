@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from splitbrain.reports.text import brief
 
 if TYPE_CHECKING:
-    from splitbrain.harness.running._timeline.story.steps import Story
+    from splitbrain.harness._explaining.story.steps import Story
 
 _NAME_CHARS_MAX = 14
 _CHAR_PX, _GAP_PX = 6, 12

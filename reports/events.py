@@ -17,11 +17,11 @@ from heapq import nsmallest
 from itertools import groupby
 from urllib.parse import quote
 
+from splitbrain.harness._explaining.timeline import assemble
 from splitbrain.harness.contracts._checker_names import printed
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.witness import quoted_log
-from splitbrain.harness.running._timeline.assembly import assemble
 from splitbrain.harness.running._timeline.entries import EXCHANGE, KINDS, LOG, PROGRAM, VIOLATION, Entry
 from splitbrain.harness.running._timeline.search import SOURCE_LINE, looks_like_error, shape
 from splitbrain.reports.data import RunData

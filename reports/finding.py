@@ -13,6 +13,8 @@ from pathlib import Path
 
 import yaml
 
+from splitbrain.harness._explaining.diagnosis.selection import Diagnosis
+from splitbrain.harness._explaining.story.telling import Stories
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts._checker_names import printed, printed_expectation
 from splitbrain.harness.contracts._load.traits import traits_of
@@ -23,8 +25,6 @@ from splitbrain.harness.contracts.observations import commands
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._impact import wording
 from splitbrain.harness.judging.witness import witness
-from splitbrain.harness.running._timeline.diagnosis.selection import Diagnosis
-from splitbrain.harness.running._timeline.story.telling import Stories
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run_directory import RunFolder

@@ -13,6 +13,7 @@ from pathlib import Path
 import yaml
 from markupsafe import escape
 
+from splitbrain.harness._explaining.diagnosis.selection import Diagnosis
 from splitbrain.harness.contracts._checker_names import printed, printed_expectation
 from splitbrain.harness.contracts._no_claim import NO_CLAIM
 from splitbrain.harness.contracts.checker import Anomaly
@@ -22,7 +23,6 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._failures.start_errors import NEVER_STARTED
 from splitbrain.harness.judging._impact import wording
 from splitbrain.harness.judging.answers import client_answers
-from splitbrain.harness.running._timeline.diagnosis.selection import Diagnosis
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.reports import figures, lanes
 from splitbrain.reports._overload import overload_charts
@@ -103,7 +103,7 @@ def report(run: RunData, *, embed_ops_max: int = OPS_MAX, embed_lines_max: int |
     diagnosis = Diagnosis(run.folder, run.history)
     stories, opening = {}, None
     if shown:
-        from splitbrain.harness.running._timeline.story.telling import Stories  # slow to import
+        from splitbrain.harness._explaining.story.telling import Stories  # slow to import
 
         teller = Stories(run.folder, run.history)
         stories = {example.id: teller.of(example.anomaly) for _, example in shown}

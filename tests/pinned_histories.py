@@ -12,7 +12,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from splitbrain.harness.running._launch.run import execute
+from splitbrain.harness._explaining.runs import execute
 from splitbrain.harness.running.execution.determinism import pin_hashes
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.inputs import REVISION

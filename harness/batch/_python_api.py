@@ -7,12 +7,12 @@ from dataclasses import fields as fields_of
 from pathlib import Path
 from typing import Any
 
+from splitbrain.harness._explaining.runs import execute
 from splitbrain.harness.batch._workers.worker_processes import WorkerPool
 from splitbrain.harness.clusters.sim.cluster import SimCluster
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.running._launch.run import Outcome as Outcome
-from splitbrain.harness.running._launch.run import execute
 from splitbrain.harness.running.planning._nemeses.unused_options import refuse_unused_options
 from splitbrain.harness.running.planning._reading import generated_plans
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve

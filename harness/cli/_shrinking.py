@@ -9,6 +9,7 @@ import signal
 from functools import partial
 from pathlib import Path
 
+from splitbrain.harness._explaining.runs import execute, needs_replay
 from splitbrain.harness.batch._known_failures.attempts import attempts, jobs_for
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._shrink import TryLimit, aim, final_runs, shrink
@@ -28,7 +29,7 @@ from splitbrain.harness.contracts._documents.failures import PlanSize, ShrinkDoc
 from splitbrain.harness.contracts._documents.run import RunDocument
 from splitbrain.harness.contracts.errors import HarnessError
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running._launch.run import Outcome, execute, needs_replay
+from splitbrain.harness.running._launch.run import Outcome
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run_directory import RunFolder

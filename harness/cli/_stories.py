@@ -25,7 +25,7 @@ def show_story(outcome: Outcome) -> None:
     if outcome.verdict is not Verdict.FAIL:
         return
     with saving():
-        from splitbrain.harness.running._timeline.story.telling import first_story  # slow to import
+        from splitbrain.harness._explaining.story.telling import first_story  # slow to import
 
         if lines := first_story(outcome.folder, outcome.history, outcome.claims):
             for line in (*lines, printable(str(outcome.folder.report))):

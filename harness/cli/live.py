@@ -6,13 +6,14 @@ import time
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
+from splitbrain.harness._explaining.runs import explain, needs_replay
 from splitbrain.harness.cli.output import echo
 from splitbrain.harness.cli.show import tested
 from splitbrain.harness.cli.ticker import Ticker
 from splitbrain.harness.clusters.linux.interruption import termination_as_interrupt
 from splitbrain.harness.contracts import _steps
 from splitbrain.harness.contracts.operation import Operation, Type
-from splitbrain.harness.running._launch.run import Outcome, explain, needs_replay
+from splitbrain.harness.running._launch.run import Outcome
 from splitbrain.harness.running.execution.live_checks import Standings, summary
 
 if TYPE_CHECKING:

@@ -61,16 +61,17 @@ def command(
 
     RUN defaults to the latest run.
     """
-    from splitbrain.harness.running._timeline import assembly, search
+    from splitbrain.harness._explaining.timeline import load, node_names
+    from splitbrain.harness.running._timeline import search
     from splitbrain.harness.running._timeline.entries import KINDS, OPERATION
     from splitbrain.harness.running.run_directory import RunFolder
 
     wanted_kinds = _chosen("kind", kinds, KINDS)
     start_ns, end_ns = _time_ns(since, -math.inf), _time_ns(until, math.inf)
     folder = RunFolder.find(run)
-    timeline = assembly.load(folder, clients=not wanted_kinds or OPERATION in wanted_kinds)
+    timeline = load(folder, clients=not wanted_kinds or OPERATION in wanted_kinds)
     entries: Iterable[Entry] = timeline.entries
-    if wanted_nodes := _chosen("node", nodes, assembly.node_names(folder, timeline) if nodes else ()):
+    if wanted_nodes := _chosen("node", nodes, node_names(folder, timeline) if nodes else ()):
         entries = (one for one in entries if not wanted_nodes.isdisjoint((*one.node.split(", "), one.peer)))
     if wanted_kinds:
         entries = (one for one in entries if one.kind in wanted_kinds)

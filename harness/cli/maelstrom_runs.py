@@ -9,6 +9,7 @@ from dataclasses import asdict, dataclass, replace
 from functools import partial
 from pathlib import Path
 
+from splitbrain.harness._explaining.runs import execute
 from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
 from splitbrain.harness.batch._known_failures.run_results import JudgedRun
 from splitbrain.harness.batch._workers.parallel import Lost, Task, perform, processors
@@ -21,7 +22,7 @@ from splitbrain.harness.contracts._documents.run_commands import SeriesDocument,
 from splitbrain.harness.contracts.errors import HarnessError, RecordingError
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule.tally import Tally
-from splitbrain.harness.running._launch.run import Outcome, execute
+from splitbrain.harness.running._launch.run import Outcome
 from splitbrain.harness.running.execution._starting.admission import admit
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.maelstrom import conditions

@@ -135,13 +135,13 @@ def _import(file: Path, runs_root: Path) -> RunFolder:
 
 
 def _replay(folder: RunFolder, runs_root: Path, message_log: Path, as_json: bool) -> int:
+    from splitbrain.harness._explaining.runs import execute
     from splitbrain.harness.cli import show
     from splitbrain.harness.cli._options.plan_from_options import warn_of_missing_files
     from splitbrain.harness.cli._stories import show_story
     from splitbrain.harness.cli.live import Live, replay_for_messages
     from splitbrain.harness.contracts.history import History
     from splitbrain.harness.contracts.verdict import Verdict
-    from splitbrain.harness.running._launch.run import execute
     from splitbrain.harness.running._replay import differences
     from splitbrain.harness.running._replay.disk_log import is_worth_logging
     from splitbrain.harness.running.planning import plan_file

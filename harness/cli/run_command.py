@@ -50,13 +50,13 @@ def command(target: str | None, plan_file: Path | None, runs_root: Path, as_json
       splitbrain run test_orders.py::test_every_order_ships --fault kill
       splitbrain run --plan plan.yaml
     """
+    from splitbrain.harness._explaining.runs import execute
     from splitbrain.harness.cli import show
     from splitbrain.harness.cli._options.plan_from_options import _planned, plan_from
     from splitbrain.harness.cli._preparing import probed_plan
     from splitbrain.harness.cli._stories import show_story
     from splitbrain.harness.cli.live import Live, replay_for_messages
     from splitbrain.harness.running import advice
-    from splitbrain.harness.running._launch.run import execute
     from splitbrain.harness.running.planning._nemeses.unused_options import refuse_unused_options
     from splitbrain.harness.running.planning._resolving.experiment import resolve
     from splitbrain.harness.running.planning._suitability.refusal import require_suitable

@@ -101,7 +101,7 @@ def outcome(result: Outcome, *, without_faults: str = "") -> None:
 
 
 def _outcome(out: Console, result: Outcome, *, has_note: bool) -> None:
-    from splitbrain.harness.running._launch.run import needs_replay  # slow to import, and needed only for runs
+    from splitbrain.harness._explaining.runs import needs_replay  # slow to import, and needed only for runs
 
     plan = result.experiment.plan
     counted = "1 node" if plan.nodes == 1 else f"{plan.nodes} nodes"
@@ -165,7 +165,7 @@ def _load(result: Outcome) -> str:
 
 def _facts(result: Outcome) -> dict[str, list[str]]:
     """Returns the sentences about waits, by the claim under which to print them. None is repeated."""
-    from splitbrain.harness.running._timeline.diagnosis.selection import PRINTED_MAX, Diagnosis
+    from splitbrain.harness._explaining.diagnosis.selection import PRINTED_MAX, Diagnosis
 
     if result.history is None or result.verdict is Verdict.PASS:
         return {}

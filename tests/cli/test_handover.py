@@ -14,10 +14,10 @@ from pathlib import Path
 import pytest
 from cli.conftest import Splitbrain
 
+from splitbrain.harness._explaining.runs import execute
 from splitbrain.harness.contracts._documents.run_commands import SnapshotDocument, TraceDocument
 from splitbrain.harness.contracts._documents.run_files import CoreLine
 from splitbrain.harness.contracts._documents.simulation import SimulationDocument
-from splitbrain.harness.running._launch.run import execute
 from splitbrain.harness.running._replay import differences, importing
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning._resolving.experiment import resolve

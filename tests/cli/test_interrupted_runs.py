@@ -9,9 +9,9 @@ from types import SimpleNamespace
 
 import pytest
 
+from splitbrain.harness._explaining.runs import execute
 from splitbrain.harness.cli import live, run_command
 from splitbrain.harness.contracts.operation import Operation
-from splitbrain.harness.running._launch.run import execute
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning._targets import target_files
 from splitbrain.harness.running.planning.plan import Plan

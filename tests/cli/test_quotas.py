@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from splitbrain.harness._explaining.runs import execute
 from splitbrain.harness.cli.live import Live
 from splitbrain.harness.clusters.linux import usage
 from splitbrain.harness.clusters.quotas import CpuAccount
@@ -19,7 +20,7 @@ from splitbrain.harness.contracts.errors import QuotaExceeded
 from splitbrain.harness.contracts.quotas import Quotas
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running._launch.run import conclude, execute
+from splitbrain.harness.running._launch.run import conclude
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.supervised.events import Reader, Writer

@@ -12,12 +12,12 @@ from typing import Any
 import pytest
 from cli.conftest import Splitbrain
 
+from splitbrain.harness._explaining.runs import execute
 from splitbrain.harness.cli import ticker
 from splitbrain.harness.cli.live import Live
 from splitbrain.harness.cli.ticker import Ticker
 from splitbrain.harness.clusters.docker import image
 from splitbrain.harness.contracts.operation import Operation
-from splitbrain.harness.running._launch.run import execute
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 

@@ -8,12 +8,12 @@ from typing import Any
 
 import pytest
 
+from splitbrain.harness._explaining import violation_messages
 from splitbrain.harness.batch._judged_runs import judged_run
 from splitbrain.harness.cli import output
 from splitbrain.harness.cli.main import cli
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running._replay import violation_messages
 from splitbrain.harness.running.planning.plan import Plan
 
 PLAN = {"target": "multi-leader", "nodes": 2, "time": 0.3, "settle": 0, "seed": 1, "expect": ["linearizable"]}

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from splitbrain.checkers._liveness.outage import OutageBound
+from splitbrain.harness._explaining.runs import execute
 from splitbrain.harness.batch._comparing.regions import is_write
 from splitbrain.harness.contracts.checker import Budget
 from splitbrain.harness.contracts.faults import phases
@@ -19,7 +20,7 @@ from splitbrain.harness.judging._impact.failovers import Ending, waits
 from splitbrain.harness.judging._impact.writes import writes_of
 from splitbrain.harness.judging._pass_rule import attempts
 from splitbrain.harness.judging.answers import client_answers
-from splitbrain.harness.running._launch.run import Outcome, execute
+from splitbrain.harness.running._launch.run import Outcome
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 

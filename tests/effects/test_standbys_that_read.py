@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from splitbrain.harness._explaining.runs import execute
 from splitbrain.harness.judging._impact.failovers import Ending, waits
-from splitbrain.harness.running._launch.run import execute
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.targets.toy import EVERYTHING

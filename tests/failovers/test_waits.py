@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 import yaml
 
+from splitbrain.harness._explaining.runs import execute
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import phases, spans
 from splitbrain.harness.contracts.history import History
@@ -20,7 +21,7 @@ from splitbrain.harness.judging._impact.failovers import Ending, Wait, failovers
 from splitbrain.harness.judging._impact.writes import writes_of
 from splitbrain.harness.judging._pass_rule import failover_waits
 from splitbrain.harness.judging.answers import client_answers
-from splitbrain.harness.running._launch.run import Outcome, execute
+from splitbrain.harness.running._launch.run import Outcome
 from splitbrain.harness.running.execution._faults.active_faults import InForce
 from splitbrain.harness.running.execution._faults.primaries import Succession
 from splitbrain.harness.running.planning._resolving.experiment import resolve

@@ -8,7 +8,8 @@ from pathlib import Path
 from textwrap import dedent
 from typing import Any
 
-from splitbrain.harness.running._launch.run import Outcome, execute
+from splitbrain.harness._explaining.runs import execute
+from splitbrain.harness.running._launch.run import Outcome
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from tests.scenarios.project import Project

@@ -9,10 +9,10 @@ from typing import Any
 import pytest
 from stages import options
 
+from splitbrain.harness._explaining.runs import execute
 from splitbrain.harness.cli import show
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.target import NodeService
-from splitbrain.harness.running._launch.run import execute
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.targets.toy import Toy

@@ -10,7 +10,7 @@ from importlib import import_module
 
 from splitbrain.harness.contracts import plugins
 
-_PACKAGES = ("harness.cli", "harness.batch", "harness.running", "targets.bundled")
+_PACKAGES = ("harness.cli", "harness.batch", "harness._explaining", "harness.running", "targets.bundled")
 
 
 def import_everything() -> None:
@@ -28,8 +28,8 @@ def import_everything() -> None:
 @cache
 def preload() -> None:
     """Imports everything, and fills the caches that depend only on the code."""
+    from splitbrain.harness._explaining import runs
     from splitbrain.harness.cli import ticker
-    from splitbrain.harness.running._launch import run
     from splitbrain.harness.running.planning.inputs import Inputs
     from splitbrain.harness.running.supervised import _cached_code
     from splitbrain.reports.page import environment
@@ -41,5 +41,5 @@ def preload() -> None:
     with tempfile.TemporaryDirectory() as folder:
         _cached_code.write(folder)
     # What a command prints must not depend on how busy the machine is.
-    ticker.PLAIN_EVERY_S = run.REPEATING_S_MIN = 3600.0
+    ticker.PLAIN_EVERY_S = runs.REPEATING_S_MIN = 3600.0
     gc.freeze()

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from splitbrain.harness._explaining.runs import execute
 from splitbrain.harness.batch._judged_runs.judged_run import Keep
 from splitbrain.harness.batch._workers import fingerprint, ray_worker
 from splitbrain.harness.batch._workers.worker_processes import WorkerDied, WorkerPool
@@ -19,7 +20,6 @@ from splitbrain.harness.clusters.supervised import folder as simulation_folder
 from splitbrain.harness.contracts.errors import ClusterError, UsageError
 from splitbrain.harness.downloads import fetching
 from splitbrain.harness.downloads.package import Package
-from splitbrain.harness.running._launch.run import execute
 from splitbrain.harness.running._replay import replay_until
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan

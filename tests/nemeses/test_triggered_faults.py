@@ -11,11 +11,11 @@ from typing import Any
 import pytest
 
 import splitbrain
+from splitbrain.harness._explaining.story.telling import Stories
 from splitbrain.harness.contracts._draws import points
 from splitbrain.harness.contracts._draws.requests import cause_of
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running._timeline.story.telling import Stories
 from splitbrain.harness.running.planning._nemeses.retiming import retimed
 from splitbrain.harness.running.planning._script.single_hits import with_single_hits
 from splitbrain.harness.running.planning.variations import timed

@@ -7,10 +7,11 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from splitbrain.harness._explaining.runs import execute
 from splitbrain.harness.contracts.faults import load_end_ns
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Operation, Type
-from splitbrain.harness.running._launch.run import Outcome, execute
+from splitbrain.harness.running._launch.run import Outcome
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 

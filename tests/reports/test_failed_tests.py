@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
+from splitbrain.harness._explaining.story.telling import Stories
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running._timeline.story.telling import Stories
 from splitbrain.harness.running._timeline.timed_tests import with_test_times
 from splitbrain.harness.running.run_directory import Epoch, RunFolder
 from splitbrain.reports.data import ClaimRecord, RunData

@@ -7,12 +7,12 @@ from typing import Any
 
 import pytest
 
+from splitbrain.harness._explaining.story.steps import Story
 from splitbrain.harness.cli._stories import abridged
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.running._timeline.entries import Entry
-from splitbrain.harness.running._timeline.story.steps import Story
-from tests.harness.running.timeline.logged_disks import Disk, told
+from tests.harness.explaining.logged_disks import Disk, told
 from tests.histories import Script, ns
 from tests.reports.test_story import LOST, call
 

@@ -9,12 +9,12 @@ from typing import Any
 import pytest
 
 from splitbrain.checkers.exit_codes import ExitCodes
+from splitbrain.harness._explaining.story.requests import STEPS_MAX
+from splitbrain.harness._explaining.story.telling import Stories
 from splitbrain.harness.contracts.checker import Budget
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.running._timeline import exchanges
 from splitbrain.harness.running._timeline.entries import Entry
-from splitbrain.harness.running._timeline.story.requests import STEPS_MAX
-from splitbrain.harness.running._timeline.story.telling import Stories
 from splitbrain.harness.running.run_directory import Epoch, RunFolder
 from splitbrain.reports.data import ClaimRecord, RunData
 from splitbrain.reports.html import report

@@ -11,9 +11,10 @@ from typing import Any
 import pytest
 from junitparser import JUnitXml
 
+from splitbrain.harness._explaining.runs import execute
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running._launch.run import Outcome, execute
+from splitbrain.harness.running._launch.run import Outcome
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from tests import images

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from splitbrain import Verdict
+from splitbrain.harness._explaining.runs import execute
 from splitbrain.harness.batch.campaign._search.search_space import Bounds, menu
 from splitbrain.harness.clusters.sim.cluster import SimCluster
 from splitbrain.harness.contracts import plugins
-from splitbrain.harness.running._launch.run import execute
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from tests.saboteurs.cluster import WireCluster

@@ -8,6 +8,7 @@ from random import Random
 
 import pytest
 
+from splitbrain.harness._explaining.runs import execute
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._search.search_space import Bounds, menu
 from splitbrain.harness.batch.campaign._situations.catalogue import NO_FAULT, PRIMARY_KILLED, Situation
@@ -19,7 +20,6 @@ from splitbrain.harness.contracts.generators.context import Context, Crew
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging._impact.impact import strongest_model
 from splitbrain.harness.judging._impact.measuring import Measurement
-from splitbrain.harness.running._launch.run import execute
 from splitbrain.harness.running.execution._loads.racing import Racing
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import PluginSpec

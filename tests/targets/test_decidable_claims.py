@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
+from splitbrain.harness._explaining.runs import execute
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.reference.entries import is_teaching_store
-from splitbrain.harness.running._launch.run import execute
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 

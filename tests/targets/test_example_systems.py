@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from splitbrain.harness._explaining.runs import execute
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running._launch.run import execute
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan, load
 from tests.supervised import needs_supervisor

@@ -9,12 +9,13 @@ from typing import Any
 
 import pytest
 
+from splitbrain.harness._explaining.runs import execute, needs_replay
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import phases
 from splitbrain.harness.contracts.observations import command_requests, commands
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running._launch.run import Outcome, execute, needs_replay
+from splitbrain.harness.running._launch.run import Outcome
 from splitbrain.harness.running.execution._starting.admission import admit
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan

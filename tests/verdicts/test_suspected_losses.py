@@ -9,13 +9,14 @@ from typing import Any
 
 import pytest
 
+from splitbrain.harness._explaining.runs import execute
 from splitbrain.harness.batch._judged_runs import judged_run
 from splitbrain.harness.contracts.faults import phases
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.target import NodeService
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.node import Body
-from splitbrain.harness.running._launch.run import conclude, execute
+from splitbrain.harness.running._launch.run import conclude
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run_directory import RunFolder

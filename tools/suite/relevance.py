@@ -18,6 +18,7 @@ TESTS_OF_SUBJECTS = {
     "core/history/": ["harness/contracts/"],
     "core/supervisor/": ["harness/clusters/", "containers/", "current_programs/", "engines/", "faults/"],
     "examples/": ["docs/", "plugins/"],
+    "harness/_explaining/": ["harness/explaining/", "reports/"],
     "harness/_launcher/": ["launcher/"],
     "harness/batch/": ["cli/test_stored", "leaks/"],
     "harness/batch/_comparing/": ["cli/test_compare_"],

@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from pathlib import Path
 
+from splitbrain.harness._explaining.runs import execute
 from splitbrain.harness.batch._comparing import bounds, conditions, contenders, evidence, tradeoff, visibility
 from splitbrain.harness.batch._comparing.measure import PERIODS, Measure
 from splitbrain.harness.batch._comparing.recovery_time import usual_recovery_s
@@ -33,7 +34,7 @@ from splitbrain.harness.judging._isolation.reading import to_json
 from splitbrain.harness.judging._models.consistency_models import LADDER
 from splitbrain.harness.judging._pass_rule import few_successes
 from splitbrain.harness.judging.flows import HasFlows
-from splitbrain.harness.running._launch.run import Outcome, execute, launch, record_and_judge
+from splitbrain.harness.running._launch.run import Outcome, launch, record_and_judge
 from splitbrain.harness.running.execution.live_checks import Standings
 from splitbrain.harness.running.planning._loads.fixed_load import fixed_rate
 from splitbrain.harness.running.planning._nemeses.nemesis_packages import ALL, PACKAGES

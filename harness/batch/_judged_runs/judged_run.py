@@ -14,6 +14,9 @@ from typing import Any, Protocol
 
 from typing_extensions import TypeVar
 
+from splitbrain.harness._explaining.diagnosis.selection import PRINTED_MAX, Diagnosis
+from splitbrain.harness._explaining.runs import explain, needs_replay
+from splitbrain.harness._explaining.story.telling import Stories
 from splitbrain.harness.batch._judged_runs import severity, unclaimed
 from splitbrain.harness.batch._known_failures import objections
 from splitbrain.harness.batch._known_failures.evidence import Shown, evidence
@@ -34,10 +37,8 @@ from splitbrain.harness.judging._pass_rule.tally import RunResult
 from splitbrain.harness.judging._test_results.recorded import TESTS
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.judging.witness import witness
-from splitbrain.harness.running._launch.run import Launch, Outcome, explain, launch, needs_replay, record_and_judge
+from splitbrain.harness.running._launch.run import Launch, Outcome, launch, record_and_judge
 from splitbrain.harness.running._launch.warnings import warnings_of
-from splitbrain.harness.running._timeline.diagnosis.selection import PRINTED_MAX, Diagnosis
-from splitbrain.harness.running._timeline.story.telling import Stories
 from splitbrain.harness.running._unconnected import HEADLINE
 from splitbrain.harness.running.planning._disk_reuse import BEFORE_SETUP
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve

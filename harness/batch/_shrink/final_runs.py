@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from splitbrain.harness._explaining.runs import execute, explain
 from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.contracts._cost import Cost
-from splitbrain.harness.running._launch.run import Outcome, execute, explain
+from splitbrain.harness.running._launch.run import Outcome
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 

@@ -10,6 +10,7 @@ from collections import deque
 from collections.abc import Collection, Sequence
 from pathlib import Path
 
+from splitbrain.harness._explaining.runs import explain
 from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.batch._workers.parallel import CLEANUP_S
 from splitbrain.harness.batch._workers.worker_processes import WorkerPool
@@ -17,7 +18,6 @@ from splitbrain.harness.batch.campaign._recording.record import Record, Run
 from splitbrain.harness.batch.campaign._results.findings import findings
 from splitbrain.harness.contracts._cost import Cost, process_cpu_s
 from splitbrain.harness.running._launch.assessment import assess
-from splitbrain.harness.running._launch.run import explain
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.run_directory import RunFolder

@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 from itertools import islice, takewhile
 
+from splitbrain.harness._explaining.story.telling import Stories
 from splitbrain.harness.batch._known_failures import log_patterns
 from splitbrain.harness.batch._known_failures.attempts import Attempt, Attempts
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
@@ -24,7 +25,6 @@ from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._failures.log_text import severity
 from splitbrain.harness.running._timeline.stored_violations import stored_violations
-from splitbrain.harness.running._timeline.story.telling import Stories
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning._resolving import earlier_runs
 from splitbrain.harness.running.planning._resolving.experiment import resolve

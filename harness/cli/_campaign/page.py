@@ -6,6 +6,7 @@ from __future__ import annotations
 from contextlib import suppress
 from pathlib import Path
 
+from splitbrain.harness._explaining.story.telling import Stories
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch.campaign._recording.record import FOLDER
 from splitbrain.harness.cli.output import saving
@@ -17,7 +18,6 @@ from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.errors import SplitbrainError
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.judging.witness import quoted_log
-from splitbrain.harness.running._timeline.story.telling import Stories
 from splitbrain.harness.running.run_directory import RunFolder
 
 FILE = "campaign.html"

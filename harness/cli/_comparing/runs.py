@@ -10,6 +10,7 @@ from itertools import takewhile
 from pathlib import Path
 from typing import TypeVar, cast
 
+from splitbrain.harness._explaining.runs import execute
 from splitbrain.harness.batch._comparing import comparison, extra_runs, tipping
 from splitbrain.harness.batch._comparing.all_runs import ExtraRuns
 from splitbrain.harness.batch._overload.tipping_point import TippingPoint
@@ -17,7 +18,6 @@ from splitbrain.harness.batch._workers import parallel, worker_processes
 from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.cli.live import Live, Overview
 from splitbrain.harness.contracts._documents.comparison import RunFigures
-from splitbrain.harness.running._launch.run import execute
 from splitbrain.harness.running.planning.plan import Plan
 
 _Result = TypeVar("_Result")

@@ -46,9 +46,10 @@ class Executed:
 def execute(fields: Mapping[str, Any], runs_root: Path | None, keeps_all: bool) -> Executed:
     """Executes and judges a run. Without `runs_root`, it is never kept. Raises `UsageError` for an invalid plan."""
     # The user's session imports this module for `Executed`, and needs none of these.
+    from splitbrain.harness._explaining.runs import explain
+    from splitbrain.harness._explaining.story.telling import first_story
     from splitbrain.harness.contracts.cluster import SupervisedCluster
-    from splitbrain.harness.running._launch.run import explain, launch, record_and_judge
-    from splitbrain.harness.running._timeline.story.telling import first_story
+    from splitbrain.harness.running._launch.run import launch, record_and_judge
     from splitbrain.harness.running.planning._nemeses.unused_options import refuse_unused_options
     from splitbrain.harness.running.planning._resolving.experiment import resolve
     from splitbrain.harness.running.planning.plan import Plan

@@ -141,7 +141,7 @@ def _with_impact(outcome: Outcome, history: History) -> Outcome:
 def _with_headline(claim: ClaimVerdict, facts: Facts) -> ClaimVerdict:
     if claim.verdict is not Verdict.FAIL:
         return claim
-    from splitbrain.harness.running._timeline.story.headline import with_headline  # a passing run needs no story
+    from splitbrain.harness.running._launch.headline import with_headline  # a passing run needs no story
 
     return with_headline(claim, facts.history, facts.loss)
 

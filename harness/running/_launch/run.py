@@ -23,16 +23,13 @@ from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts._documents import reading
 from splitbrain.harness.contracts._documents.run import EarlierResult, EarlierStats, RunStats
 from splitbrain.harness.contracts._suspicions import SUSPECTED_LOSS
-from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.errors import HarnessError, HealError, NodeError, QuotaExceeded, UsageError
 from splitbrain.harness.contracts.explaining import explaining
-from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._failures.start_errors import NEVER_STARTED
 from splitbrain.harness.running._launch import warnings
 from splitbrain.harness.running._launch.assessment import assess, cut_short, joined, stopped_in_vain
 from splitbrain.harness.running._launch.probing import probed
 from splitbrain.harness.running._launch.recording import record
-from splitbrain.harness.running._replay import violation_messages
 from splitbrain.harness.running.execution._loads.clients import load_class
 from splitbrain.harness.running.execution._observing.quotas import shorten_logs
 from splitbrain.harness.running.execution._starting.admission import admit
@@ -47,32 +44,7 @@ from splitbrain.harness.running.results import node_errors
 from splitbrain.harness.running.results.outcome import Outcome as Outcome
 from splitbrain.harness.running.run_directory import RunFolder
 
-REPEATING_SHARE = 5
-REPEATING_S_MIN = 20.0
-"""The settings that limit the time for replaying a failed run.
-
-The limit is `REPEATING_SHARE` times the run's duration, but at least `REPEATING_S_MIN` seconds. The margin allows for
-the cost of recording messages and for a busier machine.
-"""
-
 _log = logging.getLogger("splitbrain")
-
-
-def execute(
-    experiment: Experiment, runs_root: Path, progress: Progress | None = None, *, with_replay: bool = True
-) -> Outcome:
-    """Executes and judges an experiment in a new directory under `runs_root`.
-
-    Without `with_replay`, the caller can show the verdict first, and then call `explain`.
-
-    Raises `Unsupported` or `UsageError` before anything starts; later failures are reported in the outcome. On Ctrl-C
-    or SIGTERM, removes the cluster, saves the history and re-raises the interruption.
-    """
-    with launch(experiment, runs_root, is_kept=True) as run:
-        outcome = keep(record_and_judge(run.experiment, run.folder, progress))
-    if with_replay:
-        explain(outcome, progress)
-    return outcome
 
 
 @dataclass(slots=True)
@@ -221,37 +193,6 @@ def keep(outcome: Outcome, *, with_report: bool = True) -> Outcome:
     with explaining("the verdict was not saved", _log.debug):  # verdict.json must agree with the exit code
         folder.write_verdict(outcome.to_json())
     return outcome
-
-
-def needs_replay(outcome: Outcome) -> bool:
-    """Returns whether a failed run should be replayed to capture the messages around its violations."""
-    if outcome.history is None or outcome.verdict is not Verdict.FAIL:
-        return False
-    if issubclass(outcome.experiment.cluster_class, SupervisedCluster):
-        return "quota" not in outcome.stats
-    return violation_messages.can_retrace(outcome.experiment, outcome.claims)
-
-
-def explain(outcome: Outcome, progress: Progress | None = None) -> None:
-    """Replays a failed simulated run to record its messages, and regenerates the report.
-
-    The replay takes at least as long as the run. If the replay fails, the error is logged and the files written by
-    `keep` remain.
-    """
-    hide = outcome.experiment.confidential.hide
-    with explaining("the report has no message diagram", lambda why: _log.warning("%s", hide(why))):
-        if outcome.history is None or not needs_replay(outcome):
-            return
-        if progress:
-            progress.phase("replaying for the messages")
-        folder = outcome.folder
-        limit_s = max(REPEATING_S_MIN, REPEATING_SHARE * outcome.stats.get("wall_s", 0.0))
-        lines = violation_messages.retrace(
-            outcome.experiment, outcome.history, outcome.claims, folder.path.name, limit_s=limit_s, folder=folder
-        )
-        if lines:
-            folder.write(folder.messages, "".join(lines))
-            plugins.load("reports", "html")(folder.path)
 
 
 def conclude(experiment: Experiment, folder: RunFolder) -> Outcome:

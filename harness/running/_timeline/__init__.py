@@ -1,7 +1,6 @@
-"""The timeline of a run: everything that happened, on the history's clock. The report and `splitbrain logs` show it.
+"""The recordings of a run and their readers: everything that happened, on the history's clock.
 
 entries.py          an entry, and the text that shows binary data
-assembly.py         collects and orders the entries of a run directory
 history_entries.py  phases, faults, operations, assertions and violations
 log_lines.py        log lines, and the starts and exits of programs
 search.py           the search syntax, and the recognition of errors
@@ -12,6 +11,6 @@ pcapng.py           writes the traffic as a capture
 disk_calls.py       stores the calls that the nodes made on their files
 value_search.py     finds a workload's values in written bytes and in messages
 timed_tests.py      the time of each failed test
-diagnosis/          lost data and long waits, in sentences
-story/              what happened to the value, ID or node of a failure, and its likely cause
+accesses.py         the reads and writes of values in a history
+missed.py           the acknowledged write that the read of a violation has missed
 """

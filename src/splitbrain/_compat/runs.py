@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
-from splitbrain.harness.running._launch.run import Outcome, execute, record_and_judge
+from splitbrain.harness._explaining.runs import execute
+from splitbrain.harness.running._launch.run import Outcome, record_and_judge
 from splitbrain.harness.running.execution.lifecycle import Progress
 from splitbrain.harness.running.execution.streaming import Watched
 from splitbrain.harness.running.planning._resolving.experiment import Experiment

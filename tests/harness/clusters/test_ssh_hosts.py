@@ -57,7 +57,7 @@ def test_whatever_is_written_is_a_machine_or_a_usage_error(text: str) -> None:
     ],
 )
 def test_a_secret_in_a_plan_is_refused_before_the_run_has_a_folder_and_not_repeated(options: dict[str, object]) -> None:
-    """`resolve` comes before anything is written, see `harness.running._launch.run.execute`."""
+    """`resolve` comes before anything is written, see `harness._explaining.runs.execute`."""
     plan = Plan.build({"target": "raft", "nodes": 1, "cluster": {"ssh": options}})
     with pytest.raises(UsageError) as refused:
         resolve(plan)

@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
+from splitbrain.harness._explaining.runs import execute
 from splitbrain.harness.cli.check import check_file
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.target import NodeService
 from splitbrain.harness.node import Body, Host, Node, RpcError
-from splitbrain.harness.running._launch.run import execute
 from splitbrain.harness.running.execution._starting.admission import admit
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning._secrets.confidential import Confidential

@@ -8,12 +8,13 @@ from typing import Any
 
 import pytest
 
+from splitbrain.harness._explaining.runs import execute
 from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
 from splitbrain.harness.clusters.sim.machine import Process
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running._launch import default_claims
-from splitbrain.harness.running._launch.run import Outcome, conclude, execute
+from splitbrain.harness.running._launch.run import Outcome, conclude
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan
 from tests.observations import Script

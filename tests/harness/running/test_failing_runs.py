@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from splitbrain.harness._core import Recorder
+from splitbrain.harness._explaining.runs import execute
 from splitbrain.harness.cli import show
 from splitbrain.harness.clusters.maelstrom.simulated import SimulatedLines
 from splitbrain.harness.contracts import plugins
@@ -19,7 +20,6 @@ from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.judge import violations
 from splitbrain.harness.judging.witness import witness
-from splitbrain.harness.running._launch.run import execute
 from splitbrain.harness.running._replay.attribution import Attribution
 from splitbrain.harness.running.planning import maelstrom
 from splitbrain.harness.running.planning._resolving.experiment import resolve
@@ -93,9 +93,7 @@ def explained(
     caplog: pytest.LogCaptureFixture,
     capsys: pytest.CaptureFixture[str],
 ) -> Any:
-    monkeypatch.setattr(
-        "splitbrain.harness.running._launch.run.REPEATING_S_MIN", 3600.0
-    )  # a busy machine must not matter
+    monkeypatch.setattr("splitbrain.harness._explaining.runs.REPEATING_S_MIN", 3600.0)  # a busy machine must not matter
 
     def check(plan: Plan) -> None:
         outcome = execute(resolve(plan), tmp_path)

@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from splitbrain.harness._explaining.runs import execute
 from splitbrain.harness.batch._comparing import comparison
 from splitbrain.harness.batch._gate import claims_file
 from splitbrain.harness.batch._gate.baseline import Accepted
@@ -22,7 +23,7 @@ from splitbrain.harness.contracts.errors import NodeError
 from splitbrain.harness.contracts.faults import Evidence, Fault, Status, nemesis_ops
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running._launch.run import Outcome, conclude, execute
+from splitbrain.harness.running._launch.run import Outcome, conclude
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.nemeses.kill import Kill

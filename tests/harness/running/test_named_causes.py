@@ -8,12 +8,12 @@ from typing import Any
 import pytest
 
 from splitbrain.harness._core import Recorder
+from splitbrain.harness._explaining.runs import execute
 from splitbrain.harness.batch.published import catalog
 from splitbrain.harness.batch.published.difference import label
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Type
-from splitbrain.harness.running._launch.run import execute
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 

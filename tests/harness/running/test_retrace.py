@@ -9,10 +9,11 @@ from typing import Any
 
 import pytest
 
+from splitbrain.harness._explaining import violation_messages as repeating
+from splitbrain.harness._explaining.runs import execute
+from splitbrain.harness._explaining.violation_messages import retrace
 from splitbrain.harness.contracts.checker import Anomaly
-from splitbrain.harness.running._launch.run import Outcome, execute
-from splitbrain.harness.running._replay import violation_messages as repeating
-from splitbrain.harness.running._replay.violation_messages import retrace
+from splitbrain.harness.running._launch.run import Outcome
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 

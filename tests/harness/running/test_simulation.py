@@ -17,13 +17,14 @@ import pytest
 from prerequisites import needs_root
 from process_tree import descendants
 
+from splitbrain.harness._explaining.runs import explain
 from splitbrain.harness.clusters.linux import ledger, processes
 from splitbrain.harness.clusters.supervised import folder as folders
 from splitbrain.harness.contracts.errors import ClusterError
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.messages import Fate, Heard, readable
-from splitbrain.harness.running._launch.run import Outcome, conclude, explain, keep, record_and_judge
+from splitbrain.harness.running._launch.run import Outcome, conclude, keep, record_and_judge
 from splitbrain.harness.running._replay import replay_until
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan

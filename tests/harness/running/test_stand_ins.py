@@ -12,12 +12,13 @@ import pytest
 from interpreter_fakes import MS, Fake, Stage, simulate
 
 from splitbrain.checkers._liveness.service_time import regular_answers
+from splitbrain.harness._explaining.runs import execute
 from splitbrain.harness.contracts import generators as gen
 from splitbrain.harness.contracts._load.arrivals import SPARE_PROCESS, STAND_INS
 from splitbrain.harness.contracts.client import Indeterminate
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Operation, Type
-from splitbrain.harness.running._launch.run import Outcome, execute
+from splitbrain.harness.running._launch.run import Outcome
 from splitbrain.harness.running.execution._clients.stand_ins import PER_NODE_MAX, StandIns
 from splitbrain.harness.running.execution._loads.standing_in import StandingIn
 from splitbrain.harness.running.planning._resolving.experiment import resolve

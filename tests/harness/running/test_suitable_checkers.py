@@ -9,11 +9,11 @@ from typing import Any
 import pytest
 
 from splitbrain.checkers.linearizable import Linearizable
+from splitbrain.harness._explaining.runs import execute
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.claims import Claim, Expectation
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running._launch.run import execute
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning._resolving.factories import make
 from splitbrain.harness.running.planning._suitability.operations import OPERATIONS

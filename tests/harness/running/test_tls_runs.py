@@ -12,10 +12,10 @@ from typing import Any
 import pytest
 
 import splitbrain
+from splitbrain.harness._explaining.runs import explain
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.messages._tls import ENCRYPTED, HANDSHAKE, Encryption
 from splitbrain.harness.running._launch import warnings
-from splitbrain.harness.running._launch.run import explain
 from splitbrain.harness.running._timeline import exchanges
 from splitbrain.harness.running.results.outcome import Outcome
 from tests.supervised import needs_namespaces

@@ -10,13 +10,13 @@ from typing import Any
 import pytest
 
 from splitbrain.harness._core import Recorder
+from splitbrain.harness._explaining.runs import execute
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
 from splitbrain.harness.contracts.errors import HistoryError
 from splitbrain.harness.contracts.generators import clients, phases, repeat, simulate
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running._launch.run import execute
 from splitbrain.harness.running.execution.live_checks import Standing, Stop, Watch, summary, until_violation
 from splitbrain.harness.running.execution.streaming import Watched
 from splitbrain.harness.running.planning._resolving.experiment import resolve

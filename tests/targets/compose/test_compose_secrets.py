@@ -14,8 +14,9 @@ import pytest
 from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
+from splitbrain.harness._explaining.runs import execute
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.running._launch.run import Outcome, conclude, execute
+from splitbrain.harness.running._launch.run import Outcome, conclude
 from splitbrain.harness.running._replay import differences, importing
 from splitbrain.harness.running._replay.exporting import export
 from splitbrain.harness.running.execution._starting.admission import admit

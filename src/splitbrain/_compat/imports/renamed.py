@@ -118,7 +118,15 @@ RENAMED: dict[str, dict[str, str]] = {
         "Journal": "harness.running.execution.interpreter.scheduler:OperationRecorder"
     },
     "harness.running.execution.lifecycle": {"conduct": "harness.running.execution.lifecycle:run_on_cluster"},
-    "harness.running._launch.run": {"attempt": "_compat.runs:attempt", "decide": "_compat.runs:decide"},
+    "harness.running._launch.run": {
+        "attempt": "_compat.runs:attempt",
+        "decide": "_compat.runs:decide",
+        "execute": "harness._explaining.runs:execute",
+        "explain": "harness._explaining.runs:explain",
+        "needs_replay": "harness._explaining.runs:needs_replay",
+        "REPEATING_SHARE": "harness._explaining.runs:REPEATING_SHARE",
+        "REPEATING_S_MIN": "harness._explaining.runs:REPEATING_S_MIN",
+    },
     "harness.running.execution.live_checks": {"told": "harness.running.execution.live_checks:summary"},
     "harness.running.execution._faults.schedule": {
         "Schedule": "_compat.faults:Schedule",
@@ -147,7 +155,7 @@ RENAMED: dict[str, dict[str, str]] = {
     },
     "harness.running.planning.plan": {"Part": "harness.running.planning.plan:PluginSpec"},
     "harness.running._replay.message_log": {"Overhearing": "harness.running._replay.replayers:Overhearing"},
-    "harness.running._replay.violation_messages": {"same": "harness.running._replay.replayers:same"},
+    "harness._explaining.violation_messages": {"same": "harness.running._replay.replayers:same"},
     "_compat.campaign.schedules": {"GRUDGES": "nemeses.partition:DEFAULT", "VICTIMS": "nemeses.stopping:VICTIMS"},
     "harness.contracts.faults": {
         "CUTS": "_compat.constants:CUTS",

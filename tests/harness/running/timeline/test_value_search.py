@@ -11,7 +11,7 @@ import pytest
 from splitbrain.harness.contracts import payloads
 from splitbrain.harness.running._replay.disk_log import DiskQuery, disk_calls_in
 from splitbrain.harness.running._timeline.value_search import Sought, ValueSearch
-from tests.harness.running.timeline.logged_disks import Disk
+from tests.harness.explaining.logged_disks import Disk
 from tests.histories import ns
 
 FORMATS = {

@@ -1,0 +1,9 @@
+"""Explains a failed run. Nothing here affects a verdict.
+
+runs.py                executes a run, and explains it if it has failed
+violation_messages.py  replays the run to record its messages and disk calls
+story/                 what happened to the value, ID or node of a violation, and which faults are suspects
+cause.py               tests the suspects
+diagnosis/             lost data and long waits, in sentences
+timeline.py            collects and orders everything that a run has recorded
+"""

@@ -1,0 +1,147 @@
+"""What a run has recorded, as its stories need it. Each file is read once, and only on demand."""
+
+from __future__ import annotations
+
+import sys
+from bisect import bisect_left, bisect_right
+from collections import defaultdict
+from dataclasses import replace
+from functools import cached_property
+from operator import attrgetter
+
+from splitbrain.harness._explaining.diagnosis.disk_losses import DiskLoss, disk_losses
+from splitbrain.harness._explaining.story.calls import Call, calls_of
+from splitbrain.harness.contracts.faults import Effect, FaultSpan, spans
+from splitbrain.harness.contracts.history import History
+from splitbrain.harness.running._timeline import disk_calls, exchanges
+from splitbrain.harness.running._timeline.affected_nodes import affected
+from splitbrain.harness.running._timeline.disk_calls import DiskCall, DiskCalls
+from splitbrain.harness.running._timeline.entries import LOG, PROGRAM, Entry
+from splitbrain.harness.running._timeline.log_lines import LogLines
+from splitbrain.harness.running.run_directory import RunFolder
+
+_LOG_BYTES_MAX = 8 << 20
+_TIME = attrgetter("time_ns")
+
+
+class Records:
+    """The faults, losses, exchanges, disk calls and log lines of one run. A period includes both of its ends."""
+
+    def __init__(self, run: RunFolder | None, history: History) -> None:
+        self.run = run
+        self.history = history
+        self._stops: dict[str, list[FaultSpan]] = {}
+
+    @cached_property
+    def faults(self) -> list[FaultSpan]:
+        return sorted((fault for fault in spans(self.history) if fault.applied), key=attrgetter("start_ns"))
+
+    @cached_property
+    def losses(self) -> list[DiskLoss]:
+        return sorted(disk_losses(self.history), key=_TIME)
+
+    @cached_property
+    def calls(self) -> list[Call]:
+        return calls_of(self._recording[0], self.faults)
+
+    @property
+    def has_gaps(self) -> bool:
+        """Whether some exchanges were left out, so that the absence of one shows nothing."""
+        return any(exchanges.OMITTED in note for note in self._recording[1])
+
+    @cached_property
+    def log(self) -> list[Entry]:
+        return LogLines(self.run, _LOG_BYTES_MAX).entries if self.run else []
+
+    def logged(self, start_ns: int, end_ns: int) -> list[Entry]:
+        lines = (line for line in self.log if line.time_ns is not None and start_ns <= line.time_ns <= end_ns)
+        return sorted((line for line in lines if line.kind == LOG), key=_TIME)
+
+    def stops(self, node: str, start_ns: int, end_ns: int) -> list[FaultSpan]:
+        """Returns the faults that stopped a node within a period, after which it started from its disk.
+
+        A fault that impairs a node stops it later, if at all. Such a fault is returned with that time as its start.
+        """
+        if node not in self._stops:
+            own = (self._as_stop(fault, node) for fault in self.faults if node in nodes_of(fault))
+            self._stops[node] = sorted(filter(None, own), key=attrgetter("start_ns"))
+        return [fault for fault in self._stops[node] if start_ns <= fault.start_ns <= end_ns]
+
+    def _as_stop(self, fault: FaultSpan, node: str) -> FaultSpan | None:
+        if not fault.has(Effect.IMPAIRS):
+            return fault if fault.has(Effect.RESTARTS) else None
+        exits_ns = [line.time_ns or 0 for line in self._exits if line.node == node]
+        during = [time_ns for time_ns in exits_ns if fault.injected_at_ns <= time_ns <= (fault.healed_at_ns or 0)]
+        if during or fault.has(Effect.RESTARTS):
+            return replace(fault, start_ns=during[-1] if during else fault.end_ns)
+        return None
+
+    @cached_property
+    def _exits(self) -> list[Entry]:
+        return [line for line in self.log if line.kind == PROGRAM and line.is_error]
+
+    def disk_calls(self, node: str, start_ns: int, end_ns: int) -> list[DiskCall]:
+        calls = self._calls_by_node[node]
+        return calls[bisect_left(calls, start_ns, key=_TIME) : bisect_right(calls, end_ns, key=_TIME)]
+
+    def has_disk_calls(self, start_ns: int, end_ns: int) -> bool:
+        """Returns whether all disk calls of a period were recorded."""
+        return self.disk.start_ns <= start_ns and end_ns <= self.disk.end_ns
+
+    def stores_plainly(self, node: str) -> bool:
+        """Returns whether any value was found in the bytes that a node wrote."""
+        return any(call.values for call in self._calls_by_node[node])
+
+    def maps_files(self, node: str) -> bool:
+        """Returns whether a node writes to mapped files, so that the times of its writes are unknown."""
+        return any(call.is_mapped for call in self._calls_by_node[node])
+
+    def loss_behind(self, remains: DiskCall) -> DiskLoss | None:
+        """Returns the evidence of the fault that left `remains` of a file. The evidence names only the first files."""
+        own = (loss for loss in self.losses if loss.node == remains.node and remains.file.rstrip("/") in loss.names)
+        stop = self.stop_at(remains.node, remains.time_ns)
+        return next((loss for loss in own if stop and loss.fault == stop.id), None)
+
+    def stop_at(self, node: str, time_ns: int) -> FaultSpan | None:
+        """Returns the fault that stopped a node at a time. A fault starts when its injection has been confirmed."""
+        return next(iter(self.stops(node, time_ns, sys.maxsize)), None)
+
+    def impairments(self, call: DiskCall) -> list[str]:
+        """Returns the IDs of the faults that may have made a call fail."""
+        active = (fault for fault in self.faults if fault.may_hold_at(call.time_ns))
+        return [fault.id for fault in active if fault.has(Effect.IMPAIRS) and call.node in nodes_of(fault)]
+
+    @cached_property
+    def disk(self) -> DiskCalls:
+        return disk_calls.read(self.run) if self.run else DiskCalls()
+
+    @cached_property
+    def _calls_by_node(self) -> defaultdict[str, list[DiskCall]]:
+        calls = defaultdict(list)
+        for call in self.disk.calls:
+            calls[call.node].append(call)
+        return calls
+
+    @cached_property
+    def _recording(self) -> tuple[list[Entry], list[str]]:
+        return exchanges.read(self.run) if self.run else ([], [])
+
+
+class RecordsWithoutFaults(Records):
+    """The records of a run whose faults and their losses must not appear in a story."""
+
+    @cached_property
+    def faults(self) -> list[FaultSpan]:
+        return []
+
+    @cached_property
+    def losses(self) -> list[DiskLoss]:
+        return []
+
+
+def nodes_of(fault: FaultSpan) -> list[str]:
+    return affected(fault.resolved, fault.nodes)
+
+
+def cuts(fault: FaultSpan, sender: str, receiver: str) -> bool:
+    return fault.has(Effect.CUTS) and sender in fault.resolved.get("drops", {}).get(receiver, ())

@@ -1,0 +1,163 @@
+"""Finds the value that a lost write or a stale read concerns, and narrows down when it disappeared."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from operator import attrgetter
+
+from splitbrain.harness.contracts.checker import Anomaly
+from splitbrain.harness.contracts.faults import Effect, FaultSpan, spans
+from splitbrain.harness.contracts.history import History
+from splitbrain.harness.judging.witness import invocations_of
+from splitbrain.harness.running._timeline.accesses import Access, accesses_before, accesses_of
+
+IS_LOST = "is_lost"
+"""The detail of an anomaly that says whether the run counts its missed value as a lost write."""
+
+_TYPES = ("stale-read", "lost", "lost-write", "read-your-writes", "monotonic-reads", "unbounded-staleness")
+"""In these anomalies, the cited read is wrong. In others, it may have returned a later value of a register."""
+
+_START = attrgetter("start_ns")
+
+
+@dataclass(frozen=True, slots=True)
+class MissedValue:
+    """A `write`, the reads that returned its value, and the `read` that then did not.
+
+    A write without an acknowledgement ends with the first read that returned its value. In a log, `read` may be the
+    send that got the same offset. `is_unique` is false if another operation wrote the same value to the key. `cited` is
+    the write in the proof, which `write` may have replaced. `kept` is the latest write whose value the read did return.
+    `is_lost` is None unless the losses of the run were compared with the anomaly.
+    """
+
+    write: Access
+    sightings: list[Access]
+    read: Access
+    is_unique: bool
+    cited: Access
+    kept: Access | None = None
+    is_lost: bool | None = None
+
+    @property
+    def label(self) -> str:
+        key = "" if self.write.key is None else f" of key {self.write.key}"
+        reason = "" if self.write == self.cited else f", the latest write after {self.cited.value}"
+        return f"the deletion{key}" if self.write.value is None else f"the value {self.write.value}{key}{reason}"
+
+    def in_own_terms(self, text: str) -> str:
+        """Adapts a text about "the value" to a change that has no value of its own, and "the read" to a send."""
+        text = text if self.read.f != "send" else text.replace("the read", "a later send")
+        noun = {"dequeue": "dequeue", "change": "change", "add": "addition", "write": "deletion"}.get(self.write.f)
+        if noun is None or self.is_unique or (noun == "deletion" and self.write.value is not None):
+            return text
+        return re.sub(r"(?<=[Tt]he )value\b", noun, text)
+
+    @property
+    def last_known_ns(self) -> int:
+        """The time until which the value certainly had not disappeared."""
+        return max(access.start_ns for access in (self.write, *self.sightings))
+
+    @property
+    def older(self) -> Access | None:
+        """The write of the value that a register has returned instead."""
+        return self.kept if self.write.replaces else None
+
+
+def missed_value(history: History, anomaly: Anomaly) -> MissedValue | None:
+    """Returns None unless the anomaly cites a value that was acknowledged or read, and a later read that lacks it.
+
+    Across restarts, a register is followed to its latest value. A store may forget a value that has been replaced, so
+    a restart before the latest write explains nothing.
+    """
+    if not history.has_times:
+        return None
+    cited = [access for row in sorted(invocations_of(history, anomaly)) for access in accesses_of(history, row)]
+    pairs = _displaced(history, cited) if anomaly.type == "inconsistent-offset" else _pairs(history, anomaly, cited)
+    if (pair := next(pairs, None)) is None:
+        return None
+    write, read = pair
+    everything = accesses_before(history, write.key, read.end_ns)
+    accesses = [access for access in everything if access.is_ok and access.end_ns <= read.start_ns]
+    restarts_ns = [_stop_ns(fault) for fault in spans(history) if fault.applied and fault.has(Effect.RESTARTS)]
+    if write.replaces and any(write.start_ns <= time_ns <= read.end_ns for time_ns in restarts_ns):
+        write = max([write, *(other for other in accesses if _misses(read, other))], key=_START)
+    having = [access for access in accesses if access.has(write.value)]
+    sightings = [access for access in having if access.is_read and access.end_ns > write.start_ns]
+    is_unique = write.value is not None and all(access.is_read or access == write for access in having)
+    read = _first_miss(accesses, [write, *sightings], read)
+    known_ns = max(access.start_ns for access in (write, *sightings))
+    stop_ns = min([read.end_ns, *(time_ns for time_ns in restarts_ns if time_ns >= known_ns)])
+    kept = _kept(everything, read, stop_ns)
+    return MissedValue(write, sightings, read, is_unique, pair[0], kept, anomaly.details.get(IS_LOST))
+
+
+def _stop_ns(fault: FaultSpan) -> int:
+    return fault.end_ns if fault.has(Effect.IMPAIRS) else fault.start_ns
+
+
+def _pairs(history: History, anomaly: Anomaly, cited: Sequence[Access]) -> Iterator[tuple[Access, Access]]:
+    """Yields each write with a cited read that has missed it, the most telling pair first."""
+    # Of two reads that order concurrent writes differently, either may be called stale. Only the message says which.
+    accusation = anomaly.message.partition("although")[0]
+    reads = [access for access in cited if access.is_read and (access.f == "read" or anomaly.type == "lost")]
+    accused = [read for read in reads if f" read {read.value} at " in accusation] or reads
+    for read in reversed(accused):
+        writes = [write for write in reversed(cited) if write.is_ok and _misses(read, write)]
+        for write in writes or _seen_before(history, reads, read):
+            if anomaly.type in _TYPES or not write.replaces or _is_older(read, write, cited):
+                yield write, read
+
+
+def _seen_before(history: History, reads: Sequence[Access], read: Access) -> Iterator[Access]:
+    """Yields the writes whose values one of `reads` had returned before `read` missed them."""
+    for earlier in reads:
+        if earlier.key == read.key and earlier.end_ns <= read.start_ns:
+            writes = (access for access in accesses_before(history, read.key, earlier.end_ns) if not access.is_read)
+            seen = (write for write in writes if write.value is not None and earlier.has(write.value))
+            for write in seen:
+                is_acknowledged = write.is_ok and write.end_ns <= read.start_ns
+                ended = write if is_acknowledged else write._replace(end_ns=earlier.end_ns, is_ok=False)
+                if _misses(read, ended):
+                    yield ended
+
+
+def _is_older(read: Access, write: Access, cited: Sequence[Access]) -> bool:
+    """Returns whether the proof shows that a register returned a value from before a write."""
+    return any(not other.is_read and read.has(other.value) and other.end_ns <= write.start_ns for other in cited)
+
+
+def _displaced(history: History, cited: Sequence[Access]) -> Iterator[tuple[Access, Access]]:
+    """Yields the send of a message, and the later operation that has another message at its offset."""
+    ordered = sorted(cited, key=attrgetter("end_ns"))
+    for place, first in enumerate(ordered):
+        for later in (later for later in ordered[place + 1 :] if later.key == first.key):
+            rivals = dict(zip(later.offsets, later.values, strict=False))
+            placed = zip(first.offsets, first.values, strict=False)
+            messages = [message for offset, message in placed if rivals.get(offset, message) != message]
+            for send in accesses_before(history, first.key, first.end_ns) if messages else ():
+                if not send.is_read and send.value in messages:
+                    yield send._replace(end_ns=min(send.end_ns, first.end_ns)), later
+
+
+def _misses(read: Access, write: Access) -> bool:
+    is_later = read.is_read and not write.is_read and read.key == write.key and write.end_ns <= read.start_ns
+    is_counter = read.f == "read" and not write.replaces and isinstance(read.value, int)
+    return is_later and not is_counter and not read.has(write.value)
+
+
+def _first_miss(accesses: list[Access], having: list[Access], cited: Access) -> Access:
+    """Returns the first read that lacks the value for good, on a node that had it. Other nodes may only be slow."""
+    write, nodes = having[0], {access.node for access in having}
+    since_ns = max(access.end_ns for access in having)
+    complete = (read for read in accesses if read.f == "read")
+    misses = (read for read in complete if _misses(read, write) and read.node in nodes and read.start_ns >= since_ns)
+    return next((read for read in misses if not write.replaces or read.value == cited.value), cited)
+
+
+def _kept(accesses: Sequence[Access], read: Access, stop_ns: int) -> Access | None:
+    """Returns the latest write until `stop_ns` whose value a read has returned."""
+    returned = {value for value in read.values if isinstance(value, int | str)}
+    writes = (write for write in accesses if not write.is_read and write.value in returned)
+    return max((write for write in writes if write.start_ns <= stop_ns), key=_START, default=None)
