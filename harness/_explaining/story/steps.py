@@ -21,7 +21,11 @@ _TIMESTAMP = re.compile(r"^\[?\d{4}[-/]\d\d[-/]\d\d[ T][\d:.,+Z]+\]? ")
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """A call from `node` to `peer`, an event on `node`, or a fault. `trouble` and `repeat` are its marks."""
+    """A call from `node` to `peer`, an event on `node`, or a fault.
+
+    A view shows only `time_ns`, `is_trouble` and `sentence`, which names its nodes itself. `node` and `peer` are for
+    diagrams. The other fields are about to be removed.
+    """
 
     time_ns: int
     node: str = ""
@@ -30,6 +34,15 @@ class Step:
     reply: str = ""
     trouble: str = ""
     repeat: str = ""
+
+    @property
+    def sentence(self) -> str:
+        marked = (("", self.route), ("", self.text), ("⇒ ", self.reply), ("", self.trouble), ("", self.repeat))
+        return " ".join(mark + text for mark, text in marked if text)
+
+    @property
+    def is_trouble(self) -> bool:
+        return bool(self.trouble)
 
     @property
     def route(self) -> str:
@@ -63,7 +76,8 @@ class Story:
     has only those. `has_faults` is false if no fault of the whole run took effect. `remedy` is set instead of a cause
     if the nodes never contacted each other.
 
-    A finding reads only `subject`, `steps`, `omitted`, `suspects`, `suspicion` and `remedy`.
+    A finding reads only `subject`, `headline`, `steps`, `suspects`, `suspicion` and `remedy`. `headline` is a sentence
+    that says what went wrong with the subject. It is empty if the violation's own message says that best.
     """
 
     subject: str
@@ -73,6 +87,7 @@ class Story:
     near: Sequence[str] = ()
     has_faults: bool = True
     remedy: str = ""
+    headline: str = ""
 
     near_title = "Near in time, but not known to be connected"
 
