@@ -3,7 +3,8 @@
 runs.py                executes a run, and explains it if it has failed
 violation_messages.py  replays the run to record its messages and disk calls
 story/                 what happened to the value, ID or node of a violation, and which faults are suspects
-cause.py               tests the suspects
+trials.py, ddmin.py    the plans that repeat the run with fewer faults
+cause.py               decides from their results which faults are to blame
 diagnosis/             lost data and long waits, in sentences
 timeline.py            collects and orders everything that a run has recorded
 """

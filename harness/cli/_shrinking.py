@@ -10,6 +10,7 @@ from functools import partial
 from pathlib import Path
 
 from splitbrain.harness._explaining.runs import execute, needs_replay
+from splitbrain.harness.batch._causes import lead_of
 from splitbrain.harness.batch._known_failures.attempts import attempts, jobs_for
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._shrink import TryLimit, aim, final_runs, shrink
@@ -59,7 +60,8 @@ class Shrinker:
         ):
             pool.budget = self._budget
             failing = partial(first_failing, pool, errors=self._errors)
-            smallest = shrink(self.original, failing, self.limit, clients, self._keep)
+            lead = lead_of(self._folder, self._failure)
+            smallest = shrink(self.original, failing, self.limit, clients, self._keep, lead)
             self._is_stopped = self.limit.reached
             self.limit.made -= pool.unfinished
             if self._has_recurred:

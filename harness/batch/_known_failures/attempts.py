@@ -7,7 +7,7 @@ import logging
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field, replace
-from itertools import count
+from itertools import count, takewhile
 
 from splitbrain.harness.batch._known_failures import log_patterns, objections
 from splitbrain.harness.batch._known_failures.evidence import Shown, evidence
@@ -60,6 +60,8 @@ class Attempt:
     """The CPU time of the worker and its child processes, which include the nodes only in a simulation."""
     assumptions: Sequence[str] = ()
     """What the verdicts on the claims rest on, such as a check that the plan has turned off."""
+    beginning: int = 0
+    """A hash of the times of the events before the plan's `branch`."""
 
     @property
     def passed(self) -> bool:
@@ -104,7 +106,15 @@ def _attempt(plan: Plan, outcome: Outcome) -> Attempt:
         violated=next((claim.expect for claim in outcome.claims if claim.verdict is Verdict.FAIL), None),
         is_outage=outcome.result.is_outage,
         assumptions=[sentence for claim in outcome.claims for sentence in claim.coverage.get("assumptions", ())],
+        beginning=_beginning(plan, outcome),
     )
+
+
+def _beginning(plan: Plan, outcome: Outcome) -> int:
+    if not (plan.branch and outcome.history):
+        return 0
+    branch_ns = round(plan.branch.at * 1e9)
+    return hash(tuple(takewhile(lambda time_ns: time_ns < branch_ns, outcome.history.column("time"))))
 
 
 def _with_evidence(attempt: Attempt, outcome: Outcome, failure: KnownFailure, others: Sequence[Json] | None) -> Attempt:

@@ -4,17 +4,15 @@ The result shows which faults, statements, duration, nodes and clients the failu
 (`harness.running.execution._faults.schedule`), so removing a fault does not change the parameters of the other faults.
 Later faults move only by the time that was spent injecting the removed fault.
 
-Two alternatives were rejected. Removing single operations gives a different run, because a client's next operation
-depends on earlier responses; the checkers already report the few conflicting operations. Inferring the responsible
-faults from the time of the violation is unreliable, because a lost write is often observed long after the fault that
-caused the loss.
+The first tries follow the story of the failure (`harness._explaining.trials`). Removing single operations would give a
+different run, because a client's next operation depends on earlier responses; the checkers already report the few
+conflicting operations.
 
 Each attempt is a complete run with a different history, so a timing-dependent violation can disappear even if the plan
 still contains the cause. The same faults are therefore tried with several load seeds. The result is always a failing
 run. However, the parts that were removed may still have contributed to the original failure. Real clusters are
 nondeterministic, so each plan runs several times in sequence.
 
-    ddmin.py        finds the necessary faults
     final_runs.py   reserves the time for saving the result
     reductions.py   makes a plan smaller
     scripting.py    writes the remaining faults as a script

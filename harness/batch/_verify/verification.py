@@ -10,6 +10,7 @@ from functools import partial
 from itertools import islice, takewhile
 
 from splitbrain.harness.batch import _shrink as shrink
+from splitbrain.harness.batch._causes import lead_of
 from splitbrain.harness.batch._known_failures.attempts import Attempt, Attempts
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._known_failures.rates import RARER, runs_needed
@@ -203,7 +204,8 @@ class Verification:
             return plan.model_copy(update={"target": plan_file.to_repeat(self.folder).target})
         limits = shrink.TryLimit(_TRIES, partial(pool.budget.within, _SHRINKING_SHARE))
         plan = shrink.aim(self.folder, self.failure.claim)
-        return shrink.shrink(plan, partial(first_failing, pool), limits, keep=partial(keep_shrunk, self.folder))
+        keep, lead = partial(keep_shrunk, self.folder), lead_of(self.folder, self.failure)
+        return shrink.shrink(plan, partial(first_failing, pool), limits, keep=keep, lead=lead)
 
     @property
     def _doubtful(self) -> int:

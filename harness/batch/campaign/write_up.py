@@ -8,6 +8,7 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
+from splitbrain.harness.batch._causes import lead_of
 from splitbrain.harness.batch._shrink import TryLimit, aim, final_runs, shrink
 from splitbrain.harness.batch._shrink.reductions import Failing
 from splitbrain.harness.batch._workers import fingerprint
@@ -45,7 +46,8 @@ def shrunk(
     """
     plan = aim(folder, finding.failure.claim)
     budget = budget or Budget()
-    smallest = finish(shrink(plan, failing, limits, keep=partial(final_runs.reserve, budget=budget)))
+    keep, lead = partial(final_runs.reserve, budget=budget), lead_of(folder, finding.failure)
+    smallest = finish(shrink(plan, failing, limits, keep=keep, lead=lead))
     budget.release()
     outcome = None if smallest == plan else final_runs.saved(smallest, budget, runs_root)
     if outcome is None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
+from splitbrain.harness._explaining.cause import replays_in_words
 from splitbrain.harness.contracts._documents.run import FaultDocument
 from splitbrain.harness.contracts._draws.requests import SUMMARY, cause_of
 from splitbrain.harness.contracts._load.own_faults import of_plan
@@ -42,12 +43,10 @@ def _faults(found: Explanation, spans: Spans) -> Iterator[str]:
         yield f"Of the {len(found.injected)} faults, {_joined(names)} {verb} enough to cause the failure."
         names = ["only that fault" if len(names) == 1 else "only those faults"]
     yield from _hits([spans[id] for id in found.needed if id in spans])
-    if found.without_faults.runs:
-        yield f"Without {other}faults, {found.without_faults} failed."
+    if found.cause and (replays := replays_in_words(found.cause)):
+        yield f"The cause is {found.cause['standing']}: {replays}."
     if found.with_needed.runs:
         yield f"With {_joined(names)} and other seeds, {found.with_needed} failed."
-    if measured := [f"without {id}, {share}" for id, share in found.without.items() if share.runs]:
-        yield f"W{'; '.join(measured)[1:]} failed."
 
 
 def _hits(needed: Sequence[FaultDocument]) -> Iterator[str]:

@@ -6,6 +6,7 @@ from typing import Annotated, Literal, NotRequired
 
 from typing_extensions import TypedDict
 
+from splitbrain.harness.contracts._documents.cause import Cause
 from splitbrain.harness.contracts._documents.fields import JsonObject, between, default
 from splitbrain.harness.contracts._documents.run import RunDocument
 
@@ -79,6 +80,7 @@ class ExplanationDocument(TypedDict):
     injected: list[str]
     needed: list[str]
     """The smallest subset of the `injected` faults with which the failure was seen."""
+    cause: NotRequired[Cause | None]
     without_faults: FailingShare
     with_needed: FailingShare
     """The result with those faults, or with all if none is needed."""

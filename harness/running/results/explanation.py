@@ -8,6 +8,7 @@ from typing import Literal
 from pydantic import BaseModel
 
 from splitbrain.harness.contracts._documents import reading
+from splitbrain.harness.contracts._documents.cause import Cause
 from splitbrain.harness.contracts._documents.failures import ExplanationDocument
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.running.run_directory import RunFolder
@@ -52,6 +53,7 @@ class Explanation(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's bas
     sentences: list[str] = []
     injected: list[str] = []
     needed: list[str] = []
+    cause: Cause | None = None
     without_faults: Share = Share()
     with_needed: Share = Share()
     without: dict[str, Share] = {}

@@ -1,10 +1,12 @@
 """Delta debugging, which finds a minimal subset that still causes a failure.
 
-Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing Input", IEEE TSE 28(2), 2002.
+Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing Input", IEEE TSE 28(2), 2002. Only their
+complements are tried here: a part alone never fails if the cause has two items that lie apart.
 """
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Sequence
 from typing import TypeVar
 
@@ -12,23 +14,21 @@ T = TypeVar("T")
 
 
 def fewest_of(items: Sequence[T], first: Callable[[Sequence[Sequence[T]]], Sequence[T] | None]) -> list[T]:
-    """Returns a minimal subset of `items` that causes the failure, using the ddmin algorithm.
+    """Returns a minimal subset of `items` that causes the failure. It removes ever smaller parts, the earliest first.
 
     `first` returns the first of several subsets that causes the failure, or None; it may test them in parallel. Without
     any single item, the result does not cause the failure. The caller must ensure that `items` does.
     """
-    kept, parts, untried = list(items), 2, [list[T]()]
+    kept, size = list(items), len(items)
     while kept:
-        size = -(-len(kept) // parts)
-        cut = [kept[at : at + size] for at in range(0, len(kept), size)] if len(kept) > 1 else []
-        rests = [[one for other in cut if other is not part for one in other] for part in cut] if len(cut) > 2 else []
-        smaller, untried = first([*untried, *cut, *rests]), []
+        smaller = first([kept[:at] + kept[at + size :] for at in range(0, len(kept), size)])
         if smaller is not None:
-            kept, parts = list(smaller), 2 if list(smaller) in cut else len(cut) - 1
+            kept = list(smaller)
+            size = min(size, math.ceil(len(kept) / 2))
         elif size == 1:
             break
         else:
-            parts = min(2 * parts, len(kept))
+            size = math.ceil(size / 2)
     return kept
 
 
