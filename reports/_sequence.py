@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from splitbrain.reports.text import brief
 
 if TYPE_CHECKING:
-    from splitbrain.harness._explaining.story.steps import Story
+    from splitbrain.harness.contracts._documents.finding import StoryStep
 
 _NAME_CHARS_MAX = 14
 _CHAR_PX, _GAP_PX = 6, 12
@@ -24,8 +24,8 @@ class Lifelines:
     width: int
 
 
-def lifelines(story: Story) -> Lifelines:
-    labels = {node: brief(node, _NAME_CHARS_MAX) for step in story.steps for node in (step.node, step.peer) if node}
+def lifelines(steps: Sequence[StoryStep]) -> Lifelines:
+    labels = {node: brief(node, _NAME_CHARS_MAX) for step in steps for node in (step["node"], step["peer"]) if node}
     x, width = {}, 0
     for node, label in labels.items():
         column = len(label) * _CHAR_PX + _GAP_PX

@@ -15,15 +15,15 @@ from typing import TYPE_CHECKING
 
 from markupsafe import Markup
 
+from splitbrain.harness._explaining.headline import sentence
 from splitbrain.harness.contracts._statements import STATEMENTS
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging.witness import invocations_of, quoted_log
-from splitbrain.harness.running._timeline.history_entries import moment_ns
+from splitbrain.harness.running._timeline.history_entries import period_ns
 from splitbrain.reports.cycles import Cycle, cycle
 from splitbrain.reports.data import FaultRecord
 from splitbrain.reports.intervals import Span, intervals
-from splitbrain.reports.sentences import sentence
 from splitbrain.reports.text import show
 from splitbrain.reports.transactions import is_transaction, lines
 
@@ -98,9 +98,8 @@ def counterexample(history: History, anomaly: Anomaly, faults: Sequence[FaultRec
         _span(history, index, number, anomaly, names.get(index, ""))
         for number, index in enumerate(sorted(invocations)[:OPS_MAX], 1)
     ]
-    at_ns = moment_ns(history, anomaly)
-    start_ns = min((span.start_ns for span in spans), default=at_ns)
-    end_ns = max((span.end_ns for span in spans), default=at_ns)
+    start_ns, at_ns = period_ns(history, anomaly)
+    end_ns = at_ns if circle else max((span.end_ns for span in spans), default=at_ns)
     begun = [fault for fault in faults or () if fault.start_ns <= end_ns and fault.status != "skipped"]
     begun.sort(key=lambda fault: fault.start_ns)
     active = [fault for fault in begun if fault.end_ns is None or fault.end_ns >= start_ns]

@@ -16,8 +16,8 @@ from typing import TYPE_CHECKING
 
 from markupsafe import Markup
 
-from splitbrain.harness.contracts._documents.fields import Json, JsonObject
 from splitbrain.harness.contracts.operation import Type
+from splitbrain.harness.running._timeline.history_entries import cycle_steps, transaction_names
 from splitbrain.reports.charts import PALETTE, figure, tag
 from splitbrain.reports.text import count, show
 from splitbrain.reports.transactions import LINE_CHARS_MAX as LINE_CHARS_MAX
@@ -113,8 +113,8 @@ def steps_of(history: History, anomaly: Anomaly) -> tuple[dict[int, str], list[E
 
     The names are keyed by invocation index. Both results are empty if the anomaly has no cycle.
     """
-    steps = _steps(anomaly.details.get("cycle"), len(history))
-    names = {event: f"T{number}" for number, event in enumerate(dict.fromkeys(start for start, _, _ in steps), 1)}
+    steps = cycle_steps(history, anomaly)
+    names = transaction_names(steps)
     edges = [
         Edge(
             names[start],
@@ -132,15 +132,6 @@ def _reason(why: str, start: str, end: str) -> str:
     """Returns the explanation of an edge without the leading words "T1 comes before T2, because"."""
     reason = why.removeprefix(f"{start} comes before {end}, ").removeprefix("because ")
     return reason[:1].upper() + reason[1:]
-
-
-def _steps(raw: Json, events: int) -> list[tuple[int, int, JsonObject]]:
-    """Returns the two events and the fields of each step of a cycle, or nothing if any step is malformed."""
-    if not isinstance(raw, list | tuple):
-        return []
-    steps = [step for step in raw if isinstance(step, Mapping)]
-    sound = all(isinstance(step.get(end), int) and 0 <= step[end] < events for step in steps for end in ("from", "to"))
-    return [(step["from"], step["to"], step) for step in steps] if sound and len(steps) == len(raw) else []
 
 
 def _card(history: History, event: int, name: str) -> Card:

@@ -17,6 +17,7 @@ from splitbrain.harness import __version__
 from splitbrain.harness.contracts._documents import reading
 from splitbrain.harness.contracts._documents.anomalies import anomaly_of
 from splitbrain.harness.contracts._documents.fields import Json, JsonObject
+from splitbrain.harness.contracts._documents.finding import Finding
 from splitbrain.harness.contracts._documents.run import (
     ClaimDocument,
     CoverageDocument,
@@ -46,6 +47,7 @@ from splitbrain.reports.logs import Logs
 from splitbrain.reports.text import show
 
 if TYPE_CHECKING:
+    from splitbrain.harness._explaining.finding import Findings
     from splitbrain.harness.contracts.history import History
     from splitbrain.harness.running.planning.plan import Plan
 
@@ -212,6 +214,8 @@ class RunData:
     """The requested isolation level, as if it were a claim, with an example of each anomaly of any level."""
     impact: _ImpactRecord | None = None
     unconnected: UnconnectedDocument | None = None
+    finding: Finding | None = None
+    """The stored finding. Earlier releases stored none, so use `findings`."""
 
     @classmethod
     def of(
@@ -246,6 +250,7 @@ class RunData:
             isolation=_isolation(verdict.get("isolation")),
             impact=_impact(verdict.get("impact")),
             unconnected=verdict.get("unconnected"),
+            finding=verdict.get("finding"),
         )
 
     @classmethod
@@ -273,6 +278,13 @@ class RunData:
             messages=_messages(run.messages),
             logs=Logs(run.logs, run.epoch()),
         )
+
+    def findings(self) -> Findings:
+        """Returns the findings of the run's violations."""
+        from splitbrain.harness._explaining.finding import Findings  # a passing run needs no story
+
+        impact = self.impact.figures if self.impact else None
+        return Findings(self.folder, self.history, self.claims, impact, self.finding)
 
     @property
     def subject(self) -> str:

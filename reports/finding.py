@@ -13,16 +13,15 @@ from pathlib import Path
 
 import yaml
 
-from splitbrain.harness._explaining.diagnosis.selection import Diagnosis
-from splitbrain.harness._explaining.story.telling import Stories
+from splitbrain.harness._explaining import finding_text
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts._checker_names import printed, printed_expectation
+from splitbrain.harness.contracts._documents.anomalies import is_about
 from splitbrain.harness.contracts._load.traits import traits_of
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.foreign_text import printable
 from splitbrain.harness.contracts.observations import commands
-from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._impact import wording
 from splitbrain.harness.judging.witness import witness
 from splitbrain.harness.running.planning import plan_file
@@ -31,12 +30,10 @@ from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.reports.affected_nodes import whom
 from splitbrain.reports.data import FaultRecord, RunData
 from splitbrain.reports.markdown import fenced
-from splitbrain.reports.sentences import sentence
 from splitbrain.reports.text import clean, count
 
 FILE = "finding.md"
 FAULTS_MAX = 20
-_FACTS_MAX = 6
 
 _FIELD = re.compile(r"\{(\w+)\}")
 
@@ -66,7 +63,7 @@ def write_finding(folder: Path, *, versions: Mapping[str, str] | None = None, wa
     """Writes `finding.md` into a run directory and returns its path.
 
     `versions` maps the software under test to its versions. The report shows one of the violations that the filter
-    `wanted` accepts, or of all if it accepts none: that of the first claim with the most telling story. Raises
+    `wanted` accepts, or of all if it accepts none: that of the stored finding, if it is among them. Raises
     `UsageError` if the run violated no claim, and `RecordingError` if writing fails.
     """
     stored, run = RunFolder.find(folder), RunData.load(folder)
@@ -76,26 +73,23 @@ def write_finding(folder: Path, *, versions: Mapping[str, str] | None = None, wa
 
 
 def _lines(run: RunData, plan: Plan, folder: Path, versions: Mapping[str, str], wanted: Filter) -> Iterator[str]:
-    violated = [claim for claim in run.claims if claim.verdict is Verdict.FAIL]
-    if not violated:
+    findings = run.findings()
+    finding = findings.leading(wanted=wanted) or findings.leading()
+    if finding is None:
         raise UsageError(f"{folder} violated no claim: there is no finding to report")
-    shown = [(claim, anomaly) for claim in violated for anomaly in claim.anomalies]
-    shown = [pair for pair in shown if wanted(pair[1])] or shown
-    stories = Stories(run.folder, run.history)
-    opening = stories.most_telling([anomaly for claim, anomaly in shown if claim is shown[0][0]])
-    claim, anomaly = (shown[0][0], opening or shown[0][1]) if shown else (violated[0], None)
-    yield f"# {_escaped(run.subject)}: {_escaped(anomaly.type if anomaly else printed(claim.id))}\n"
+    claim = next(claim for claim in run.claims if claim.id == finding["claim"])
+    anomaly = next((anomaly for anomaly in claim.anomalies if is_about(finding, anomaly)), None)
+    yield f"# {_escaped(run.subject)}: {_escaped(finding['anomaly'] or printed(claim.id))}\n"
     if run.unconnected:
         yield f"**Warning:** {_escaped(run.unconnected['message'])}. {_escaped(run.unconnected['remedy'])}\n"
-    yield f"{_escaped(sentence(run.history, anomaly) if anomaly else claim.why)}\n"
+    yield f"{_escaped(finding['headline'])}\n"
     expected = _plain(printed_expectation(claim.expect))
     yield f"This violates the claim {_code(printed(claim.id))}, which expects {_code(expected)}.\n"
+    yield from (*fenced(finding_text.lines(finding)[1:], "text"), "")
     if run.explanation and run.explanation.claim == claim.id:
         yield f"{_escaped(' '.join(run.explanation.sentences))}\n"
         if lines := [f"{line.source}: {line.text}" for line in run.explanation.lines]:
             yield from (*fenced(lines, "text"), "")
-    if anomaly and (story := stories.lines(anomaly)):
-        yield from (*fenced(story, "text"), "")
     yield "## Versions\n"
     for name, version in {**_releases(plan), **versions, "splitbrain": run.version}.items():
         yield f"- {_code(name)}: {_escaped(version)}"
@@ -112,8 +106,6 @@ def _lines(run: RunData, plan: Plan, folder: Path, versions: Mapping[str, str], 
         yield f"\nUnsynced data was lost as on the file system {_code(run.file_system)}.{caveat}"
     if run.impact:
         yield f"\nMeasured in this run: {_escaped(wording.line(run.impact.figures, run.impact.doubts))}."
-    if anomaly and (facts := Diagnosis(run.folder, run.history).of_violation(anomaly, _FACTS_MAX)):
-        yield from ("", *fenced(facts, "text"))
     if anomaly and (operations := witness(run.history, anomaly)):
         lead = (
             "The program's log ends with"

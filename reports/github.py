@@ -14,6 +14,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
 
+from splitbrain.harness._explaining import finding_text
 from splitbrain.harness.batch._gate import wording
 from splitbrain.harness.contracts._documents.gate import CaseDocument, GateDocument
 from splitbrain.reports.markdown import SUMMARY_BYTES_MAX, bounded, markdown
@@ -69,7 +70,10 @@ def _annotation(case: CaseDocument, workspace: str | None) -> str:
     shown = case["shown"]
     title = f"{case['name']}: {shown['anomaly'] if shown else case['verdict']}"
     place = f"file={_file(case['file'], workspace)},line={case['line']},endLine={case['line']}"
-    text = case["why"] + (f"\n\nReplay with: {shown['command']}" if shown and case["verdict"] == "fail" else "")
+    text = case["why"]
+    if shown and case["verdict"] == "fail":
+        finding = finding_text.lines(shown["finding"]) if "finding" in shown else []
+        text = "\n\n".join(filter(None, (text, "\n".join(finding), f"Replay with: {shown['command']}")))
     return f"::{_KINDS[case['verdict']]} {place},title={_property(title)}::{_data(text)}"
 
 

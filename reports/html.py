@@ -80,8 +80,8 @@ def report(run: RunData, *, embed_ops_max: int = OPS_MAX, embed_lines_max: int |
     others = _other_anomalies(run)
     proofs = _proofs_of_impact(run, others)
     if anomalies or others or proofs:  # these imports take as long as the rest of this function
+        from splitbrain.harness._explaining.headline import sentence
         from splitbrain.reports.counterexample import counterexample
-        from splitbrain.reports.sentences import sentence
         from splitbrain.reports.surroundings import diagram
     shown = [
         (claim, counterexample(run.history, anomaly, run.faults, f"violation-{position}"))
@@ -100,14 +100,11 @@ def report(run: RunData, *, embed_ops_max: int = OPS_MAX, embed_lines_max: int |
         Violation(None, one.type, _key(one), sentences.get(_identity(one), one.message), one.ops, _time_ns(one))
         for _, one in anomalies[len(shown) :]
     ]
-    diagnosis = Diagnosis(run.folder, run.history)
-    stories, opening = {}, None
-    if shown:
-        from splitbrain.harness._explaining.story.telling import Stories  # slow to import
-
-        teller = Stories(run.folder, run.history)
-        stories = {example.id: teller.of(example.anomaly) for _, example in shown}
-        opening = teller.most_telling([example.anomaly for claim, example in shown if claim.verdict is Verdict.FAIL])
+    opening, findings = None, {}
+    if shown or run.verdict is Verdict.FAIL:
+        of_run = run.findings()
+        opening = of_run.leading()
+        findings = {example.id: of_run.of(claim.id, example.anomaly) for claim, example in shown}
     is_undecided = run.verdict in (Verdict.INCONCLUSIVE, Verdict.ERROR)
     return render(
         "report.html.j2",
@@ -128,12 +125,11 @@ def report(run: RunData, *, embed_ops_max: int = OPS_MAX, embed_lines_max: int |
             counterexample(run.history, proof, run.faults, f"proof-{position}")
             for position, proof in enumerate(proofs, 1)
         ],
-        stories=stories,
-        opening=next((example for _, example in shown if example.anomaly is opening), None),
+        finding=opening,
+        findings=findings,
         lifelines=lifelines,
         diagrams={example.id: diagram(run, example, back) for _, example in shown},
-        facts={example.id: diagnosis.of_violation(example.anomaly, _FACTS_MAX) for _, example in shown},
-        run_facts=diagnosis.of_undecided_run(_FACTS_MAX) if is_undecided else [],
+        run_facts=Diagnosis(run.folder, run.history).of_undecided_run(_FACTS_MAX) if is_undecided else [],
         events=events(run, embed_lines_max),
         searches=searches,
         unheard=run.messages.why,

@@ -143,7 +143,7 @@ def _properties(element: Element, case: CaseDocument) -> None:
 
 
 def _proof(case: CaseDocument, shown: ViolationDocument) -> str:
-    lines = [f"{case['file']}:{case['line']}: {case['name']} is violated", shown["message"], *shown["witness"]]
+    lines = [f"{case['file']}:{case['line']}: {case['name']} is violated", *wording.explanation(shown)]
     return "\n".join([*lines, f"replay with: {shown['command']}", *wording.follow_up(case)])
 
 

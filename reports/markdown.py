@@ -94,7 +94,7 @@ def _counterexample(case: CaseDocument, shown: ViolationDocument) -> list[str]:
     return [
         f"<details><summary>{_html(case['name'])}: {_html(shown['anomaly'])}</summary>",
         "",
-        *fenced([f"{case['file']}:{case['line']}", shown["message"], *shown["witness"]]),
+        *fenced([f"{case['file']}:{case['line']}", *wording.explanation(shown)]),
         "",
         "Replay with:",
         "",

@@ -18,11 +18,11 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 from jinja2.bccache import Bucket, BytecodeCache, FileSystemBytecodeCache
 from markupsafe import Markup
 
+from splitbrain.harness._explaining.headline import plain
 from splitbrain.harness.contracts import files
 from splitbrain.harness.contracts._checker_names import printed
 from splitbrain.harness.contracts.files import write as write
 from splitbrain.reports.charts import is_tall
-from splitbrain.reports.sentences import plain
 from splitbrain.reports.text import FILTERS, clean
 
 STYLES = ("style.css", "charts.css", "print.css")

@@ -19,6 +19,7 @@ from pathlib import PurePath
 from urllib.parse import quote
 
 from splitbrain.harness import __version__
+from splitbrain.harness.batch._gate import wording
 from splitbrain.harness.contracts._documents.fields import Json
 from splitbrain.harness.contracts._documents.gate import CaseDocument, GateDocument
 from splitbrain.reports.sentences import worded
@@ -101,9 +102,10 @@ def _result(case: CaseDocument, place: int) -> dict[str, Json]:
     }
     if shown:
         fingerprints["claimAnomaly/v1"] = shown["fingerprint"]
-        result["message"] = {"text": clean(f"{case['name']}: {shown['message']}\nReplay with: {shown['command']}")}
-    if shown and shown["witness"]:
-        steps = [{"location": _location(case) | {"message": {"text": clean(line)}}} for line in shown["witness"]]
+        headline, *details = wording.explanation(shown)
+        result["message"] = {"text": clean(f"{case['name']}: {headline}\nReplay with: {shown['command']}")}
+    if shown and details:
+        steps = [{"location": _location(case) | {"message": {"text": clean(line.strip())}}} for line in details]
         result["codeFlows"] = [{"threadFlows": [{"locations": steps}]}]
     return result
 

@@ -5,6 +5,7 @@ violation_messages.py  replays the run to record its messages and disk calls
 story/                 what happened to the value, ID or node of a violation, and which faults are suspects
 trials.py, ddmin.py    the plans that repeat the run with fewer faults
 cause.py               decides from their results which faults are to blame
+finding.py             the one document that every output renders; `headline` and `finding_text` put it into words
 diagnosis/             lost data and long waits, in sentences
 timeline.py            collects and orders everything that a run has recorded
 """

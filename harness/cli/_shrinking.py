@@ -9,7 +9,7 @@ import signal
 from functools import partial
 from pathlib import Path
 
-from splitbrain.harness._explaining.runs import execute, needs_replay
+from splitbrain.harness._explaining.runs import execute, needs_replay, with_finding
 from splitbrain.harness.batch._causes import lead_of
 from splitbrain.harness.batch._known_failures.attempts import attempts, jobs_for
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
@@ -18,9 +18,9 @@ from splitbrain.harness.batch._shrink.scripting import listed_faults, scripted
 from splitbrain.harness.batch._shrink.tries import SHRUNK, first_failing, keep_shrunk
 from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.cli import show
+from splitbrain.harness.cli._failed_runs import show_run
 from splitbrain.harness.cli._linux.stored_runs import announce_needs
 from splitbrain.harness.cli._other_versions import note_other_version
-from splitbrain.harness.cli._stories import show_story
 from splitbrain.harness.cli.live import Live, replay_for_messages
 from splitbrain.harness.cli.output import echo
 from splitbrain.harness.cli.shrink_progress import ShrinkProgress
@@ -117,19 +117,19 @@ class Shrinker:
 
     def show_run(self, outcome: Outcome, as_json: bool) -> None:
         """Prints the smallest run, and replays it for its messages if the budget allows."""
+        if self._budget.affords(final_runs.of_replay(self._smallest, self._budget)):
+            outcome = replay_for_messages(outcome)
+        else:
+            outcome = with_finding(outcome)
+            if needs_replay(outcome):
+                command = f"splitbrain report --exchanges {outcome.folder.path}"
+                echo(f"note: the budget left no time to record the messages; to get them, run: {command}", err=True)
         if as_json:
             document: ShrinkDocument = {**outcome.to_json(), "shrunk": self._to_json()}
             echo(json.dumps(document))
         else:
-            show.outcome(outcome)
+            show_run(outcome)
             self._show_lines()
-        if self._budget.affords(final_runs.of_replay(self._smallest, self._budget)):
-            replay_for_messages(outcome)
-        elif needs_replay(outcome):
-            command = f"splitbrain report --exchanges {outcome.folder.path}"
-            echo(f"note: the budget left no time to record the messages; to get them, run: {command}", err=True)
-        if not as_json:
-            show_story(outcome)
 
     def show_plan(self, as_json: bool, *, is_interrupted: bool = False) -> None:
         """Prints the smallest plan so far, of which no run is saved."""

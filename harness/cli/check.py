@@ -61,18 +61,18 @@ def require_run(path: Path, given: Mapping[str, object]) -> None:
         )
 
 
-def check_run(path: Path, as_json: bool) -> int:
+def check_run(path: Path, as_json: bool, *, verbose: bool = False) -> int:
     """Rechecks the claims in a saved run's plan, and returns the exit code."""
-    from splitbrain.harness.cli._stories import show_story
+    from splitbrain.harness._explaining.runs import with_finding
+    from splitbrain.harness.cli._failed_runs import show_run
     from splitbrain.harness.running._launch.run import conclude  # slow to import, and needed only for runs
 
     folder = RunFolder.find(path)
-    outcome = conclude(resolve(plans.load(folder.plan)), folder)
+    outcome = with_finding(conclude(resolve(plans.load(folder.plan)), folder))
     if as_json:
         echo(json.dumps(outcome.to_json()))
     else:
-        show.outcome(outcome)
-        show_story(outcome)
+        show_run(outcome, verbose=verbose)
     return outcome.verdict.exit_code
 
 

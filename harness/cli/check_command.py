@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from splitbrain.harness.cli._options.options import json_option, stored_runs_option
+from splitbrain.harness.cli._options.options import json_option, stored_runs_option, verbose_option
 from splitbrain.harness.cli._options.run_argument import run_argument
 from splitbrain.harness.cli.completion import names
 
@@ -50,8 +50,9 @@ from splitbrain.harness.cli.completion import names
 @click.option("--lenient", is_flag=True, help="Skip invalid events instead of stopping, and list what was skipped.")
 @click.option("--report", type=click.Path(dir_okay=False, path_type=Path), help="Write an HTML report to this file.")
 @click.option("--budget", default="60s,4GB", metavar="TIME,MEMORY", show_default=True, help="Time and memory limits.")
+@verbose_option
 @json_option
-def command(history: Path, model: str | None, as_json: bool, **given: Any) -> int:
+def command(history: Path, model: str | None, as_json: bool, verbose: bool = False, **given: Any) -> int:
     """Check a finished run again, by default the latest, or any history file against a consistency model.
 
     \b
@@ -114,4 +115,4 @@ def command(history: Path, model: str | None, as_json: bool, **given: Any) -> in
     if model is not None:
         return check.check_file(history, model, as_json, **given)
     check.require_run(history, given)
-    return check.check_run(history, as_json)
+    return check.check_run(history, as_json, verbose=verbose)

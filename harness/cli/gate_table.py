@@ -12,6 +12,7 @@ from splitbrain.harness.batch._gate.wording import (
     earlier_failure,
     entry_name,
     entry_status,
+    explanation,
     faults,
     follow_up,
     run_name,
@@ -59,9 +60,8 @@ def show_answer(found: GateDocument) -> None:
 def _counterexample(out: Console, case: CaseDocument, shown: ViolationDocument) -> None:
     name, anomaly = show.plain(case["name"]), show.plain(shown["anomaly"])
     out.print(f"\n{show.plain(_where(case))}: [bold]{name}[/] was violated: {anomaly}")
-    out.print(f"  {show.plain(shown['message'])}")
-    for line in shown["witness"]:
-        out.print(f"    {show.plain(line)}")
+    for line in explanation(shown):
+        out.print(f"  {show.plain(line)}")
     out.print(f"  replay: {show.plain(shown['command'])}")
     if shown["run"]:
         out.print(f"  report: {show.plain(shown['run'])}/report.html")

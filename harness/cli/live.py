@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import sys
 import time
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
-from splitbrain.harness._explaining.runs import explain, needs_replay
+from splitbrain.harness._explaining.runs import explain, needs_replay, with_finding
 from splitbrain.harness.cli.output import echo
 from splitbrain.harness.cli.show import tested
 from splitbrain.harness.cli.ticker import Ticker
@@ -21,6 +22,8 @@ if TYPE_CHECKING:
 
 DONE_MIN = 0.02
 """The fraction of a run that must complete before the remaining time is estimated."""
+
+_FAILED = "the run has failed; replaying it to find out why"
 
 
 class Overview(Ticker):
@@ -120,32 +123,32 @@ class Live(Ticker):
         return " · ".join(parts)
 
 
-def replay_for_messages(outcome: Outcome) -> None:
-    """Replays a failed run to add its network messages to the report.
+def replay_for_messages(outcome: Outcome) -> Outcome:
+    """Replays a failed run to record its messages, and returns the outcome with its finding.
 
-    Call this function after printing the verdict, because the replay can take several times as long as the run.
-    Ctrl-C ends only the replay, so the command still exits with the code of its verdict.
+    The verdict is announced first, because the replay can take several times as long as the run. Ctrl-C ends only the
+    replay, so the command still prints its finding, and exits with the code of its verdict.
     """
     if not needs_replay(outcome):
-        return
+        return with_finding(outcome)
     try:
         with termination_as_interrupt():
-            if outcome.experiment.message_log is None:
-                echo("replaying the run to add its messages to the report; the verdict above is final", err=True)
-            with _Replaying(outcome.experiment.plan):
-                explain(outcome)
+            if outcome.experiment.message_log is None and not sys.stderr.isatty():
+                echo(_FAILED, err=True)
+            with _Replaying():
+                return explain(outcome)
     except KeyboardInterrupt:
         echo("splitbrain: the replay was interrupted; `splitbrain report --exchanges RUN` repeats it", err=True)
+        return with_finding(outcome)
 
 
 class _Replaying(Ticker):
-    def __init__(self, plan: Plan) -> None:
+    def __init__(self) -> None:
         super().__init__()
-        self._plan = plan
         self._began = time.monotonic()
 
     def line(self) -> str:
-        return f"{tested(self._plan)}: replaying to record messages · {time.monotonic() - self._began:.0f} s"
+        return f"{_FAILED} · {time.monotonic() - self._began:.0f} s"
 
 
 def _left(elapsed_s: float, done: float) -> str:

@@ -8,7 +8,7 @@ from typing import Any
 import click
 
 from splitbrain.harness.cli import serve_command
-from splitbrain.harness.cli._options.options import json_option, runs_option
+from splitbrain.harness.cli._options.options import json_option, runs_option, verbose_option
 from splitbrain.harness.cli.maelstrom_arguments import PassesArguments
 from splitbrain.harness.cli.output import echo
 
@@ -117,6 +117,7 @@ def command() -> None:
     help="Directory for results in Maelstrom's layout, such as latest/results.edn.",
 )
 @runs_option
+@verbose_option
 @json_option
 @click.argument("args", nargs=-1)
 def test(**given: Any) -> int:
@@ -139,6 +140,7 @@ def test(**given: Any) -> int:
     as_json, seeds, repetitions, seed = (given.pop(name) for name in ("as_json", "seeds", "test_count", "seed"))
     if seeds and repetitions:
         raise click.UsageError("--seeds and --test-count both set the number of runs: give only one of them")
+    verbose: bool = given.pop("verbose")
     if given["nodes"] and given["node_count"]:
         echo("splitbrain: --node-count overrides --nodes, as in Maelstrom", err=True)
     store = Store(given.pop("store"), given["workload"])
@@ -149,7 +151,7 @@ def test(**given: Any) -> int:
         plans_of(options, cluster, seed, seeds) if seeds else repetitions_of(options, cluster, seed, repetitions or 1)
     )
     if len(plans) == 1:
-        return runs.one(plans[0], root, logs, as_json, store)
+        return runs.one(plans[0], root, logs, as_json, store, verbose=verbose)
     return runs.several(plans, root, as_json, store, logs)
 
 

@@ -14,7 +14,7 @@ from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
 from splitbrain.harness.batch._known_failures.run_results import JudgedRun
 from splitbrain.harness.batch._workers.parallel import Lost, Task, perform, processors
 from splitbrain.harness.cli import show
-from splitbrain.harness.cli._stories import show_story
+from splitbrain.harness.cli._failed_runs import show_run
 from splitbrain.harness.cli.live import Live, replay_for_messages
 from splitbrain.harness.cli.output import echo, saving
 from splitbrain.harness.clusters.maelstrom.exchange import FOLDER, RECORD
@@ -75,10 +75,11 @@ class _Observer:
 _NO_LOGS = Logs(errors=False, messages=False)
 
 
-def one(plan: Plan, root: Path, logs: Logs, as_json: bool, store: Store | None = None) -> int:
+def one(plan: Plan, root: Path, logs: Logs, as_json: bool, store: Store | None = None, *, verbose: bool = False) -> int:
     experiment = resolve(plan)
     with Live(plan) as live:
         outcome = execute(experiment, root, live, with_replay=False)
+    outcome = replay_for_messages(outcome)
     _link(store, _save(store, outcome))
     with saving():
         for line in _logged(outcome.folder.logs, logs):
@@ -86,10 +87,7 @@ def one(plan: Plan, root: Path, logs: Logs, as_json: bool, store: Store | None =
     if as_json:
         echo(json.dumps(outcome.to_json()))
     else:
-        show.outcome(outcome)
-    replay_for_messages(outcome)
-    if not as_json:
-        show_story(outcome)
+        show_run(outcome, verbose=verbose)
     return outcome.verdict.exit_code
 
 

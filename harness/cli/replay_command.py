@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from splitbrain.harness.cli._options.options import json_option, runs_option
+from splitbrain.harness.cli._options.options import json_option, runs_option, verbose_option
 from splitbrain.harness.cli._options.run_argument import run_argument
 from splitbrain.harness.cli.output import echo
 
@@ -68,6 +68,7 @@ if TYPE_CHECKING:
     "trace.txt; later uses compare one more execution with that file. Requires real programs in the simulator.",
 )
 @runs_option
+@verbose_option
 @json_option
 def command(
     run: Path,
@@ -78,6 +79,7 @@ def command(
     runs_root: Path,
     as_json: bool,
     question: tuple[str, str] | None = None,
+    verbose: bool = False,
 ) -> int:
     """Replay RUN, by default the latest, with the same plan and seed, and compare the two histories.
 
@@ -112,7 +114,7 @@ def command(
         if trace:
             return _compare_traces(folder, as_json)
         with TemporaryDirectory(prefix="splitbrain-retrace-") as place:
-            return _replay(folder, runs_root, Path(place) / "messages", as_json)
+            return _replay(folder, runs_root, Path(place) / "messages", as_json, verbose)
 
 
 def _import(file: Path, runs_root: Path) -> RunFolder:
@@ -134,11 +136,10 @@ def _import(file: Path, runs_root: Path) -> RunFolder:
     return imported.run
 
 
-def _replay(folder: RunFolder, runs_root: Path, message_log: Path, as_json: bool) -> int:
+def _replay(folder: RunFolder, runs_root: Path, message_log: Path, as_json: bool, verbose: bool) -> int:
     from splitbrain.harness._explaining.runs import execute
-    from splitbrain.harness.cli import show
+    from splitbrain.harness.cli._failed_runs import show_run
     from splitbrain.harness.cli._options.plan_from_options import warn_of_missing_files
-    from splitbrain.harness.cli._stories import show_story
     from splitbrain.harness.cli.live import Live, replay_for_messages
     from splitbrain.harness.contracts.history import History
     from splitbrain.harness.contracts.verdict import Verdict
@@ -158,6 +159,7 @@ def _replay(folder: RunFolder, runs_root: Path, message_log: Path, as_json: bool
         experiment = replace(experiment, message_log=message_log, disk_log=disk_log)
     with Live(plan) as live:
         outcome = execute(experiment, runs_root, live, with_replay=False)
+    outcome = replay_for_messages(outcome)
     difference = differences.explain(folder, outcome.folder)
     identical = outcome.history is not None and difference is None
     simulated = plan.cluster.name == "sim"
@@ -181,16 +183,13 @@ def _replay(folder: RunFolder, runs_root: Path, message_log: Path, as_json: bool
         document: ReplayDocument = {**outcome.to_json(), **comparison, "exit_code": verdict.exit_code}
         echo(json.dumps(document))
     else:
-        show.outcome(outcome)
+        show_run(outcome, verbose=verbose)
         real = "" if simulated else ": this cluster runs in real time"
         echo(f"  the history is {'identical' if identical else 'different'}{real}")
         for line in difference.lines() if difference and simulated else ():
             echo(f"  {line}")
         if tells_recurrence and (recorder or not identical):
             echo(f"  the failure {'recurred' if has_recurred else 'did not recur, which proves no fix'}")
-    replay_for_messages(outcome)
-    if not as_json:
-        show_story(outcome)
     return verdict.exit_code
 
 

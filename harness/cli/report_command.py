@@ -36,7 +36,11 @@ def command(run: Path, kind: str, embed_ops_max: int | None, embed_lines_max: in
     if options and kind != "html":
         raise click.UsageError(f"--{next(iter(options)).replace('_', '-')} applies only to --kind html, not to {kind}")
     if exchanges:
+        from splitbrain.harness._explaining import finding
         from splitbrain.harness._explaining.violation_messages import record_exchanges
 
-        record_exchanges(RunFolder.find(run))
+        folder = RunFolder.find(run)
+        record_exchanges(folder)
+        if folder.verdict.exists():
+            finding.update(folder)
     echo(str(plugins.load("reports", kind)(RunFolder.find(run).path, **options)))

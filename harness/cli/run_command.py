@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from splitbrain.harness.cli._manual.option_groups import GroupedCommand
-from splitbrain.harness.cli._options.options import json_option, plan_options, runs_option
+from splitbrain.harness.cli._options.options import json_option, plan_options, runs_option, verbose_option
 from splitbrain.harness.cli.completion import names
 from splitbrain.harness.cli.output import echo
 from splitbrain.harness.contracts._checker_names import printed
@@ -29,8 +29,11 @@ if TYPE_CHECKING:
     help="Stop the load at the first violation; for claims that can be checked during the run.",
 )
 @runs_option
+@verbose_option
 @json_option
-def command(target: str | None, plan_file: Path | None, runs_root: Path, as_json: bool, **given: Any) -> int:
+def command(
+    target: str | None, plan_file: Path | None, runs_root: Path, as_json: bool, verbose: bool = False, **given: Any
+) -> int:
     """Make one run of TARGET with the faults that you name, and check its claims.
 
     By default, a run has no faults. To search for a failure with faults that splitbrain chooses, use
@@ -51,10 +54,9 @@ def command(target: str | None, plan_file: Path | None, runs_root: Path, as_json
       splitbrain run --plan plan.yaml
     """
     from splitbrain.harness._explaining.runs import execute
-    from splitbrain.harness.cli import show
+    from splitbrain.harness.cli._failed_runs import show_run
     from splitbrain.harness.cli._options.plan_from_options import _planned, plan_from
     from splitbrain.harness.cli._preparing import probed_plan
-    from splitbrain.harness.cli._stories import show_story
     from splitbrain.harness.cli.live import Live, replay_for_messages
     from splitbrain.harness.running import advice
     from splitbrain.harness.running.planning._nemeses.unused_options import refuse_unused_options
@@ -74,19 +76,17 @@ def command(target: str | None, plan_file: Path | None, runs_root: Path, as_json
         echo(f"note: {note}", err=True)
     with Live(experiment.plan) as live:
         outcome = execute(experiment, runs_root, live, with_replay=False)
+    outcome = replay_for_messages(outcome)
     without_faults = _without_faults(outcome, target)
     if as_json:
         if without_faults:
             echo(f"note: {without_faults}", err=True)
         echo(json.dumps(outcome.to_json()))
     else:
-        show.outcome(outcome, without_faults=without_faults)
+        show_run(outcome, verbose=verbose, without_faults=without_faults)
         if (stopped := outcome.stats.get("stopped")) and not stopped.get("unconfirmed"):
             violated = printed(stopped["claim"])
             echo(f"  the load was stopped after {stopped['event']:,} events: {violated} was violated")
-    replay_for_messages(outcome)
-    if not as_json:
-        show_story(outcome)
     return outcome.verdict.exit_code
 
 

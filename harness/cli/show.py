@@ -14,12 +14,11 @@ from rich.console import Console
 from rich.markup import escape
 from rich.table import Table
 
-from splitbrain.harness.cli._stories import abridged
+from splitbrain.harness.cli._wrapping import print_row
 from splitbrain.harness.cli.output import saving
 from splitbrain.harness.contracts._checker_names import printed
 from splitbrain.harness.contracts._draws import points, requests
 from splitbrain.harness.contracts._load import own_faults
-from splitbrain.harness.contracts._statements import STATEMENTS
 from splitbrain.harness.contracts.foreign_text import printable
 from splitbrain.harness.contracts.observations import COMMAND, NO_CRASH, Property, command_requests
 from splitbrain.harness.contracts.verdict import Verdict
@@ -96,49 +95,39 @@ def outcome(result: Outcome, *, without_faults: str = "") -> None:
             out.print(f"[bold yellow]warning:[/] {plain(result.unconnected.message)}.")
             out.print(f"  {plain(result.unconnected.remedy)}")
         if without_faults:
-            out.print(f"[bold yellow]note:[/] {plain(without_faults)}")
+            print_row(out, "[bold yellow]note:[/] ", plain(without_faults))
         _outcome(out, result, has_note=bool(without_faults))
 
 
 def _outcome(out: Console, result: Outcome, *, has_note: bool) -> None:
-    from splitbrain.harness._explaining.runs import needs_replay  # slow to import, and needed only for runs
-
     plan = result.experiment.plan
-    counted = "1 node" if plan.nodes == 1 else f"{plan.nodes} nodes"
-    out.print(
-        f"{verdict(result.verdict.value)}  {plain(tested(plan))} · {plain(plan.workload.name)} · "
-        f"{plan.cluster.name} · {counted} · seed {plan.seed}"
-    )
+    out.print(f"{verdict(result.verdict.value)}  {plain(_setting(plan))}")
     if result.problem:
         # The problem may span several lines, because it can quote the end of a log.
         out.print("  [bold magenta]harness:[/] " + "\n    ".join(map(plain, result.problem.splitlines())))
     facts = _facts(result)
-    has_story = needs_replay(result)  # it follows, and should begin on the first screen
-    first_failed = next((claim for claim in result.claims if claim.verdict is Verdict.FAIL), None)
     for claim in result.claims:
-        out.print(f"  {verdict(claim.verdict.value)}  {plain(printed(claim.id))}: {plain(claim.why)}")
+        print_row(out, f"  {verdict(claim.verdict.value)}  ", f"{plain(printed(claim.id))}: {plain(claim.why)}")
         shown = claim.anomalies if claim.verdict is Verdict.FAIL else ()
-        count = 1 if has_story and claim is not first_failed else _ANOMALIES_MAX
-        for anomaly in shown[:count]:
+        for anomaly in shown[:_ANOMALIES_MAX]:
             has_key = anomaly.key is not None and "test" not in anomaly.details  # the message names a test
             where = f" (key {plain(anomaly.key)})" if has_key else ""
-            out.print(f"      {plain(anomaly.type)}{where}: {plain(anomaly.message)}")
+            print_row(out, "      ", f"{plain(anomaly.type)}{where}: {plain(anomaly.message)}")
             quoted = quoted_log(anomaly) if anomaly is shown[0] or "requests" in anomaly.details else []
-            is_log = anomaly.details.keys().isdisjoint(("requests", STATEMENTS))
-            for line in abridged(quoted) if has_story and is_log else quoted:
+            for line in quoted:
                 out.print(f"        | {plain(line)}", style="dim")
-        if len(shown) > count:
-            out.print(f"      and {len(shown) - count} more in the report")
+        if len(shown) > _ANOMALIES_MAX:
+            out.print(f"      and {len(shown) - _ANOMALIES_MAX} more in the report")
         for fact in facts.get(claim.id, ()):
-            out.print(f"      {plain(fact)}")
+            print_row(out, "      ", plain(fact))
     if result.isolation and (sentence := result.isolation.reading.sentence):
-        out.print(f"  isolation: {plain(sentence)}")
+        print_row(out, "  isolation: ", plain(sentence))
     if result.faults:
         out.print(f"  faults: {faults(result.faults)}")
     elif not (plan.families or has_note) and result.verdict is not Verdict.FAIL:
         out.print("  faults: none injected")
     if result.impact and (line := wording.line(result.impact.figures, result.impact.doubts)):
-        out.print(f"  impact: {plain(line)}")
+        print_row(out, "  impact: ", plain(line))
     has_only_test_faults = result.faults and not own_faults.of_plan(result.faults)
     if (kinds := result.stats.get("request_kinds")) and not has_only_test_faults:
         out.print(f"  requests: {requests.extent(kinds)}")
@@ -151,8 +140,13 @@ def _outcome(out: Console, result: Outcome, *, has_note: bool) -> None:
     if "ops" in stats:
         out.print(f"  {_load(result)}; {stats.get('wall_s', 0):.1f} s of real time")
     for note in result.notes:
-        out.print(f"  [bold yellow]note:[/] {plain(note)}")
+        print_row(out, "  [bold yellow]note:[/] ", plain(note))
     out.print(f"  {plain(result.folder.report if result.folder.report.exists() else result.folder.path)}", style="dim")
+
+
+def _setting(plan: Plan) -> str:
+    nodes = "1 node" if plan.nodes == 1 else f"{plan.nodes} nodes"
+    return f"{tested(plan)} · {plan.workload.name} · {plan.cluster.name} · {nodes} · seed {plan.seed}"
 
 
 def _load(result: Outcome) -> str:

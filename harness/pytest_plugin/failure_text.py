@@ -12,7 +12,8 @@ def proof(case: CaseDocument) -> str:
     """Formats the result of one test case from a claims file (see `harness.batch._gate.answer`) as text."""
     lines = [f"{case['file']}:{case['line']}: {case['name']}: {case['verdict']}", case["why"]]
     if shown := case["shown"]:
-        lines += ["", f"{shown['anomaly']}: {shown['message']}", *(f"    {line}" for line in shown["witness"])]
+        headline, *details = wording.explanation(shown)
+        lines += ["", f"{shown['anomaly']}: {headline}", *(f"    {line}" for line in details)]
         lines += [f"replay: {shown['command']}"]
         lines += [f"report: {shown['run']}/report.html"] if shown["run"] else []
     lines += wording.follow_up(case)

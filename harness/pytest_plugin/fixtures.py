@@ -8,6 +8,7 @@ from typing import Any, TypeVar
 
 import pytest
 
+from splitbrain.harness._explaining import finding_text
 from splitbrain.harness.batch._judged_runs import judged_run
 from splitbrain.harness.batch._judged_runs.judged_run import Keep
 from splitbrain.harness.batch._known_failures.run_results import JudgedRun
@@ -118,7 +119,9 @@ def _failures(plan: Plan, expects: list[Any], found: JudgedRun) -> str:
             continue
         expected = printed_expectation(Expectation.parse(expect).to_json())
         lines.append(f"{expected}: {judged.verdict.value}: {judged.why}")
-        lines += [f"    {line}" for sighting in judged.sightings[:1] for line in sighting.witness]
+        for sighting in judged.sightings[:1]:
+            details = finding_text.lines(sighting.finding, sighting.witness) if sighting.finding else sighting.witness
+            lines += [f"    {line}" for line in details]
     if lines:
         lines.append(f"replay: {command_line.command(plan)}")
         lines.append(f"report: {found.folder}/report.html")

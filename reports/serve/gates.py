@@ -10,11 +10,11 @@ import stat
 from contextlib import suppress
 from dataclasses import dataclass
 
+from splitbrain.harness._explaining.headline import plain
 from splitbrain.harness.batch._gate import wording
 from splitbrain.harness.contracts._documents import reading
 from splitbrain.harness.contracts._documents.gate import CaseDocument, GateDocument, ViolationDocument
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.reports.sentences import plain
 from splitbrain.reports.serve.query import WORST
 from splitbrain.reports.serve.store import Missing, RunName, Store, entries, named, whole
 from splitbrain.reports.text import show
@@ -120,8 +120,9 @@ def _shown(violation: ViolationDocument, store: Store) -> Shown:
         name = RunName.of("/".join(violation["run"][:1000].replace("\\", "/").rstrip("/").split("/")[-2:]))
         with store.folder(name.target, name.run):
             run = name
-    witness = tuple(show(line, 400) for line in violation["witness"][:WITNESS_MAX])
-    anomaly, message = _name(violation["anomaly"]), plain(show(violation["message"], 2000))
+    headline, *details = wording.explanation(violation)
+    witness = tuple(show(line, 400) for line in details[:WITNESS_MAX])
+    anomaly, message = _name(violation["anomaly"]), plain(show(headline, 2000))
     return Shown(str(violation["seed"]), anomaly, message, witness, show(violation["command"], 1000), run)
 
 

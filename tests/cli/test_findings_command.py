@@ -54,7 +54,7 @@ def test_text_from_the_target_stays_text(tmp_path: Path) -> None:
     verdict = json.loads((folder / "verdict.json").read_text())
     for claim in verdict["claims"]:
         for anomaly in claim["anomalies"]:
-            anomaly["message"] = "read <b>x</b>\n# [link](y) \x1b[2J"
+            anomaly.update(type="of-a-plugin", message="read <b>x</b>\n# [link](y) \x1b[2J")
     (folder / "verdict.json").write_text(json.dumps(verdict))
     text = write_finding(folder, versions={"store": "1.2"}).read_text()
     assert "\\<b>x\\</b> \\# \\[link](y)" in text and "\x1b" not in text

@@ -38,7 +38,7 @@ def invoke(*words: str) -> Any:
 @pytest.fixture
 def planned(monkeypatch: pytest.MonkeyPatch) -> Planned:
     """Gives the plans that `maelstrom test` would execute with these options."""
-    monkeypatch.setattr(maelstrom_runs, "one", lambda plan, *_: [plan])
+    monkeypatch.setattr(maelstrom_runs, "one", lambda plan, *_, **__: [plan])
     monkeypatch.setattr(maelstrom_runs, "several", lambda plans, *_: plans)
     return lambda line: invoke("test", "--bin", str(NODES / "node.py"), "--cluster", "sim", *shlex.split(line))
 

@@ -17,7 +17,6 @@ from splitbrain.harness.batch._verify.verification import Verification
 from splitbrain.harness.batch.campaign._search.effects import EffectsObserver
 from splitbrain.harness.cli import show
 from splitbrain.harness.cli._linting import lint
-from splitbrain.harness.cli._stories import show_story
 from splitbrain.harness.contracts._load.own_faults import of_plan
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning.plan import Plan
@@ -114,14 +113,13 @@ def test_lint_refuses_a_report_outside_the_nodes_files(tmp_path: Path) -> None:
     assert "kv.yaml" in mistake and "write it below {data}" in mistake
 
 
-def test_a_gate_has_the_diagnosis_that_a_run_prints(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_gate_has_the_diagnosis_that_a_run_prints(tmp_path: Path) -> None:
     script = """
         put 1; call "/nodes/db/run?argv=sh&argv=-c&argv=seq+9999|tee+a+b+c+d+e|wc"
         call "/faults/power?targets=db"; call /faults/power/heal; exit 1
     """
     outcome = shop.run(tmp_path, script, entry={"prepare": ["power"]})
-    show_story(outcome)
-    losses = {line.strip() for line in capsys.readouterr().out.splitlines() if "In power-1" in line}
     [judged] = run_and_judge(outcome.experiment.plan, ["exit-codes"], tmp_path, Keep.FAILURES).judged
-    assert losses
-    assert losses <= {line.strip() for line in judged.sightings[0].witness}
+    of_run, of_gate = outcome.finding, judged.sightings[0].finding
+    assert of_run and of_gate
+    assert {**of_gate, "next": ""} == {**of_run, "next": ""}

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
+from splitbrain.harness._explaining.finding_text import abridged
 from splitbrain.harness._explaining.story.steps import Story
-from splitbrain.harness.cli._stories import abridged
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.running._timeline.entries import Entry

@@ -5,12 +5,12 @@ from __future__ import annotations
 import pytest
 
 from splitbrain.checkers.list_append import ListAppend
+from splitbrain.harness._explaining.headline import MESSAGE_CHARS_MAX, plain, sentence
 from splitbrain.harness.contracts.checker import Anomaly, Budget
 from splitbrain.reports.github import commands
 from splitbrain.reports.junit import junit
 from splitbrain.reports.markdown import markdown
 from splitbrain.reports.sarif import sarif
-from splitbrain.reports.sentences import MESSAGE_CHARS_MAX, plain, sentence
 from tests.checkers.lines import history
 from tests.reports.answers import answer, case, shown
 from tests.reports.test_cycles import WRITE_SKEW, found

@@ -185,6 +185,8 @@ def _shown(standing: CaseStatus, example: Counterexample) -> ViolationDocument:
             case.plan.target.name, case.name, anomaly, case.plan.workload.name, case.plan.families
         ),
     }
+    if example.sighting.finding:
+        violation["finding"] = example.sighting.finding
     if example.sighting.subject:
         violation["subject"] = example.sighting.subject
     if example.sighting.causes:

@@ -5,7 +5,14 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from splitbrain.harness.contracts._documents.gate import CaseDocument, EarlierFailure, EntryDocument, GateDocument
+from splitbrain.harness._explaining import finding_text
+from splitbrain.harness.contracts._documents.gate import (
+    CaseDocument,
+    EarlierFailure,
+    EntryDocument,
+    GateDocument,
+    ViolationDocument,
+)
 
 _STATES = {
     "recurred": "is still there",
@@ -46,6 +53,14 @@ def entry_name(entry: EntryDocument) -> str:
 
 def entry_status(entry: EntryDocument) -> str:
     return f"{entry['why']}; warning: {entry['warning']}" if "warning" in entry else entry["why"]
+
+
+def explanation(violation: ViolationDocument) -> list[str]:
+    """Returns the lines of a violation's finding. Without a story, the counterexample shows what happened."""
+    finding = violation.get("finding")
+    if finding is None:
+        return [violation["message"], *violation["witness"]]
+    return finding_text.lines(finding, violation["witness"])
 
 
 def follow_up(case: CaseDocument) -> list[str]:

@@ -8,15 +8,14 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from enum import StrEnum
-from functools import cache, partial
+from functools import cache
 from pathlib import Path
 from typing import Any, Protocol
 
 from typing_extensions import TypeVar
 
-from splitbrain.harness._explaining.diagnosis.selection import PRINTED_MAX, Diagnosis
-from splitbrain.harness._explaining.runs import explain, needs_replay
-from splitbrain.harness._explaining.story.telling import Stories
+from splitbrain.harness._explaining.finding import Findings
+from splitbrain.harness._explaining.runs import explain, needs_replay, with_finding
 from splitbrain.harness.batch._judged_runs import severity, unclaimed
 from splitbrain.harness.batch._known_failures import objections
 from splitbrain.harness.batch._known_failures.evidence import Shown, evidence
@@ -26,6 +25,7 @@ from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedR
 from splitbrain.harness.batch._workers.worker_processes import spare_task
 from splitbrain.harness.contracts._checker_names import printed
 from splitbrain.harness.contracts._cost import process_cpu_s
+from splitbrain.harness.contracts._documents.finding import Finding
 from splitbrain.harness.contracts._load.learning import OUTDATED
 from splitbrain.harness.contracts.checker import EXCUSED, Anomaly
 from splitbrain.harness.contracts.explaining import explaining
@@ -50,6 +50,9 @@ ANOMALIES_MAX = 10
 
 _WITH_REPLAY = 2.5
 """The cost of a run and its replay, in runs. Recording the messages makes the replay slower."""
+
+_Failure = tuple[str, str, tuple[str, ...]]
+"""The type, the subject and the causes of a violation."""
 
 
 class Keep(StrEnum):
@@ -248,31 +251,33 @@ def _saved(run: Launch, outcome: Outcome, *, replays: bool) -> Outcome:
         why = "this run was not replayed; `splitbrain replay` does, and its report has the messages"
         outcome.folder.write(outcome.folder.messages, "".join(messages.lines([], why)))
     outcome = run.keep(outcome)
-    if replays:
-        explain(outcome)
-    return outcome
+    return explain(outcome) if replays else with_finding(outcome)
 
 
 def _explained(judged: tuple[Judged, ...], outcome: Outcome) -> tuple[Judged, ...]:
-    """Adds its diagnosis and its story to the witness of each violation. Only a run that was replayed has stories."""
+    """Gives each violation the finding of its failure. Violations of the same type, subject and causes share one."""
     if outcome.history is None:
         return judged
-    stories = Stories(outcome.folder, outcome.history)
-    diagnosis = cache(partial(Diagnosis, outcome.folder, outcome.history))
-    anomalies = {
-        _message(anomaly, outcome): anomaly for claim in outcome.claims for anomaly in claim.anomalies[:ANOMALIES_MAX]
-    }
+    findings = Findings.of_outcome(outcome, outcome.history)
 
-    def told(violation: Violation) -> Violation:
-        lines = list(violation.witness)
-        if anomaly := anomalies.get(violation.message):
-            with explaining("the waits and disk losses cannot be listed", lines.append):
-                lines += diagnosis().of_violation(anomaly, PRINTED_MAX)
-            with explaining("the exchanges cannot be listed", lines.append):
-                lines += stories.lines(anomaly)
-        return replace(violation, witness=tuple(lines))
+    @cache
+    def finding_of(claim: str, failure: _Failure) -> Finding | None:
+        return findings.leading(claim, lambda anomaly: _failure(Violation.of(anomaly)) == failure)
 
-    return tuple(replace(claim, sightings=tuple(map(told, claim.sightings))) for claim in judged)
+    def explained(claim: str, violation: Violation) -> Violation:
+        errors: list[str] = []
+        with explaining("the failure cannot be explained", errors.append):
+            violation = replace(violation, finding=finding_of(claim, _failure(violation)))
+        return replace(violation, witness=(*violation.witness, *errors))
+
+    return tuple(
+        replace(claim, sightings=tuple(explained(claim.claim, violation) for violation in claim.sightings))
+        for claim in judged
+    )
+
+
+def _failure(violation: Violation) -> _Failure:
+    return violation.anomaly, violation.subject, violation.causes
 
 
 def _judged(claim: ClaimVerdict, negated: bool, outcome: Outcome) -> Judged:
@@ -363,8 +368,7 @@ def _retained(anomalies: Sequence[Anomaly]) -> list[Anomaly]:
     seen = set()
     retained = []
     for place, anomaly in enumerate(anomalies):
-        violation = Violation.of(anomaly)
-        shown = (violation.anomaly, violation.subject, violation.causes)
+        shown = _failure(Violation.of(anomaly))
         is_of_command = "command" in anomaly.details  # they are distinct already, and a baseline must see each
         if place < ANOMALIES_MAX or shown not in seen or is_of_command:
             retained.append(anomaly)

@@ -9,6 +9,7 @@ from typing import Any
 from splitbrain.harness.batch._known_failures.failed_tests import Identification, Tests
 from splitbrain.harness.batch._known_failures.identity import OUTAGES, subject_in
 from splitbrain.harness.batch._workers.worker_processes import Done
+from splitbrain.harness.contracts._documents.finding import Finding
 from splitbrain.harness.contracts._load import own_faults
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.errors import SplitbrainError
@@ -42,6 +43,8 @@ class Violation:
     """What a baseline may rely on, if a test command has failed."""
     is_subject_inferred: bool = False
     """True if the checker named no subject, and `subject` is the origin of the failure, such as a function."""
+    finding: Finding | None = field(default=None, compare=False)
+    """The explanation of the failure, if its run was saved."""
 
     @classmethod
     def of(cls, anomaly: Anomaly) -> Violation:

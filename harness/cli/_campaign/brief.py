@@ -7,14 +7,15 @@ import shlex
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
-from rich.table import Table
-
+from splitbrain.harness._explaining import finding_text
 from splitbrain.harness.batch.campaign._overview.sentences import missing_failovers
 from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.batch.campaign._search.account import State
 from splitbrain.harness.batch.campaign._search.schedule import AT_RANDOM
 from splitbrain.harness.cli import show
 from splitbrain.harness.cli._campaign import summary, tables, wording
+from splitbrain.harness.cli._failed_runs import print_rows
+from splitbrain.harness.cli._wrapping import print_row
 from splitbrain.harness.contracts._checker_names import printed
 from splitbrain.harness.contracts._documents.campaign import CampaignDocument, CampaignFailure
 from splitbrain.harness.contracts._documents.experiments import ExperimentDocument
@@ -34,10 +35,10 @@ def show_brief(found: CampaignDocument, runs_root: Path, target: str, passes: Se
     """Prints the answer of a campaign that stops at its first failure. `passes` are those of this invocation."""
     out = show.console()
     failures = [failure for failure in found["failures"] if failure["here"]]
-    out.print(_headline(found, failures, target))
+    print_row(out, f"{show.verdict(found['verdict'])}  ", _headline(found, failures, target))
     if failures:
-        for line in _explanation(failures[0]):
-            out.print(f"  {show.plain(line)}".rstrip())
+        finding = failures[0].get("finding")
+        print_rows(out, finding_text.rows(finding) if finding else ())
     elif found["problems"]:
         for line in found["problems"][0]["why"].splitlines():
             out.print(f"  {show.plain(line)}")
@@ -54,39 +55,30 @@ def _print_rows(rows: Iterable[_Row]) -> None:
     """Wraps sentences between words. A path or a command stays on one line, so that it can be copied."""
     out = show.console()
     for label, text in rows:
-        if label in ("report", "page", "next") or not out.is_terminal:
-            out.print(f"  {label:8} {show.plain(text)}")
-            continue
-        grid = Table.grid()
-        grid.add_column(min_width=11, no_wrap=True)
-        grid.add_row(f"  {label}", show.plain(text))
-        out.print(grid, soft_wrap=False)
+        print_row(out, f"  {label:8} ", show.plain(text), is_copied=label in ("report", "page", "next"))
 
 
 def _headline(found: CampaignDocument, failures: Sequence[CampaignFailure], target: str) -> str:
-    verdict = show.verdict(found["verdict"])
     if failures:
-        return f"{verdict}  {wording.named(failures[0])}"
+        return f"[bold]{show.plain(summary.first_line(wording.headline(failures[0])))}[/]"
     outcomes = {Verdict.PASS.value: "no claim was violated", Verdict.ERROR.value: "the test could not be carried out"}
     outcome = outcomes.get(found["verdict"], "too little was tested")
     stopped = "; stopped early" if found.get("stopped") else ""
-    return f"{verdict}  [bold]{show.plain(target)}[/]: {outcome} in {_effort(found)}{stopped}"
+    return f"[bold]{show.plain(target)}[/]: {outcome} in {_effort(found)}{stopped}"
 
 
 def _effort(found: CampaignDocument) -> str:
     return f"{wording.runs(found['runs'] + found['measuring']['runs'])} ({found['seconds']:.0f} s)"
 
 
-def _explanation(failure: CampaignFailure) -> list[str]:
-    steps = failure.get("story") or wording.evidence(failure)
-    return [summary.first_line(failure["message"]), *([""] if steps else []), *steps]
-
-
 def _of_failures(found: CampaignDocument, failures: Sequence[CampaignFailure], runs_root: Path) -> Iterator[_Row]:
     failure, *others = failures
     faults = ", ".join(failure["nemeses"])
+    under = f"under {faults}" if faults else "without any fault"
     again = "again " if failure["times"] > failure["here"] else ""
-    yield "found", f"{again}{f'under {faults}' if faults else 'without any fault'}, in {_effort(found)}"
+    if "finding" not in failure:
+        yield "claim", wording.in_words(failure)
+    yield "found", f"{again}with {failure['workload']} {under}, in {_effort(found)}"
     symptoms = (f"{printed(other['claim'])}: {other['anomaly']}" for other in (*failure.get("also", ()), *others))
     if also := list(dict.fromkeys(symptoms)):
         yield "also", _listed(also, "; ")
@@ -94,10 +86,8 @@ def _of_failures(found: CampaignDocument, failures: Sequence[CampaignFailure], r
         return
     folder = runs_root / failure["run"]
     yield "report", str(folder / "report.html")
-    if faults:
-        yield "next", f"{shlex.join(['splitbrain', 'explain', str(folder)])}  # finds the faults that matter"
-    else:
-        yield "next", f"{shlex.join(['splitbrain', 'shrink', str(folder)])}  # finds a smaller run that fails"
+    if "finding" in failure:
+        yield "next", failure["finding"]["next"]
 
 
 def _of_search(found: CampaignDocument, runs_root: Path, passes: Sequence[Run]) -> Iterator[_Row]:

@@ -65,8 +65,8 @@ def _gravest(failures: Sequence[CampaignFailure], count: int) -> list[CampaignFa
 def _failure(failure: CampaignFailure, runs_root: Path, room: int) -> list[str]:
     report = [f"  report:   {show.plain(runs_root / failure['run'])}/report.html"] if failure["run"] else []
     room -= 1 + len(report)
-    message = [f"  {show.plain(first_line(failure['message']))}"]
-    evidence = [f"    {show.plain(line)}" for line in failure.get("story") or wording.evidence(failure)]
+    message = [f"  {show.plain(first_line(wording.headline(failure)))}"]
+    evidence = [f"  {show.plain(line)}" for line in failure.get("story", ())]
     best_run = [f"  best run: {wording.best_run(failure)}"]
     symptoms = dict.fromkeys(
         f"{printed(symptom['claim'])}: {symptom['anomaly']}" for symptom in failure.get("also", ())
@@ -74,7 +74,7 @@ def _failure(failure: CampaignFailure, runs_root: Path, room: int) -> list[str]:
     also = [f"  also:     {show.plain(first_line('; '.join(symptoms)))}"] if symptoms else []
     if len(message + evidence + best_run + also) > room:
         has_room = len(message + best_run + also) < room
-        evidence = [line for line in evidence[:1] if has_room and line.lstrip().startswith("Likely cause")]
+        evidence = evidence[:1] if has_room else []  # the cause
     return [wording.heading(failure), *(message + evidence + best_run + also)[:room], *report]
 
 

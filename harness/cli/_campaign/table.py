@@ -101,8 +101,8 @@ def _profile(out: Console, target: str, profile: ProfileDocument, *, is_new: boo
 
 def _failure(out: Console, failure: CampaignFailure, runs_root: Path) -> None:
     out.print(wording.heading(failure))
-    out.print(f"  {show.plain(failure['message'])}")
-    for line in (*wording.evidence(failure), *failure.get("story", ())):
+    out.print(f"  {show.plain(wording.headline(failure))}")
+    for line in failure.get("story", ()):
         out.print(f"    {show.plain(line)}")
     if failure["needs"] and failure["times"] > 1:
         out.print(f"  all its runs had {show.plain(' and '.join(failure['needs']))}")

@@ -14,8 +14,6 @@ from splitbrain.harness.contracts._documents.campaign import CampaignDocument, C
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning._targets import stand_ins
 
-_EVIDENCE_MAX = 8
-
 
 def heading(failure: CampaignFailure) -> str:
     new = "new, " if failure["new"] else ""
@@ -25,15 +23,19 @@ def heading(failure: CampaignFailure) -> str:
 
 
 def named(failure: CampaignFailure) -> str:
-    words = (failure["target"], printed(failure["claim"]), failure["anomaly"], failure["workload"])
-    target, claim, anomaly, workload = map(show.plain, words)
+    return f"[bold]{show.plain(in_words(failure))}[/]"
+
+
+def in_words(failure: CampaignFailure) -> str:
+    """Names a failure, as plain text."""
     about = ": ".join(filter(None, (failure.get("subject"), failure["cause"])))
-    return f"[bold]{target}: {claim}[/]: {anomaly} in {workload}" + (f" ({show.plain(about)})" if about else "")
+    name = f"{failure['target']}: {printed(failure['claim'])}: {failure['anomaly']} in {failure['workload']}"
+    return f"{name} ({about})" if about else name
 
 
-def evidence(failure: CampaignFailure) -> Sequence[str]:
-    """Returns the lines that a failure quotes, as plain text. A failure's cause already sums them up."""
-    return () if failure["cause"] else failure.get("evidence", ())[-_EVIDENCE_MAX:]
+def headline(failure: CampaignFailure) -> str:
+    """Says what went wrong, as plain text. A failure whose run is gone has only its checker's message."""
+    return failure["finding"]["headline"] if "finding" in failure else failure["message"]
 
 
 def best_run(failure: CampaignFailure) -> str:

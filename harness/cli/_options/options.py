@@ -41,6 +41,7 @@ def _runs_option(meaning: str, *, is_passed: bool) -> Callable[[Command], Comman
 
 
 json_option = click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
+verbose_option = click.option("--verbose", is_flag=True, help="After a failure, also print every claim and figure.")
 runs_option = _runs_option("Directory for the results of runs.", is_passed=True)
 stored_runs_option = _runs_option("Directory in which to look for the latest run.", is_passed=False)
 """`--runs` for a command that makes no run of its own."""

@@ -9,6 +9,7 @@ from typing_extensions import TypedDict
 from splitbrain.harness.contracts._documents.comparison import HighestLoads
 from splitbrain.harness.contracts._documents.experiments import AccountDocument, ProfileDocument
 from splitbrain.harness.contracts._documents.fields import VerdictName
+from splitbrain.harness.contracts._documents.finding import Finding
 from splitbrain.harness.contracts._documents.gate import NeverHit
 from splitbrain.harness.contracts._documents.isolation_table import IsolationRow
 from splitbrain.harness.contracts._documents.situation_table import SituationRow
@@ -60,7 +61,9 @@ class CampaignFailure(Symptom):
     evidence: NotRequired[list[str]]
     """The lines that the best run quotes."""
     story: NotRequired[list[str]]
-    """The lines of the best run's story."""
+    """The lines of `finding` below its headline."""
+    finding: NotRequired[Finding]
+    """The explanation of the failure in its best run."""
 
 
 class CampaignClaim(TypedDict):

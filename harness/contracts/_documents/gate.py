@@ -9,6 +9,7 @@ from typing_extensions import TypedDict
 
 from splitbrain.harness.contracts._documents.experiments import CrashPoints
 from splitbrain.harness.contracts._documents.fields import Json, JsonObject, VerdictName, between, checked_by
+from splitbrain.harness.contracts._documents.finding import Finding
 
 _NUMBER_MAX = (1 << 63) - 1
 
@@ -31,7 +32,9 @@ class ViolationDocument(TypedDict):
     anomaly: str
     message: str
     witness: list[str]
-    """The lines of the counterexample. They end with the diagnosis and the story of a saved run."""
+    """The lines of the counterexample."""
+    finding: NotRequired[Finding]
+    """The explanation of the failure, if its run was saved."""
     command: str
     """The command that repeats the run."""
     run: str

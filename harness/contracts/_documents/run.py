@@ -8,6 +8,7 @@ from typing_extensions import TypedDict
 
 from splitbrain.harness import __version__
 from splitbrain.harness.contracts._documents.fields import Json, JsonObject, VerdictName, checked_by, default
+from splitbrain.harness.contracts._documents.finding import Finding
 
 FORMAT = 1
 """The format version of a run directory, stored in verdict.json.
@@ -300,6 +301,7 @@ class EarlierResult(TypedDict, total=False):
     verdict: Json
     stats: Json
     problem: Json
+    finding: Json
 
 
 class RunDocument(TypedDict):
@@ -319,6 +321,8 @@ class RunDocument(TypedDict):
     stats: RunStats
     command: str
     """The command that repeats the run."""
+    finding: NotRequired[Finding]
+    """The explanation of a failed run. `explain` updates it."""
     unconnected: NotRequired[UnconnectedDocument]
     impact: NotRequired[RunImpact]
     isolation: NotRequired[RunIsolation]

@@ -26,7 +26,7 @@ def line(impact: Impact, doubts: Mapping[str, str]) -> str:
     parts = [
         _failovers(impact),
         _outage(impact, doubts.get("outage", "")),
-        _losses(impact, doubts.get("lost_writes", "")),
+        losses(impact, doubts.get("lost_writes", "")),
     ]
     if impact.rival_primaries:
         parts.append(rivalry(impact.rival_primaries))
@@ -86,7 +86,7 @@ def _lost_share(impact: Impact) -> str:
     return f"{'' if impact.is_loss_exact else 'at least '}{impact.lost_writes:,} of {impact.acknowledged_writes:,}"
 
 
-def _losses(impact: Impact, doubt: str) -> str:
+def losses(impact: Impact, doubt: str) -> str:
     if not impact.acknowledged_writes:
         return "" if impact.outage_s is None else "no write was acknowledged"
     reason = f" ({doubt})" if doubt else ""

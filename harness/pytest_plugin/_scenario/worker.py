@@ -10,17 +10,20 @@ from copy import deepcopy
 from dataclasses import dataclass, field
 from pathlib import Path
 from tempfile import NamedTemporaryFile
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from splitbrain.harness.contracts._documents import reading
 from splitbrain.harness.contracts._documents.fields import JsonObject
 from splitbrain.harness.contracts._documents.run import FaultDocument
 from splitbrain.harness.contracts._documents.run_files import ScenarioResult
 from splitbrain.harness.contracts._load.own_faults import of_plan
-from splitbrain.harness.contracts.explaining import explaining
 from splitbrain.harness.contracts.faults import Status
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.execution._loads.scenario.protocol import RESULT_FILE, STACK_FILE, Ending
+
+if TYPE_CHECKING:
+    from splitbrain.harness.contracts._documents.finding import Finding
+    from splitbrain.harness.judging.judge import ClaimVerdict
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,8 +49,8 @@ class Executed:
 def execute(fields: Mapping[str, Any], runs_root: Path | None, keeps_all: bool) -> Executed:
     """Executes and judges a run. Without `runs_root`, it is never kept. Raises `UsageError` for an invalid plan."""
     # The user's session imports this module for `Executed`, and needs none of these.
-    from splitbrain.harness._explaining.runs import explain
-    from splitbrain.harness._explaining.story.telling import first_story
+    from splitbrain.harness._explaining import finding_text
+    from splitbrain.harness._explaining.runs import explain, with_finding
     from splitbrain.harness.contracts.cluster import SupervisedCluster
     from splitbrain.harness.running._launch.run import launch, record_and_judge
     from splitbrain.harness.running.planning._nemeses.unused_options import refuse_unused_options
@@ -63,10 +66,11 @@ def execute(fields: Mapping[str, Any], runs_root: Path | None, keeps_all: bool) 
         result = _result_in(folder.path)
         is_expected = _is_expected(outcome.verdict, result)
         if runs_root and (keeps_all or not is_expected):
-            outcome = run.keep(outcome)
-            explain(outcome)
+            outcome = explain(run.keep(outcome))
+        else:
+            outcome = with_finding(outcome)
         lines = [
-            f"{claim.id}: {claim.verdict.value}: {claim.anomalies[0].message if claim.anomalies else claim.why}"
+            f"{claim.id}: {claim.verdict.value}: {_reason(claim, outcome.finding)}"
             for claim in outcome.claims
             if claim.verdict is not Verdict.PASS and not (outcome.problem and claim.verdict is Verdict.INCONCLUSIVE)
         ]
@@ -74,8 +78,9 @@ def execute(fields: Mapping[str, Any], runs_root: Path | None, keeps_all: bool) 
             lines = [f"inconclusive: {result['text']}"]
         if outcome.unconnected and outcome.verdict is not Verdict.PASS:
             lines.insert(0, f"warning: {outcome.unconnected.text}")
-        with explaining("the exchanges cannot be listed", lines.append):
-            lines += first_story(folder, outcome.history, outcome.claims)
+        if outcome.finding:
+            next_rows = finding_text.next_rows(outcome.finding) if run.is_kept else []
+            lines += map(str, (*finding_text.rows(outcome.finding), *next_rows))
         lines += [f"error: {outcome.problem}"] if outcome.problem else []
         lines += [f"note: {note}" for note in outcome.notes]
         lines += filter(None, [result.get("details") if result else None, _last_stack(folder.logs)])
@@ -90,6 +95,12 @@ def execute(fields: Mapping[str, Any], runs_root: Path | None, keeps_all: bool) 
             is_expected=is_expected,
             is_simulated=issubclass(run.experiment.cluster_class, SupervisedCluster),
         )
+
+
+def _reason(claim: ClaimVerdict, finding: Finding | None) -> str:
+    if finding and finding["claim"] == claim.id:
+        return finding["headline"]
+    return claim.anomalies[0].message if claim.anomalies else claim.why
 
 
 def execute_with(fields: Mapping[str, Any], variables: Mapping[str, str]) -> Executed:

@@ -21,10 +21,13 @@ from tempfile import TemporaryDirectory
 
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts._documents import reading
+from splitbrain.harness.contracts._documents.anomalies import is_about
+from splitbrain.harness.contracts._documents.finding import Finding
 from splitbrain.harness.contracts._documents.run import EarlierResult, EarlierStats, RunStats
 from splitbrain.harness.contracts._suspicions import SUSPECTED_LOSS
 from splitbrain.harness.contracts.errors import HarnessError, HealError, NodeError, QuotaExceeded, UsageError
 from splitbrain.harness.contracts.explaining import explaining
+from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._failures.start_errors import NEVER_STARTED
 from splitbrain.harness.running._launch import warnings
 from splitbrain.harness.running._launch.assessment import assess, cut_short, joined, stopped_in_vain
@@ -215,4 +218,14 @@ def conclude(experiment: Experiment, folder: RunFolder) -> Outcome:
     is_changed = earlier.get("verdict") not in (None, outcome.verdict.value)
     if is_changed and outcome.history and unmasked.needs(confidential.absent.values(), outcome.history, folder.logs):
         confidential.require()
-    return keep(warnings.with_warnings(outcome))
+    return keep(_with_earlier_finding(warnings.with_warnings(outcome), earlier))
+
+
+def _with_earlier_finding(outcome: Outcome, earlier: EarlierResult) -> Outcome:
+    """Keeps the finding, and with it the tested cause, if the run still has its violation."""
+    with suppress(UsageError):
+        finding = reading.validate(Finding, earlier.get("finding"), "finding")
+        violated = (claim for claim in outcome.claims if claim.id == finding["claim"] and claim.verdict is Verdict.FAIL)
+        if any(is_about(finding, anomaly) for claim in violated for anomaly in claim.anomalies):
+            return replace(outcome, finding=finding)
+    return outcome

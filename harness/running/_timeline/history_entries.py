@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from splitbrain.harness.contracts import faults, observations, operation
+from splitbrain.harness.contracts._documents.fields import JsonObject
 from splitbrain.harness.contracts._draws.requests import SUMMARY
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.operation import Operation, Type
@@ -23,6 +25,9 @@ if TYPE_CHECKING:
 
 BEGAN = "began_s"
 """The detail of a failed test that has the time from which it may have run."""
+
+CycleStep = tuple[int, int, JsonObject]
+"""The events of two transactions, and the fields of the dependency between them."""
 
 _PHASES = {
     "load": "the load begins",
@@ -131,8 +136,34 @@ def beginning_ns(history: History, anomaly: Anomaly) -> int:
     return min((history[row].time for row in invocations_of(history, anomaly)), default=moment_ns(history, anomaly))
 
 
+def cycle_steps(history: History, anomaly: Anomaly) -> list[CycleStep]:
+    """Returns the steps of a violation's cycle, or nothing if it has none, or if any step is malformed."""
+    steps = anomaly.details.get("cycle")
+    if not isinstance(steps, list | tuple) or not all(isinstance(step, Mapping) for step in steps):
+        return []
+    events = (step.get(end) for step in steps for end in ("from", "to"))
+    is_sound = all(isinstance(event, int) and 0 <= event < len(history) for event in events)
+    return [(step["from"], step["to"], step) for step in steps] if is_sound else []
+
+
+def transaction_names(steps: Sequence[CycleStep]) -> dict[int, str]:
+    """Names the transactions of a cycle T1, T2 and so on, as the checker's message does."""
+    return {event: f"T{number}" for number, event in enumerate(dict.fromkeys(start for start, _, _ in steps), 1)}
+
+
+def period_ns(history: History, anomaly: Anomaly) -> tuple[int, int]:
+    """Returns when a violation began and when it was complete.
+
+    The proof of a cycle also cites reads that only show the order of versions. They do not count.
+    """
+    if steps := cycle_steps(history, anomaly):
+        anomaly = replace(anomaly, ops=tuple(start for start, _, _ in steps))
+    return beginning_ns(history, anomaly), moment_ns(history, anomaly)
+
+
 def violation_entry(history: History, claim: str, anomaly: Anomaly) -> Entry:
-    return Entry(moment_ns(history, anomaly), entries.VIOLATION, "", claim, f"{anomaly.type}: {anomaly.message}")
+    _, time_ns = period_ns(history, anomaly)
+    return Entry(time_ns, entries.VIOLATION, "", claim, f"{anomaly.type}: {anomaly.message}")
 
 
 def _plain(value: Any) -> str:

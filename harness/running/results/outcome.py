@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from splitbrain.harness.contracts._documents.finding import Finding
 from splitbrain.harness.contracts._documents.run import FaultDocument, RunDocument, RunStats
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
@@ -26,7 +27,7 @@ class Outcome:
     `problem` describes a harness failure, if any. `history` is None if no history was recorded. `notes` are remarks to
     show with the verdict. `isolation` is None unless the clients request an isolation level. `impact` is None
     unless the load has clients, and the history is faithful. `unconnected` is None unless it was observed that no node
-    contacted another.
+    contacted another. `finding` is None until a failed run has been explained.
     """
 
     experiment: Experiment
@@ -40,6 +41,7 @@ class Outcome:
     isolation: Isolation | None = None
     impact: Measurement | None = None
     unconnected: Unconnected | None = None
+    finding: Finding | None = None
 
     @property
     def verdict(self) -> Verdict:
@@ -67,6 +69,8 @@ class Outcome:
             "stats": {**self.stats},
             "command": command_line.command(plan),
         }
+        if self.finding:
+            document["finding"] = self.finding
         if self.unconnected:
             document["unconnected"] = self.unconnected.to_json()
         if self.impact:

@@ -118,6 +118,12 @@ RENAMED: dict[str, dict[str, str]] = {
         "Journal": "harness.running.execution.interpreter.scheduler:OperationRecorder"
     },
     "harness.running.execution.lifecycle": {"conduct": "harness.running.execution.lifecycle:run_on_cluster"},
+    "reports.sentences": {
+        "MESSAGE_CHARS_MAX": "harness._explaining.headline:MESSAGE_CHARS_MAX",
+        "STEPS_MAX": "harness._explaining.headline:STEPS_MAX",
+        "plain": "harness._explaining.headline:plain",
+        "sentence": "harness._explaining.headline:sentence",
+    },
     "harness.running._launch.run": {
         "attempt": "_compat.runs:attempt",
         "decide": "_compat.runs:decide",

@@ -1,0 +1,260 @@
+# mypy: disallow-any-explicit
+"""Builds the finding of a failed run, and stores it in verdict.json. Every output renders that one document."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Callable, Sequence
+from functools import cached_property
+from typing import NamedTuple, Protocol
+
+from splitbrain.harness._explaining.cause import replays_in_words, untested_cause
+from splitbrain.harness._explaining.diagnosis.selection import PRINTED_MAX, Diagnosis
+from splitbrain.harness._explaining.headline import headline
+from splitbrain.harness._explaining.story.steps import Step, Story
+from splitbrain.harness._explaining.story.telling import Stories
+from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts._documents import reading
+from splitbrain.harness.contracts._documents.anomalies import anomaly_of, is_about
+from splitbrain.harness.contracts._documents.cause import Cause, Standing
+from splitbrain.harness.contracts._documents.finding import Finding, StoryStep
+from splitbrain.harness.contracts._documents.run import RunDocument
+from splitbrain.harness.contracts.checker import Anomaly
+from splitbrain.harness.contracts.faults import FaultSpan, Status, spans
+from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._impact import wording
+from splitbrain.harness.judging._impact.impact import Impact
+from splitbrain.harness.judging.judge import Judged
+from splitbrain.harness.judging.witness import quoted_log
+from splitbrain.harness.running._timeline.entries import seconds
+from splitbrain.harness.running._timeline.history_entries import fault_words, period_ns
+from splitbrain.harness.running._timeline.missed import IS_LOST, missed_value
+from splitbrain.harness.running._unconnected import HEADLINE
+from splitbrain.harness.running.results.outcome import Outcome
+from splitbrain.harness.running.run_directory import RunFolder
+
+_DESCRIBED_FAULTS_MAX = 3
+
+Wanted = Callable[[Anomaly], bool]
+"""Selects violations. `bool` accepts all."""
+
+
+class JudgedClaim(Judged, Protocol):
+    @property
+    def id(self) -> str: ...
+
+    @property
+    def why(self) -> str: ...
+
+
+class _StoredClaim(NamedTuple):
+    id: str
+    verdict: Verdict
+    why: str
+    anomalies: Sequence[Anomaly]
+
+
+class Findings:
+    """The findings of one run. The `stored` one leads. Those of other violations are built when they are needed."""
+
+    def __init__(
+        self,
+        run: RunFolder | None,
+        history: History,
+        claims: Sequence[JudgedClaim],
+        impact: Impact | None = None,
+        stored: Finding | None = None,
+    ) -> None:
+        self._run, self._history, self._claims = run, history, claims
+        self._loss = wording.losses(impact, "") if impact and impact.lost_writes else ""
+        self._stored = stored
+
+    @classmethod
+    def of_outcome(cls, outcome: Outcome, history: History) -> Findings:
+        impact = outcome.impact.figures if outcome.impact else None
+        return cls(outcome.folder, history, outcome.claims, impact, outcome.finding)
+
+    @classmethod
+    def read(cls, run: RunFolder) -> Findings:
+        """Opens a run directory. Raises `UsageError`, or `HistoryError`."""
+        verdict = reading.read(RunDocument, run.verdict)
+        claims = [
+            _StoredClaim(claim["id"], Verdict(claim["verdict"]), claim["why"], [*map(anomaly_of, claim["anomalies"])])
+            for claim in verdict["claims"]
+        ]
+        impact = Impact.from_json(verdict.get("impact"))
+        return cls(run, History.read(run.history), claims, impact, verdict.get("finding"))
+
+    def leading(self, claim: str | None = None, wanted: Wanted = bool) -> Finding | None:
+        """Returns the finding that stands for the `wanted` violations of a claim, or else of all failed claims."""
+        chosen = self._chosen(claim, wanted)
+        return self.of(*chosen) if chosen else None
+
+    def of(self, claim: str, anomaly: Anomaly) -> Finding:
+        """Returns the finding of one violation."""
+        if (stored := self._stored) and is_about(stored, anomaly):
+            return stored if stored["claim"] == claim else self._built(claim, anomaly, stored["cause"])
+        return self._built(claim, anomaly, self._implied_cause(claim, anomaly))
+
+    def revised(self, cause: Cause | None, claim: str | None = None, wanted: Wanted = bool) -> Finding | None:
+        """Builds the `leading` finding again, with a new cause. Without one, a cause that was tested stays."""
+        if (chosen := self._chosen(claim, wanted)) is None:
+            return None
+        if cause is None and self._stored and self._stored["cause"]["trials"]:
+            cause = self.of(*chosen)["cause"]
+        return self._built(*chosen, cause)
+
+    def _chosen(self, claim: str | None, wanted: Wanted) -> tuple[str, Anomaly] | None:
+        """Returns the stored finding's violation if it is wanted, or else the most telling one of the first claim."""
+        candidates = {
+            judged.id: anomalies
+            for judged in self._claims
+            if (judged.id == claim if claim else judged.verdict is Verdict.FAIL)
+            and (anomalies := list(filter(wanted, _violations(judged))))
+        }
+        if stored := self._stored:
+            for id, anomalies in sorted(candidates.items(), key=lambda pair: pair[0] != stored["claim"]):
+                if same := [anomaly for anomaly in anomalies if is_about(stored, anomaly)]:
+                    return id, same[0]
+        for id, anomalies in candidates.items():
+            return id, self._stories.most_telling(anomalies) or anomalies[0]
+        return None
+
+    def _implied_cause(self, claim: str, anomaly: Anomaly) -> Cause | None:
+        """Once a run has failed without faults, no untested violation of that run blames one."""
+        stored = self._stored
+        if stored is None or stored["cause"]["standing"] != "no-fault" or not stored["cause"]["trials"]:
+            return None
+        if (stored["claim"], stored["anomaly"]) == (claim, anomaly.type):
+            return stored["cause"]
+        return _without_blame("unknown")
+
+    def _built(self, claim: str, anomaly: Anomaly, cause: Cause | None) -> Finding:
+        history = self._history
+        story = (self._stories.of(anomaly) if anomaly.type else None) or Story("", ())
+        cause = cause or (untested_cause(story) if self._faults else _without_blame("no-fault"))
+        acquitted = self._acquitted(story, cause)
+        missed = missed_value(history, anomaly)
+        return {
+            "claim": claim,
+            "extent": self._extent(claim),
+            "anomaly": anomaly.type,
+            "message": anomaly.message,
+            "headline": story.headline or headline(history, anomaly, missed),
+            "subject": story.subject,
+            "time_ns": missed.read.end_ns if missed else period_ns(history, anomaly)[1],
+            "proof": list(anomaly.ops),
+            "quoted": quoted_log(anomaly),
+            "story": [_document(step) for step in story.steps if not _names(step.sentence, acquitted)],
+            "waits": self._diagnosis.of_violation(anomaly, PRINTED_MAX) if anomaly.type else [],
+            "loss": self._loss,
+            "cause": cause,
+            "conclusion": self._conclusion(story, cause) if anomaly.type else "",
+            "tested": replays_in_words(cause),
+            "next": self._next_command(claim, cause),
+        }
+
+    def _extent(self, claim: str) -> str:
+        """Returns the reason of a claim without the violation that it quotes, for which the headline stands."""
+        judged = next(judged for judged in self._claims if judged.id == claim)
+        examples = [anomaly.message.rstrip(".") for anomaly in _violations(judged)]
+        quoted = [judged.why.index(example) for example in examples if example in judged.why]
+        if quoted:
+            summary = judged.why[: min(quoted)]
+            return (summary.rpartition("; ")[0] or summary.rpartition(": ")[0]).strip()
+        names_lost_write = any(anomaly.details.get(IS_LOST) for anomaly in judged.anomalies[:1])
+        return judged.why.partition("; ")[0] if names_lost_write else judged.why
+
+    def _acquitted(self, story: Story, cause: Cause) -> list[str]:
+        """Returns the faults that the story must no longer show as the trouble."""
+        suspects = self._faults if cause["standing"] == "no-fault" else story.suspects
+        return [id for id in suspects if id not in cause["faults"]]
+
+    def _conclusion(self, story: Story, cause: Cause) -> str:
+        if story.remedy:
+            return f"No fault is blamed, because {HEADLINE}. {story.remedy}"
+        blamed = cause["faults"]
+        is_upheld = not story.suspects or story.suspects[0] in blamed
+        suspicion = story.suspicion if is_upheld and not _names(story.suspicion, self._acquitted(story, cause)) else ""
+        if not blamed:
+            needless = "No fault is needed." if cause["standing"] == "no-fault" else ""
+            suspected = suspicion and f"Suspected cause: {suspicion}"
+            return " ".join(filter(None, (needless, suspected))) or "The cause is unknown."
+        if cause["standing"] != "confirmed" and suspicion and story.suspects:
+            return f"Suspected cause: {suspicion}"
+        told = story.suspects[:1] if suspicion else ()
+        untold = [self._faults[id] for id in blamed if id in self._faults and id not in told]
+        sentences = [*map(_fault_sentence, untold[:_DESCRIBED_FAULTS_MAX]), suspicion]
+        if more := untold[_DESCRIBED_FAULTS_MAX:]:
+            sentences.append(f"It also involves {', '.join(fault.id for fault in more)}.")
+        return f"{cause['standing'].capitalize()} cause: {' '.join(filter(None, sentences))}"
+
+    def _next_command(self, claim: str, cause: Cause) -> str:
+        if self._run is None:
+            return ""
+        is_settled = cause["standing"] in ("confirmed", "no-fault")
+        words = ["splitbrain", "shrink" if is_settled else "explain", str(self._run.path)]
+        first = next((judged.id for judged in self._claims if judged.verdict is Verdict.FAIL), claim)
+        return shlex.join(words if claim == first else [*words, "--claim", claim])
+
+    @cached_property
+    def _stories(self) -> Stories:
+        return Stories(self._run, self._history)
+
+    @cached_property
+    def _diagnosis(self) -> Diagnosis:
+        return Diagnosis(self._run, self._history)
+
+    @cached_property
+    def _faults(self) -> dict[str, FaultSpan]:
+        return {fault.id: fault for fault in spans(self._history) if fault.status is not Status.SKIPPED}
+
+
+def update(
+    run: RunFolder, cause: Cause | None = None, claim: str | None = None, wanted: Wanted = bool
+) -> Finding | None:
+    """Stores the finding of a run anew, after its cause was tested or its exchanges were recorded, and returns it.
+
+    The arguments are those of `Findings.revised`. The page is written again, and so is finding.md if the run has one.
+    """
+    finding = Findings.read(run).revised(cause, claim, wanted)
+    if finding:
+        store(run, finding)
+        plugins.load("reports", "html")(run.path)
+        if (run.path / "finding.md").exists():
+            plugins.load("reports", "markdown")(run.path)
+    return finding
+
+
+def store(run: RunFolder, finding: Finding) -> None:
+    run.write_verdict({**reading.read(RunDocument, run.verdict), "finding": finding})
+
+
+def _violations(claim: JudgedClaim) -> Sequence[Anomaly]:
+    """A claim can fail without an anomaly, as when an expected violation does not occur. Its reason then stands in."""
+    return claim.anomalies or ([Anomaly("", claim.why, ())] if claim.verdict is Verdict.FAIL else [])
+
+
+def _without_blame(standing: Standing) -> Cause:
+    return {"standing": standing, "faults": [], "trials": []}
+
+
+def _names(text: str, faults: Sequence[str]) -> bool:
+    return not set(re.findall(r"[\w-]+", text)).isdisjoint(faults)
+
+
+def _fault_sentence(fault: FaultSpan) -> str:
+    words = fault_words(fault.resolved, fault.nodes, fault.family, fault.description.action)
+    return f"{fault.id} at {seconds(fault.start_ns)}: {words}."
+
+
+def _document(step: Step) -> StoryStep:
+    return {
+        "time_ns": step.time_ns,
+        "node": step.node,
+        "peer": step.peer,
+        "sentence": step.sentence,
+        "is_trouble": step.is_trouble,
+    }

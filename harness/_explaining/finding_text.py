@@ -1,0 +1,82 @@
+# mypy: disallow-any-explicit
+"""A finding as lines of text, for the terminal, Markdown, pytest and the reports of CI."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from splitbrain.harness.contracts._checker_names import printed
+from splitbrain.harness.contracts._documents.finding import Finding, StoryStep
+from splitbrain.harness.contracts.foreign_text import printable
+from splitbrain.harness.judging._failures.log_text import is_error
+from splitbrain.harness.running._timeline.entries import seconds
+
+_QUOTED_MAX = 5
+"""With a longer quotation, a finding would not fit on the first screen."""
+
+_FRAME = re.compile(r"\s*(?:[\^~}]+$|at \S|File \"|/\S+:\d+|Traceback |goroutine \d|Node\.js v|node:internal)")
+
+
+class Row(NamedTuple):
+    """A line of text. If it is too long, `text` continues below itself, and not below `head`."""
+
+    head: str
+    text: str
+    is_copied: bool = False
+    """Whether it is a path or a command, which must stay on one line."""
+
+    @classmethod
+    def labelled(cls, label: str, text: str, *, is_copied: bool = False) -> Row:
+        return cls(f"{label + ':':7} ", text, is_copied)
+
+    def __str__(self) -> str:
+        return printable(self.head + self.text)
+
+
+def lines(finding: Finding, witness: Sequence[str] = ()) -> list[str]:
+    """Returns the whole finding, without control characters. The lines of `witness` stand in for a missing story."""
+    operations = [Row("  ", line) for line in witness if not (finding["story"] or line in finding["quoted"])]
+    return [printable(finding["headline"]), *map(str, (*operations, *rows(finding), *next_rows(finding)))]
+
+
+def rows(finding: Finding) -> Iterator[Row]:
+    """Yields what follows the headline, beginning with the cause and the steps."""
+    if finding["conclusion"]:
+        yield Row("", finding["conclusion"])
+    yield from map(_step_row, finding["story"])
+    yield from (Row("  | ", line) for line in abridged(finding["quoted"]))
+    yield from (Row.labelled("wait", sentence) for sentence in finding["waits"])
+    if finding["tested"]:
+        yield Row.labelled("tested", finding["tested"])
+    if finding["loss"]:
+        yield Row.labelled("loss", finding["loss"])
+    yield Row.labelled("claim", violated_claim(finding))
+
+
+def violated_claim(finding: Finding) -> str:
+    """Says which claim was violated, how badly, and when."""
+    when = f" ({finding['anomaly']} at {seconds(finding['time_ns'])})" if finding["anomaly"] else ""
+    return ": ".join(filter(None, (printed(finding["claim"]), finding["extent"]))) + when
+
+
+def next_rows(finding: Finding) -> list[Row]:
+    return [Row.labelled("next", finding["next"], is_copied=True)] if finding["next"] else []
+
+
+def _step_row(step: StoryStep) -> Row:
+    return Row(f"{seconds(step['time_ns']):>9}  {'✗' if step['is_trouble'] else ' '} ", step["sentence"])
+
+
+def abridged(quoted: Sequence[str]) -> list[str]:
+    """Shortens a quoted log. Errors are kept first, and stack frames last."""
+    if len(quoted) <= _QUOTED_MAX + 1:
+        return list(quoted)
+
+    def worth(place: int) -> tuple[bool, bool, int]:
+        is_frame = bool(_FRAME.match(quoted[place])) or (place > 0 and quoted[place - 1].lstrip().startswith('File "'))
+        return not is_frame, is_error(quoted[place]), place
+
+    kept = sorted(sorted(range(len(quoted)), key=worth)[-_QUOTED_MAX:])
+    return [*(quoted[place] for place in kept), f"({len(quoted) - _QUOTED_MAX} more lines in the report)"]

@@ -1,0 +1,51 @@
+"""The finding of a failed run, which every output renders."""
+
+from __future__ import annotations
+
+from typing_extensions import TypedDict
+
+from splitbrain.harness.contracts._documents.cause import Cause
+
+
+class StoryStep(TypedDict):
+    """A call from `node` to `peer`, an event on `node`, or a fault, which has neither."""
+
+    time_ns: int
+    node: str
+    peer: str
+    sentence: str
+    is_trouble: bool
+    """Whether something went wrong in this step."""
+
+
+class Finding(TypedDict):
+    """One violation: what went wrong, how, and why."""
+
+    claim: str
+    extent: str
+    """How badly the claim has failed, as in `7 of 20 keys not linearizable`. It may be empty."""
+    anomaly: str
+    """The type of the violation. Empty if the claim has failed without one."""
+    message: str
+    """The checker's description of the violation."""
+    headline: str
+    subject: str
+    """The value, ID, test or node that the story follows. Empty if there is no story."""
+    time_ns: int
+    """When the violation happened, from the start of the run."""
+    proof: list[int]
+    """The indices of the events that prove the violation."""
+    quoted: list[str]
+    """The log lines, requests or statements that belong to the proof."""
+    story: list[StoryStep]
+    waits: list[str]
+    """The long waits of programs during the violation."""
+    loss: str
+    """How many acknowledged writes the whole run has lost, in words. Empty unless a loss is proven."""
+    cause: Cause
+    conclusion: str
+    """The cause and its standing, in words."""
+    tested: str
+    """The results of the replays, in words. Empty if there were none."""
+    next: str
+    """The command to run next. Empty if the run is not stored."""
