@@ -23,7 +23,7 @@ from splitbrain.harness.running.planning.plan import Branch, Plan
 from splitbrain.harness.running.planning.variations import with_faults
 from splitbrain.harness.running.run_directory import RunFolder
 
-_CHANCE_MAX = 0.025
+_CHANCE_MAX = 0.02
 """A cause is confirmed if chance would give its results at most this often (Fisher's exact test).
 
 The fewest that suffice are four failures in four replays with the faults, and none in four without.

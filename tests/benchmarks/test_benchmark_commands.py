@@ -38,6 +38,7 @@ SMOKE = [
         "counter in Python 600 s # s 4 MB # MB inconclusive",
         "queue of 4 values 600 s # s 4 MB # MB inconclusive",
     ),
+    smoke("causes", "1 of 1 plans failed; an innocent fault was confirmed in 0"),
     smoke("checkers", r"valid 10,000 # s # s # s # MB # MB \| # s # s # MB #x", marks=(needs("go"),)),
     smoke("class_data", r"# s \(JVMs # s\) with it", marks=(needs("java", "/usr/share/java/zookeeper.jar"),)),
     smoke("clocks", "run a program # µs untraced # µs traced", marks=(pytest.mark.privileged,)),
