@@ -21,7 +21,6 @@ from splitbrain.harness.contracts._documents.run import FaultDocument
 from splitbrain.harness.contracts.suggestions import listed
 from splitbrain.harness.running.planning.plan import Branch, Plan
 from splitbrain.harness.running.planning.variations import with_faults
-from splitbrain.harness.running.run_directory import RunFolder
 
 _CHANCE_MAX = 0.02
 """A cause is confirmed if chance would give its results at most this often (Fisher's exact test).
@@ -77,9 +76,8 @@ def untested_cause(story: Story) -> Cause:
     return {"standing": "suspected" if story.suspects else "unknown", "faults": list(story.suspects), "trials": []}
 
 
-def tested_cause(run: RunFolder, story: Story) -> Cause:
-    """Returns the cause of the violation that `story` tells."""
-    return untested_cause(story)
+def is_settled(cause: Cause) -> bool:
+    return cause["standing"] in ("confirmed", "no-fault")
 
 
 def replays_in_words(cause: Cause) -> str:

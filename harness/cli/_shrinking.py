@@ -21,7 +21,7 @@ from splitbrain.harness.cli import show
 from splitbrain.harness.cli._failed_runs import show_run
 from splitbrain.harness.cli._linux.stored_runs import announce_needs
 from splitbrain.harness.cli._other_versions import note_other_version
-from splitbrain.harness.cli.live import Live, replay_for_messages
+from splitbrain.harness.cli.live import Live, replay_for_messages, with_tested_cause
 from splitbrain.harness.cli.output import echo
 from splitbrain.harness.cli.shrink_progress import ShrinkProgress
 from splitbrain.harness.contracts._checker_names import printed_expectation
@@ -48,15 +48,17 @@ class Shrinker:
         self._smallest = self.original
         self._has_recurred = False
         self._is_stopped = True
+        self._jobs = 1
         self._errors: list[str] = []
         self._repeated = self._failed = 0
 
     def search(self, jobs: int | None, clients: int | None) -> None:
+        self._jobs = jobs_for(self.original, jobs)
         note_other_version(self._folder)
         announce_needs(self.original)
         with (
             ShrinkProgress(self.limit) as progress,
-            attempts(jobs_for(self.original, jobs), self._failure, progress.tell) as pool,
+            attempts(self._jobs, self._failure, progress.tell) as pool,
         ):
             pool.budget = self._budget
             failing = partial(first_failing, pool, errors=self._errors)
@@ -116,9 +118,9 @@ class Shrinker:
         )
 
     def show_run(self, outcome: Outcome, as_json: bool) -> None:
-        """Prints the smallest run, and replays it for its messages if the budget allows."""
+        """Prints the smallest run, and replays it for its messages and its cause if the budget allows."""
         if self._budget.affords(final_runs.of_replay(self._smallest, self._budget)):
-            outcome = replay_for_messages(outcome)
+            outcome = with_tested_cause(replay_for_messages(outcome), self._budget, self._jobs)
         else:
             outcome = with_finding(outcome)
             if needs_replay(outcome):

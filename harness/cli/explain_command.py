@@ -35,8 +35,8 @@ def command(
     """Find out why RUN failed, by repeating it with other faults and seeds. RUN defaults to the latest failed run.
 
     Reports which faults are necessary, from which moment the failure was likely, and which log lines occur only in
-    failing runs. The run's report.html and finding.md then open with the result, also after an interrupt. The exit code
-    is 1, because the run fails.
+    failing runs. The run's finding, its report.html and its finding.md are updated, also after an interrupt. The exit
+    code is 1, because the run fails.
 
     \b
     Examples:
@@ -89,12 +89,12 @@ def explained(
     jobs: int | None = None,
     cpu_budget_s: float = math.inf,
 ) -> Explanation:
-    """Runs the experiments with a progress line, and regenerates the report, also after an interrupt."""
+    """Runs the experiments with a progress line, and updates the finding and its report, also after an interrupt."""
+    from splitbrain.harness._explaining.finding import update
     from splitbrain.harness.batch._known_failures.attempts import attempts, jobs_for
     from splitbrain.harness.batch.explain.experiments import Experiments
     from splitbrain.harness.cli._other_versions import note_other_version
     from splitbrain.harness.cli.attempts_progress import AttemptsProgress
-    from splitbrain.harness.contracts import plugins
     from splitbrain.harness.running._replay.importing import as_recorded
     from splitbrain.harness.running.planning import plan_file
 
@@ -110,5 +110,5 @@ def explained(
                 experiments.run(pool)
         finally:
             experiments.store()
-            plugins.load("reports", "html")(folder.path)
+            update(folder, experiments.found.cause, failure.claim, failure.matches)
     return experiments.found

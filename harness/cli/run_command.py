@@ -57,7 +57,7 @@ def command(
     from splitbrain.harness.cli._failed_runs import show_run
     from splitbrain.harness.cli._options.plan_from_options import _planned, plan_from
     from splitbrain.harness.cli._preparing import probed_plan
-    from splitbrain.harness.cli.live import Live, replay_for_messages
+    from splitbrain.harness.cli.live import Live, replay_for_messages, with_tested_cause
     from splitbrain.harness.running import advice
     from splitbrain.harness.running.planning._nemeses.unused_options import refuse_unused_options
     from splitbrain.harness.running.planning._resolving.experiment import resolve
@@ -76,7 +76,7 @@ def command(
         echo(f"note: {note}", err=True)
     with Live(experiment.plan) as live:
         outcome = execute(experiment, runs_root, live, with_replay=False)
-    outcome = replay_for_messages(outcome)
+    outcome = with_tested_cause(replay_for_messages(outcome))
     without_faults = _without_faults(outcome, target)
     if as_json:
         if without_faults:

@@ -22,6 +22,7 @@ from splitbrain.harness.batch._gate import demand, remembered, stopping
 from splitbrain.harness.batch._gate.baseline import Accepted
 from splitbrain.harness.batch._gate.budget import Charges
 from splitbrain.harness.batch._gate.case_status import CaseStatus
+from splitbrain.harness.batch._gate.causes import decide_causes
 from splitbrain.harness.batch._gate.claims_file import Case
 from splitbrain.harness.batch._gate.memory import Memory
 from splitbrain.harness.batch._gate.recheck import Recheck
@@ -33,6 +34,7 @@ from splitbrain.harness.batch._judged_runs.judged_run import Keep, Observe
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun
 from splitbrain.harness.batch._workers.budget import Budget
+from splitbrain.harness.batch._workers.parallel import processors
 from splitbrain.harness.batch._workers.worker_processes import Pool, WorkerPool
 from splitbrain.harness.batch.campaign._profiling.readings import Instruments
 from splitbrain.harness.batch.campaign._search.effects import EffectsObserver
@@ -111,6 +113,11 @@ def run_cases(cases: Sequence[Case], settings: Settings, watch: Watch | None = N
         _conclude(standings, settings, "the gate was interrupted")
         raise Interrupted(standings) from None
     _conclude(standings, settings, charges.ending)
+    budget.release()
+    try:
+        decide_causes(standings, budget, min(settings.workers, processors()))
+    except KeyboardInterrupt:
+        raise Interrupted(standings) from None
     return standings
 
 

@@ -13,14 +13,16 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
-from itertools import product
+from itertools import chain, product
 
 from splitbrain.harness.batch._known_failures.failed_tests import Identification
 from splitbrain.harness.batch._known_failures.identity import DUPLICATES, OUTAGES, is_general_outage, subject_in
 from splitbrain.harness.batch._known_failures.run_results import Judged, Violation
 from splitbrain.harness.contracts._checker_names import printed
 from splitbrain.harness.contracts._documents import reading
+from splitbrain.harness.contracts._documents.anomalies import anomaly_of, is_about
 from splitbrain.harness.contracts._documents.fields import Json, JsonObject
+from splitbrain.harness.contracts._documents.finding import Finding
 from splitbrain.harness.contracts._documents.run import AnomalyDocument, ClaimDocument, RunDocument
 from splitbrain.harness.contracts._spelling import spelled
 from splitbrain.harness.contracts.checker import Anomaly
@@ -69,15 +71,21 @@ class KnownFailure:
             yield replace(failure, is_test=bool(message), message=message, identification=identification)
 
     @classmethod
-    def of(cls, folder: RunFolder, claim: str | None, verb: str, subject: str = "") -> KnownFailure:
-        """Returns the failure of a stored run. `claim` and `subject` default to the first that were violated.
+    def of(
+        cls, folder: RunFolder, claim: str | None, verb: str, subject: str = "", finding: Finding | None = None
+    ) -> KnownFailure:
+        """Returns the failure of a stored run. `claim` defaults to the first that was violated.
+
+        Without a `subject`, it is the failure of `finding` or of the run's own finding, or else the claim's first.
 
         Raises `UsageError` if the run did not violate the claim. `verb` is what the caller wants to do with it.
         """
         if not folder.verdict.exists():
             raise UsageError(f"{folder.path} has no verdict yet: run splitbrain check {folder.path}")
-        claims = reading.read(RunDocument, folder.verdict)["claims"]
-        violated = {judged["id"]: cls._of_claim(judged, subject) for judged in claims if judged["verdict"] == "fail"}
+        verdict = reading.read(RunDocument, folder.verdict)
+        finding = None if subject else finding or verdict.get("finding")
+        failed = (judged for judged in verdict["claims"] if judged["verdict"] == "fail")
+        violated = {judged["id"]: cls._of_claim(judged, subject, finding) for judged in failed}
         if not violated:
             raise UsageError(f"{folder.path} violated no claim: there is nothing to {verb}")
         claim = spelled(claim, violated)
@@ -87,12 +95,13 @@ class KnownFailure:
         return violated[claim or next(iter(violated))]
 
     @classmethod
-    def _of_claim(cls, claim: ClaimDocument, subject: str) -> KnownFailure:
+    def _of_claim(cls, claim: ClaimDocument, subject: str, finding: Finding | None) -> KnownFailure:
         anomalies = claim["anomalies"]
         if not anomalies:
             return cls(claim["id"], claim["expect"])
         about_it = (anomaly for anomaly in anomalies if subject_in(anomaly["details"]) == subject)
-        anomaly = next(about_it, anomalies[0])
+        shown = (anomaly for anomaly in anomalies if finding and is_about(finding, anomaly_of(anomaly)))
+        anomaly = next(chain(shown, about_it), anomalies[0])
         details = anomaly["details"]
         subject = subject_in(details)
         return cls(

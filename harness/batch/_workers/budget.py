@@ -59,12 +59,12 @@ class Budget:
         is_exhausted: Set by a caller whose next run does not fit, and who therefore needs no further plans.
     """
 
-    def __init__(self, wall_s: float = math.inf, cpu_s: float = math.inf) -> None:
+    def __init__(self, wall_s: float = math.inf, cpu_s: float = math.inf, *, may_include_start: bool = True) -> None:
         self.limit = Cost(wall_s, cpu_s)
         self.estimates = Estimates()
         self.reserved = Cost()
         self.is_exhausted = False
-        self._meter = Meter(may_include_start=self.is_limited)
+        self._meter = Meter(may_include_start=may_include_start and self.is_limited)
         steps = _steps.finished() if self._meter.is_of_whole_command else _steps.Finished()
         # The end of a command takes about as long as its start, on a slow or busy machine too.
         report = (self.used - steps.cost).at_most(_REPORT_MAX) if self._meter.is_of_whole_command else Cost()

@@ -1,4 +1,4 @@
-"""Replays the runs that a campaign presents, so that their reports show the messages.
+"""Replays the runs that a campaign presents, so that their reports show the messages and a tested cause.
 
 A replay takes as long as the run. It therefore comes after the search, and only for one run of each failure.
 """
@@ -10,13 +10,17 @@ from collections import deque
 from collections.abc import Collection, Sequence
 from pathlib import Path
 
+from splitbrain.harness._explaining.finding import Findings
 from splitbrain.harness._explaining.runs import explain
+from splitbrain.harness.batch._causes import allowance_s, tested_findings
 from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.batch._workers.parallel import CLEANUP_S
 from splitbrain.harness.batch._workers.worker_processes import WorkerPool
 from splitbrain.harness.batch.campaign._recording.record import Record, Run
 from splitbrain.harness.batch.campaign._results.findings import findings
 from splitbrain.harness.contracts._cost import Cost, process_cpu_s
+from splitbrain.harness.contracts._documents.finding import Finding
+from splitbrain.harness.contracts.explaining import explaining
 from splitbrain.harness.running._launch.assessment import assess
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning._resolving.experiment import resolve
@@ -26,6 +30,9 @@ _log = logging.getLogger("splitbrain")
 
 _WORKER_START = Cost(wall_s=1.0, cpu_s=1.0)
 """What a new worker needs to import splitbrain."""
+
+_CAUSE_RUNS = 4
+"""The cost of the ten replays that confirm a cause, in whole runs. They are cut off, and have fewer faults."""
 
 _RESERVED_SHARE = 0.25
 """The most that the replays may take from the search. A replay can be made later, and the verdict does not need it."""
@@ -64,10 +71,24 @@ def replay_smallest(
     return process_cpu_s() - began_cpu_s
 
 
+def decide_causes(record: Record, new: Collection[str], runs_root: Path, workers: int, budget: Budget) -> None:
+    """Tests the cause of each failure in its best run, if that run's folder is among `new`."""
+    shown: dict[Path, Finding] = {}
+    for distinct in findings(record.runs):
+        path, failure = runs_root / distinct.best.folder, distinct.failure
+        if distinct.best.folder in new and path not in shown:
+            with explaining("the cause was not tested", _log.debug):
+                if finding := Findings.read(RunFolder(path)).leading(failure.claim, failure.matches):
+                    shown[path] = finding
+    tested_findings(shown, budget, workers)
+
+
 def _reserve(runs: Sequence[Run], budget: Budget) -> None:
     """Holds back what the replays of the failures among some simulated runs will cost."""
     if budget.is_limited:
-        budget.reserved = _cost(_best_runs(runs)).at_most(budget.limit * _RESERVED_SHARE)
+        messages = _cost(_best_runs(runs))
+        causes = (messages * _CAUSE_RUNS).at_most(Cost(allowance_s(), allowance_s()))
+        budget.reserved = (messages + causes).at_most(budget.limit * _RESERVED_SHARE)
 
 
 def _best_runs(runs: Sequence[Run]) -> list[Run]:

@@ -38,7 +38,7 @@ from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.batch.campaign._search.stored import Attempt
 from splitbrain.harness.batch.campaign._situations import survey as situation_survey
 from splitbrain.harness.batch.campaign._situations.survey import SituationSurvey
-from splitbrain.harness.batch.campaign.replays import _reserve, replay_smallest
+from splitbrain.harness.batch.campaign.replays import _reserve, decide_causes, replay_smallest
 from splitbrain.harness.contracts._documents.fields import Json
 from splitbrain.harness.contracts._no_claim import NO_CLAIM
 from splitbrain.harness.contracts.errors import HarnessError
@@ -157,7 +157,7 @@ def run_campaign(
 def running(menus: Sequence[SearchSpace], recorder: Recorder, settings: Settings, watch: Watch) -> Iterator[Runner]:
     """Yields the runner of one invocation. Leaving the block stops the runs in progress.
 
-    Unless the block raises an exception, one run of each failure is then replayed for its report.
+    Unless the block raises an exception, one run of each failure is then replayed for its report and its cause.
     """
     with settings.pool(settings.workers if all(menu.bounds.cluster == "sim" for menu in menus) else 1) as workers:
         yield (runner := Runner(menus, recorder, settings, watch, workers))
@@ -166,7 +166,9 @@ def running(menus: Sequence[SearchSpace], recorder: Recorder, settings: Settings
     if failed := {run.folder for run in runner.to_replay}:
         runner.budget.release()
         jobs = min(settings.workers, processors())
-        replay_smallest(recorder.read(), failed, settings.runs_root, jobs, runner.budget)
+        record = recorder.read()
+        replay_smallest(record, failed, settings.runs_root, jobs, runner.budget)
+        decide_causes(record, failed, settings.runs_root, jobs, runner.budget)
 
 
 class Runner:

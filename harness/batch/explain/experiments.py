@@ -7,7 +7,8 @@ import math
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice, takewhile
 
-from splitbrain.harness._explaining.cause import QUICK, Effort
+from splitbrain.harness._explaining.cause import QUICK, Effort, firmer, is_settled
+from splitbrain.harness._explaining.finding import Findings
 from splitbrain.harness.batch._causes import cause_test
 from splitbrain.harness.batch._known_failures import log_patterns
 from splitbrain.harness.batch._known_failures.attempts import Attempt, Attempts
@@ -71,6 +72,8 @@ class Experiments:
         search = max(int(_SEARCH_SHARE * affordable), QUICK.search)
         effort = Effort(search, rounds=max(self._samples, QUICK.rounds), without_faults=self._samples)
         self._test = cause_test(folder, failure, effort)
+        finding = Findings.read(folder).leading(failure.claim, failure.matches)
+        self._earlier_cause = finding["cause"] if finding else self._test.cause
         self._stage = ""
         self.found = Explanation(claim=failure.claim, subject=self._hide(failure.subject), injected=self._test.needed)
 
@@ -159,7 +162,9 @@ class Experiments:
     def store(self) -> None:
         """Writes what was measured so far to the run directory."""
         found = self.found
-        found.cause, found.needed = self._test.cause, self._test.needed
+        found.cause = firmer(self._earlier_cause, self._test.cause)
+        blamed = [id for id in found.injected if id in found.cause["faults"]]
+        found.needed = blamed if is_settled(found.cause) else self._test.needed
         found.without_faults = _share_with(found.cause, set())
         omitted = {id: _share_with(found.cause, set(found.needed) - {id}) for id in found.needed}
         found.without = {id: share for id, share in omitted.items() if share.runs and len(omitted) > 1}
