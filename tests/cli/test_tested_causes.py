@@ -16,7 +16,7 @@ nodes: 3
 concurrency: 3
 script:
   - {at: 100ms, lasts: 100ms, pause: {targets: [n2]}}
-  - {at: 500ms, lasts: 500ms, clock: {targets: [n1], kinds: bump, offset: 10s}}
+  - {at: 500ms, lasts: 900ms, clock: {targets: [n1], kinds: bump, offset: 10s, direction: backward}}
 time: 1.5s
 settle: 0s
 seed: 1
