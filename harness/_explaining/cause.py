@@ -117,7 +117,7 @@ class CauseTest:
     def __init__(self, plan: Plan, lead: Lead, effort: Effort) -> None:
         self.plan, self.faults = plan, lead.faults
         self.stage = "starting"
-        self._lead, self._effort = lead, effort
+        self.lead, self._effort = lead, effort
         self._trials: list[Trial] = []
         self._searched: set[str] = set()
         self._seeds = count(_FIRST_SEED)
@@ -130,12 +130,12 @@ class CauseTest:
     @property
     def cause(self) -> Cause:
         """A fault that the story does not suspect is blamed only once the failure has followed it with another seed."""
-        blamed = [id for id in self._lead.suspects if id in self.needed]
+        blamed = [id for id in self.lead.suspects if id in self.needed]
         if self._has_recurred:
             blamed += [id for id in self.needed if id not in blamed]
-        blamed = blamed or list(self._lead.own_suspects or ())
+        blamed = blamed or list(self.lead.own_suspects or ())
         standing: Standing = "confirmed" if self._is_confirmed else "suspected" if blamed else "unknown"
-        if not self.faults and self._lead.own_suspects is None:
+        if not self.faults and self.lead.own_suspects is None:
             standing = "no-fault"
         return {"standing": standing, "faults": blamed, "trials": list(self._trials)}
 
@@ -152,10 +152,10 @@ class CauseTest:
 
     def _search(self) -> None:
         self.stage = "searching for the necessary faults"
-        self._first_failing(self._lead.plans(self.plan))
-        self._lead.remove_faults(self.plan, self.needed, self._first_failing)
+        self._first_failing(self.lead.plans(self.plan))
+        self.lead.remove_faults(self.plan, self.needed, self._first_failing)
         if len(self.faults) > _COMPARED_MAX:
-            self._lead.remove_faults(self.plan, self.needed, self._first_failing_with_other_loads)
+            self.lead.remove_faults(self.plan, self.needed, self._first_failing_with_other_loads)
 
     def _first_failing_with_other_loads(self, plans: Iterable[Plan]) -> tuple[Plan, Sequence[str]] | None:
         return self._first_failing(variant for plan in plans for variant in with_other_loads(plan))

@@ -81,6 +81,10 @@ class Lead:
             own_suspects=[id for id in suspects if id in own] if own else None,
         )
 
+    @property
+    def _ranked(self) -> list[str]:
+        return [*self.suspects, *self.others]
+
     def plans(self, plan: Plan) -> Iterator[Plan]:
         """Yields the recorded plan, cut off after the violation, with ever more of its faults.
 
@@ -92,10 +96,14 @@ class Lead:
         if self.suspects:
             yield (suspected := self._trial(plan, self.suspects))
             yield from with_other_loads(suspected)
-        ranked, count = [*self.suspects, *self.others], len(self.suspects)
-        while count < len(ranked):
+        count = len(self.suspects)
+        while count < len(self._ranked):
             count = max(2 * count, 1)
-            yield self._trial(plan, ranked[:count])
+            yield self._trial(plan, self._ranked[:count])
+
+    def cut_off(self, plan: Plan) -> Plan:
+        """Returns the recorded plan with every fault that came before the violation."""
+        return self._trial(plan, self._ranked)
 
     def remove_faults(self, plan: Plan, injected: Sequence[str], failing: Failing) -> None:
         """Tries a failing plan with ever fewer of its faults. The last plan that `failing` returns has the fewest."""
@@ -112,7 +120,7 @@ class Lead:
             fewest_of(self._unlikeliest_first(injected), first_failing)
 
     def _unlikeliest_first(self, ids: Sequence[str]) -> list[str]:
-        ranks = {id: rank for rank, id in enumerate([*self.suspects, *self.others])}
+        ranks = {id: rank for rank, id in enumerate(self._ranked)}
         return sorted(ids, key=lambda id: ranks.get(id, len(ranks)), reverse=True)
 
     def _trial(self, plan: Plan, ids: Collection[str]) -> Plan:

@@ -54,7 +54,8 @@ def test_explain_names_the_necessary_faults_and_the_reports_open_with_them(split
     assert (found["injected"], found["needed"]) == (["pause-1", "kill-1", "pause-2"], ["pause-1", "kill-1"])
     assert found["without_faults"] == {"failed": 0, "runs": 16}
     assert found["is_complete"] and found["continuations"][0]["at_s"] == 0
-    assert found["sentences"][1].startswith("The cause is confirmed: 5 of 5 replays with only kill-1 and pause-1")
+    assert found["sentences"][1] == "Without faults, 0 of 16 runs failed."
+    assert found["sentences"][3].startswith("The cause is confirmed: 5 of 5 replays with only kill-1 and pause-1")
     assert found["sentences"][0].startswith("Of the 3 faults, pause-1 (n1, 0.20 to 0.90 s) and kill-1 (n2, 0.70 to")
     assert found["without"]["kill-1"]["failed"] == 0 < found["with_needed"]["failed"]
     for report in (found["report"], found["finding"]):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -12,9 +13,14 @@ import pages
 _ROOT = Path(__file__).parents[2]
 _TIMEOUT_S = 1800
 
+_TESTED_CAUSE = re.compile("Confirmed cause|No fault is needed")
+"""Only a command whose page shows this pays for the replays that test a cause."""
+
 
 def holds(command: pages.Command, folder: Path, **variables: str) -> str:
     """Checks that a command has the exit code and the output that its page shows. Returns the output."""
+    if any(map(_TESTED_CAUSE.search, command.told)):
+        variables["SPLITBRAIN_CAUSE_BUDGET"] = "1h"
     done = run(command.script, folder, **variables)
     printed = done.stdout + done.stderr
     assert done.returncode == command.exits, (

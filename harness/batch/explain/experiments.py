@@ -116,11 +116,12 @@ class Experiments:
         """Bisects the run for the time from which at least half of its continuations fail."""
         times = self._history.column("time")
         seen = [times[index] for index in self._failure.events if 0 <= index < len(times)]
+        plan = self._test.lead.cut_off(self._plan)
         early_s, late_s, at_s = 0.0, max(seen, default=times[-1]) / 1e9, 0.0
         for _ in range(_BISECTIONS):
             self._stage = f"continuing from {at_s:.2f} s"
             branches = (Branch(at=at_s, load_seed=seed) for seed in range(self._samples))
-            share = self._measure(self._plan.model_copy(update={"branch": branch}) for branch in branches)
+            share = self._measure(plan.model_copy(update={"branch": branch}) for branch in branches)
             if share.runs < _SAMPLES[0]:
                 return
             self.found.continuations.append(Continuation(at_s=at_s, failed=share.failed, runs=share.runs))

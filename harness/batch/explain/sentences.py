@@ -43,10 +43,12 @@ def _faults(found: Explanation, spans: Spans) -> Iterator[str]:
         yield f"Of the {len(found.injected)} faults, {_joined(names)} {verb} enough to cause the failure."
         names = ["only that fault" if len(names) == 1 else "only those faults"]
     yield from _hits([spans[id] for id in found.needed if id in spans])
-    if found.cause and (replays := replays_in_words(found.cause)):
-        yield f"The cause is {found.cause['standing']}: {replays}."
+    if found.without_faults.runs:
+        yield f"Without {other}faults, {found.without_faults} failed."
     if found.with_needed.runs:
         yield f"With {_joined(names)} and other seeds, {found.with_needed} failed."
+    if found.cause and found.cause["faults"] and (replays := replays_in_words(found.cause)):
+        yield f"The cause is {found.cause['standing']}: {replays}."
 
 
 def _hits(needed: Sequence[FaultDocument]) -> Iterator[str]:
