@@ -9,6 +9,7 @@ from functools import partial
 from pathlib import Path
 
 from splitbrain.harness.batch._causes import lead_of
+from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._shrink import TryLimit, aim, final_runs, shrink
 from splitbrain.harness.batch._shrink.reductions import Failing
 from splitbrain.harness.batch._workers import fingerprint
@@ -46,7 +47,9 @@ def shrunk(
     """
     plan = aim(folder, finding.failure.claim)
     budget = budget or Budget()
-    keep, lead = partial(final_runs.reserve, budget=budget), lead_of(folder, finding.failure)
+    failure = finding.failure
+    lead = lead_of(folder, KnownFailure.named(failure.claim, failure.anomaly, failure.subject, failure.cause))
+    keep = partial(final_runs.reserve, budget=budget)
     smallest = finish(shrink(plan, failing, limits, keep=keep, lead=lead))
     budget.release()
     outcome = None if smallest == plan else final_runs.saved(smallest, budget, runs_root)
