@@ -138,8 +138,8 @@ def test_a_script_kills_between_two_calls(tmp_path: Path, point: str, verdict: V
     assert outcome.verdict is verdict
     assert cause_of(outcome.faults[0]) == f"the kill fault hit n1 {points.in_words(point)}"
     if verdict is Verdict.FAIL:
-        lines = Stories(outcome.folder, outcome.history).lines(outcome.claims[0].anomalies[0])
-        assert any("kill-1: Kill n1 just before a rename to `snapshot`" in line for line in lines), lines
+        story = Stories(outcome.folder, outcome.history).of(outcome.claims[0].anomalies[0])
+        assert any("kills n1 just before a rename to `snapshot`" in step.sentence for step in story.steps), story
 
 
 @needs_supervisor

@@ -52,7 +52,7 @@ def test_a_loss_is_not_listed_for_a_later_test(tmp_path: Path, output: dict[floa
     first, second = run.claims[0].anomalies
     assert (first.message, second.message) == ("TestPower failed at 2.000 s", "TestSum failed at 6.000 s")
     stories = Stories(run.folder, run.history)
-    assert "`cache`" in stories.of(first).near[0] and stories.of(second) is None
+    assert "`cache` on db vanished" in stories.of(first).steps[-1].sentence and stories.of(second) is None
 
 
 def test_results_that_are_printed_at_once_date_no_beginning(tmp_path: Path) -> None:

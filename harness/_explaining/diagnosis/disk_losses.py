@@ -12,7 +12,7 @@ from typing import Any
 
 from splitbrain.harness.contracts import faults
 from splitbrain.harness.contracts.history import History
-from splitbrain.harness.running._timeline.entries import FAULT, Entry, seconds
+from splitbrain.harness.running._timeline.entries import FAULT, Entry
 
 _UNDONE = {
     "creation": "vanished",
@@ -55,8 +55,10 @@ class DiskLoss:
         is_all = dropped == _number(self.evidence, "lost_bytes") and not _items(self.evidence, "undone")
         return dropped if is_all and not self.is_emptied else 0
 
-    def sentence(self) -> str:
-        return f"In {self.fault} at {seconds(self.time_ns)}, {self.what}."
+    @property
+    def changes(self) -> str:
+        """What happened to the file, as in `lost all its 24 bytes and vanished`."""
+        return " and ".join(_changes(self.evidence)) or self.what.partition(f" on {self.node} ")[2]
 
     def entry(self) -> Entry:
         return Entry(self.time_ns, FAULT, self.node, self.fault, self.what, is_error=True)
@@ -123,9 +125,8 @@ def _lost_data(file: Mapping[str, Any]) -> str:
 
 def _syncing(file: Mapping[str, Any]) -> str:
     if "ever_synced" in file:
-        return (
-            "; it had been synced before, but this change had not" if file["ever_synced"] else "; it was never synced"
-        )
+        # The earlier sync of a file may have been splitbrain's own, before the load.
+        return "; this change had not been synced" if file["ever_synced"] else "; it was never synced"
     # Earlier releases recorded only an upper bound of the synced size.
     return "; it had no synced data" if file.get("synced_size") == 0 else ""
 

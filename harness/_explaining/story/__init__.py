@@ -1,30 +1,38 @@
-"""The story of a failure: what happened to the value, the ID, the test or the node that it concerns.
+"""The story of a violation: the few steps that concern its subject, and the faults that hit them.
 
-A story is a selection of facts by heuristics, and never affects a verdict. It names a likely cause only if its subject
-connects that cause to the failure. Faults and losses that are merely near in time are listed apart.
+Every violation gets its story in the same way, whatever its type. A story states facts and names suspects. It never
+decides a cause, and never affects a verdict.
 
-telling.py    `Stories`, which the terminal, the reports, gates and pytest use
-steps.py      a story, and its lines of text
-records.py    what a run has recorded
-calls.py      the exchanges, each with the faults that hit it
-restarts.py   what a node did just before it stopped, and just after it started again
-file_work.py  a series of disk calls in words
-crashes.py    the story of a node that crashed
-leaders.py    the changes of leader
-damage.py     the damage inside a file that its node has not repaired
-counters.py   the story of a counter
-operations.py the story of a few operations that contradict each other, such as a cycle
-value/        the story of a value that a read has missed, or returned twice
+telling.py          `Stories`, which weighs the facts, and keeps those that fit a screen
+steps.py            a story and its steps, and the facts from which they are chosen
+words.py            quotations, lists and file names in a sentence
+call_facts.py       one call in a sentence
+disk_work.py        a series of disk calls in a sentence
 
-The story of a failed test or assertion:
+What a violation concerns:
 
-requests.py   puts it together
-request_causes.py  the rules that connect a fault or another request to the ID
-clues.py      the IDs, other values and words of a failure
-mentions.py   the calls that mean an ID, and not just the same number
-tasks.py      the calls that a node made for one task
-patterns.py   the repeats and races among the mentions
-omissions.py  the request that other IDs got, and this one did not
-selection.py  the calls that are worth a line
-asides.py     the faults and logged errors between those calls
+subject.py          the value, the ID or the operations of its proof
+clues.py            the possible IDs in its message
+
+What mentions that subject:
+
+records.py          what a run has recorded
+calls.py            the exchanges, each with the fault that hit it
+mentions.py         the calls that mean an ID, and not just the same number
+trail.py            the messages with the subject, and those with similar subjects that went well
+inquiry.py          the subject with its trails and nodes, from which the facts are drawn
+copies.py           the copies of a value in a node's files
+storage.py          the files of a node that was stopped, with those copies
+damage.py           the damage inside a file that its node has not repaired
+
+The facts:
+
+operation_facts.py  the operations of the proof, and the requests that were made to answer them
+message_facts.py    the messages that were disturbed or repeated, and the usual ones
+absence_facts.py    the messages that similar subjects got, but this one did not
+order_facts.py      the messages that overtook it, or came between its steps
+disk_facts.py       what a node wrote, synced, removed and opened again
+loss_facts.py       what faults did to its files
+fault_facts.py      the faults that stopped or affected the nodes
+log_facts.py        the log lines that name the subject, or that were new
 """

@@ -21,6 +21,9 @@ from splitbrain.harness.running._timeline.unframing.reader import words_of
 LATE_NS = 100_000_000
 """The delay from which the arrival of a message is an event of its own."""
 
+TASK_NS = 50_000_000
+"""The longest pause between two calls that a node makes for one piece of work."""
+
 _HIT_NS = 1_000_000_000
 """The longest time from the start of a request to the record of the fault that hit it."""
 
@@ -34,6 +37,9 @@ _ERROR = re.compile(r"5\d\d [A-Z]|ERR")
 _REFUSAL = re.compile(r"4\d\d [A-Z]")
 _ATTEMPT = re.compile(r"""((?:idempotency[\w-]*|request[-_]?id|nonce|attempt)["']?[:=] ?["']?)([\w.:-]+)""", re.I)
 """Matches a field that may differ between two attempts at one request."""
+
+_BODY = re.compile(r" [\[{]")
+_KIND_CHARS = 80
 
 _TIME = attrgetter("time_ns")
 
@@ -59,12 +65,7 @@ class Call:
     @cached_property
     def request(self) -> tuple[str, str]:
         """A key that is equal for a request and its repeats, even those to another replica."""
-        return self.entry.peer.rstrip("0123456789"), _ATTEMPT.sub(r"\1", self.text)
-
-    @property
-    def has_attempt_field(self) -> bool:
-        """Whether the request has a field by which a callee could recognize its repeats."""
-        return self.request[1] != self.text
+        return role_of(self.entry.peer), _ATTEMPT.sub(r"\1", self.text)
 
     def difference_from(self, repeated: Call) -> str:
         """Describes what differs from the call that this one repeats, if anything."""
@@ -74,8 +75,8 @@ class Call:
 
     @cached_property
     def kind(self) -> tuple[str, str]:
-        """A key that is equal for requests that differ only in their values."""
-        return self.request[0], generalized(self.request[1][:120])
+        """A key that is equal for requests that differ only in their values and bodies."""
+        return self.request[0], generalized(_BODY.split(self.request[1][:_KIND_CHARS], maxsplit=1)[0] or self.text)
 
     @cached_property
     def subject(self) -> str:
@@ -107,11 +108,6 @@ class Call:
     @property
     def is_late(self) -> bool:
         return (self.entry.arrived_ns or 0) - self.time_ns > LATE_NS
-
-    @property
-    def is_straggler(self) -> bool:
-        """Whether a change arrived late, and its caller had given it up."""
-        return self.is_change and self.is_late and self.entry.is_error
 
     @property
     def is_stalled(self) -> bool:
@@ -150,6 +146,11 @@ def calls_of(entries: Iterable[Entry], faults: Iterable[FaultSpan]) -> list[Call
         if call := _hit_by(fault, calls):
             call.hit = fault
     return calls
+
+
+def role_of(node: str) -> str:
+    """Returns a name that the replicas of a node share."""
+    return node.rstrip("0123456789")
 
 
 def between(calls: Sequence[Call], start_ns: int, end_ns: int) -> Sequence[Call]:

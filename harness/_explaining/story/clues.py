@@ -1,4 +1,4 @@
-"""Reads the IDs, the other values and the words in the failure of a test command, a scenario or an assertion."""
+"""Reads the IDs, the other values and the words in the message of a violation."""
 
 from __future__ import annotations
 
@@ -47,12 +47,11 @@ class Clue:
 
     @property
     def pattern(self) -> re.Pattern[str]:
-        """Matches the ID, unless it is a part of a longer word or number."""
-        return re.compile(rf"(?<!\w)(?<!\d[-.:]){re.escape(self.id)}(?!\w|[-.:]\d)")
+        return token_pattern(self.id)
 
 
 def clues_of(anomaly: Anomaly) -> list[Clue]:
-    """Returns the possible IDs, the most likely first. Other kinds of anomaly are proven by operations instead."""
+    """Returns the possible IDs, the most likely first."""
     details = anomaly.details
     if "test" in details:  # the log may be that of the whole command, with the failures of other tests
         title = str(details["test"]).rpartition(SEPARATOR)[2]
@@ -63,7 +62,7 @@ def clues_of(anomaly: Anomaly) -> list[Clue]:
     elif "message" in details:
         lines = [f"{details['message']} {details.get('details', '')}"]
     else:
-        return []
+        lines = [anomaly.message]
     texts = (SOURCE_LINE.sub("", line[:_CHARS_MAX]) for line in dict.fromkeys(lines))
     return [clue for text in texts for clue in _clues_in(text)][:_IDS_MAX]
 
@@ -82,6 +81,11 @@ def _clues_in(line: str) -> Iterator[Clue]:
             yield clue
         elif (noun := _NOUN.search(before)) and not _COUNT.search(before):
             yield Clue(clue.id, stem(noun[1]), values, clue.words)
+
+
+def token_pattern(token: str) -> re.Pattern[str]:
+    """Matches a token, unless it is a part of a longer word or number."""
+    return re.compile(rf"(?<!\w)(?<!\d[-.:]){re.escape(token)}(?!\w|[-.:]\d)")
 
 
 def tokens_in(text: str) -> list[str]:

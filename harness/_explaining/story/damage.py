@@ -6,48 +6,25 @@ import json
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from splitbrain.harness._explaining.story.file_work import failure, named
 from splitbrain.harness._explaining.story.records import Records
-from splitbrain.harness._explaining.story.steps import Cause
 from splitbrain.harness.contracts.faults import Effect, FaultSpan
 from splitbrain.harness.running._timeline.disk_calls import DiskCall
-from splitbrain.harness.running._timeline.entries import seconds
+
+_RECORD_CALLS_MAX = 4
+"""A record is written in fewer calls than this."""
 
 
 class Damage(NamedTuple):
     """A hole from `start` to `end`, or, if they are equal, the place at which a write was cut short.
 
-    `origin` is the loss or the failed write. `failed_sync` had dropped the bytes before a loss revealed that.
+    `origin` is the loss, the failed write, or the unsynced write after which the node was stopped, which may be half
+    of a record. `failed_sync` had dropped the bytes before a loss revealed that.
     """
 
     start: int
     end: int
     origin: DiskCall
     failed_sync: DiskCall | None = None
-
-    def cause(self, records: Records, consequence: str) -> Cause:
-        """Describes the damage. `consequence` is a sentence."""
-        origin, file, place = self.origin, named(self.origin.file), f"byte {self.start:,}"
-        node, at = origin.node, seconds(origin.time_ns)
-        if origin.error:
-            text = (
-                f"At {at}, {failure(origin)}. {node} neither completed nor removed that record, "
-                f"and went on writing behind it. {consequence}"
-            )
-            return Cause(text, records.impairments(origin), failed_call=origin)
-        stop = records.stop_at(node, origin.time_ns)
-        faults, fault = ((stop.id,), stop.id) if stop else ((), "a power loss")
-        loss = records.loss_behind(origin)
-        if sync := self.failed_sync:
-            text = (
-                f"At {seconds(sync.time_ns)}, the sync of {file} failed with {sync.error}, and {node} went on without "
-                f"writing that data again, so {fault} left a hole at {place}. {consequence}"
-            )
-            return Cause(text, (*records.impairments(sync), *faults), loss, sync)
-        if self.start < self.end:
-            return Cause(f"{fault} left a hole of unsynced data at {place} of {file}. {consequence}", faults, loss)
-        text = f"{fault} cut a record of {file} short at {place}, and {node} never removed that torn end."
-        return Cause(f"{text} {consequence}", faults, loss)
 
 
 def lasting_damage(records: Records, node: str, file: str, time_ns: int) -> list[Damage]:
@@ -60,6 +37,7 @@ def lasting_damage(records: Records, node: str, file: str, time_ns: int) -> list
         if call.action == "rename" and file in (call.file, call.new_name) and not call.error:
             damage, since_start = [], []
         elif call.file == file:
+            damage += _interrupted(records, since_start, call)
             damage = [*(old for old in damage if not _is_repaired(old, call)), *_caused_by(call, since_start)]
             if call.action == "loss":
                 since_start = []
@@ -96,6 +74,16 @@ def _is_repaired(damage: Damage, call: DiskCall) -> bool:
 def _completes(write: DiskCall, failed: DiskCall) -> bool:
     """Returns whether a write is the rest of one that was cut short."""
     return bool(failed.error) and (write.offset, write.size) == (failed.offset, failed.size)
+
+
+def _interrupted(records: Records, earlier: Sequence[DiskCall], call: DiskCall) -> list[Damage]:
+    """Returns the end of a file if `call` is the first since a stop that came between a write and its usual sync."""
+    last = earlier[-1] if earlier else None
+    if last is None or last.action != "write" or last.error or call.action == "loss":
+        return []
+    is_stopped = bool(records.stops(call.node, last.time_ns, call.time_ns - 1))
+    is_usually_synced = is_stopped and any(other.action == "sync" for other in earlier[-_RECORD_CALLS_MAX:])
+    return [Damage(last.end, last.end, last)] if is_usually_synced else []
 
 
 def _caused_by(call: DiskCall, earlier: Sequence[DiskCall]) -> list[Damage]:

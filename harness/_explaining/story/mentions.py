@@ -14,7 +14,6 @@ from typing import NamedTuple
 
 from splitbrain.harness._explaining.story.calls import Call, nested_in
 from splitbrain.harness._explaining.story.clues import Clue, stem
-from splitbrain.harness.judging._failures.log_text import generalized
 
 _CONSTANT_SHARE, _CONSTANT_CALLS_MIN = 0.8, 5
 """A number that nearly all calls of a kind contain is a constant, as in `LIMIT 100`."""
@@ -49,22 +48,6 @@ def mentions(calls: Sequence[Call], clue: Clue) -> Mentions:
             meant.update(nested_in(call, found))
     kept = [call for call in found if call in meant or call.values & clue.values] if meant else []
     return Mentions(replace(clue, noun=best), kept)
-
-
-def of_other_ids(candidates: Sequence[Call], own: Sequence[Call], clue: Clue) -> list[Call]:
-    """Returns the candidates that have something else in a place where one of the mentions has the ID."""
-    places = set()
-    for call in own:
-        text = f"{call.text} {call.reply}"
-        if occurrence := clue.pattern.search(text):
-            places.add((call.place, generalized(text[: occurrence.start()])))
-    known = set(own)
-
-    def is_foreign(call: Call) -> bool:
-        text = generalized(f"{call.text} {call.reply}")
-        return call not in known and any(call.place == place and text.startswith(head) for place, head in places)
-
-    return list(filter(is_foreign, candidates))
 
 
 def _contains(call: Call, id: str, pattern: re.Pattern[str]) -> bool:

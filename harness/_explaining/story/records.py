@@ -10,7 +10,7 @@ from functools import cached_property
 from operator import attrgetter
 
 from splitbrain.harness._explaining.diagnosis.disk_losses import DiskLoss, disk_losses
-from splitbrain.harness._explaining.story.calls import Call, calls_of
+from splitbrain.harness._explaining.story.calls import LATE_NS, Call, calls_of
 from splitbrain.harness.contracts.faults import Effect, FaultSpan, spans
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.running._timeline import disk_calls, exchanges
@@ -88,13 +88,9 @@ class Records:
         """Returns whether all disk calls of a period were recorded."""
         return self.disk.start_ns <= start_ns and end_ns <= self.disk.end_ns
 
-    def stores_plainly(self, node: str) -> bool:
-        """Returns whether any value was found in the bytes that a node wrote."""
-        return any(call.values for call in self._calls_by_node[node])
-
-    def maps_files(self, node: str) -> bool:
-        """Returns whether a node writes to mapped files, so that the times of its writes are unknown."""
-        return any(call.is_mapped for call in self._calls_by_node[node])
+    @cached_property
+    def storing_nodes(self) -> set[str]:
+        return {call.node for call in self.disk.calls if call.action == "write"}
 
     def loss_behind(self, remains: DiskCall) -> DiskLoss | None:
         """Returns the evidence of the fault that left `remains` of a file. The evidence names only the first files."""
@@ -106,10 +102,16 @@ class Records:
         """Returns the fault that stopped a node at a time. A fault starts when its injection has been confirmed."""
         return next(iter(self.stops(node, time_ns, sys.maxsize)), None)
 
-    def impairments(self, call: DiskCall) -> list[str]:
-        """Returns the IDs of the faults that may have made a call fail."""
+    def impairment(self, call: DiskCall) -> FaultSpan | None:
+        """Returns the fault that made a disk call fail."""
         active = (fault for fault in self.faults if fault.may_hold_at(call.time_ns))
-        return [fault.id for fault in active if fault.has(Effect.IMPAIRS) and call.node in nodes_of(fault)]
+        return next((fault for fault in active if fault.has(Effect.IMPAIRS) and call.node in nodes_of(fault)), None)
+
+    def disturber(self, call: Call) -> FaultSpan | None:
+        """Returns the fault that was aimed at a call, or that affected its link or its ends while it went wrong."""
+        if call.hit or not (call.is_disturbed or call.is_delayed):
+            return call.hit
+        return next((fault for fault in self.faults if _is_in_way(fault, call)), None)
 
     @cached_property
     def disk(self) -> DiskCalls:
@@ -143,5 +145,13 @@ def nodes_of(fault: FaultSpan) -> list[str]:
     return affected(fault.resolved, fault.nodes)
 
 
-def cuts(fault: FaultSpan, sender: str, receiver: str) -> bool:
-    return fault.has(Effect.CUTS) and sender in fault.resolved.get("drops", {}).get(receiver, ())
+def _is_in_way(fault: FaultSpan, call: Call) -> bool:
+    is_aimed_elsewhere = "request" in fault.resolved and not fault.has(Effect.RESTARTS)
+    is_during = fault.injected_at_ns <= call.end_ns + LATE_NS and call.time_ns <= fault.end_ns
+    if is_aimed_elsewhere or not is_during or fault.has(Effect.SKEWS):
+        return False
+    node, peer = call.entry.node, call.entry.peer
+    if fault.has(Effect.CUTS):
+        drops = fault.resolved.get("drops", {})
+        return node in drops.get(peer, ()) or peer in drops.get(node, ())
+    return not {node, peer}.isdisjoint(nodes_of(fault))

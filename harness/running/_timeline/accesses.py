@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from bisect import bisect_right
+from bisect import bisect_left, bisect_right
 from collections.abc import Iterator
 from typing import NamedTuple
 
@@ -28,6 +28,7 @@ class Access(NamedTuple):
     end_ns: int
     is_ok: bool = True
     offsets: tuple[object, ...] = ()
+    has_failed: bool = False
 
     @property
     def is_read(self) -> bool:
@@ -49,21 +50,21 @@ class Access(NamedTuple):
         return value in self.values
 
 
-def accesses_before(history: History, key: object, time_ns: int) -> list[Access]:
-    """Returns the latest accesses to a key that began until a time. The events of transactions have no key."""
+def accesses_before(history: History, key: object, time_ns: int, *, is_complete: bool = False) -> list[Access]:
+    """Returns the latest accesses to a key that began until a time, or all. Events of transactions have no key."""
     events = history if key is None else history.for_key(str(key)) or history
     times, types = events.column("time"), events.types()
     end = bisect_right(times, time_ns)
-    rows = (row for row in range(max(end - _EVENTS_MAX, 0), end) if types[row] == Type.INVOKE)
+    rows = (row for row in range(0 if is_complete else max(end - _EVENTS_MAX, 0), end) if types[row] == Type.INVOKE)
     return [access for row in rows for access in accesses_of(events, row) if str(access.key) == str(key)]
 
 
-def sample_write(history: History, time_ns: int) -> Access | None:
-    """Returns an acknowledged write from halfway to a time. It shows whether values can be found at all."""
-    types, end = history.types(), bisect_right(history.column("time"), time_ns)
-    rows = (row for row in range(end // 2, end) if types[row] == Type.INVOKE)
-    writes = (access for row in rows for access in accesses_of(history, row) if access.is_ok and not access.is_read)
-    return next((write for write in writes if write.value is not None), None)
+def writes_from(history: History, time_ns: int) -> Iterator[Access]:
+    """Yields the acknowledged writes of values that began from a time on, in order."""
+    types, start = history.types(), bisect_left(history.column("time"), time_ns)
+    rows = (row for row in range(start, min(start + _EVENTS_MAX, len(history))) if types[row] == Type.INVOKE)
+    accesses = (access for row in rows for access in accesses_of(history, row))
+    return (access for access in accesses if access.is_ok and not access.is_read and access.value is not None)
 
 
 def accesses_of(history: History, row: int) -> Iterator[Access]:

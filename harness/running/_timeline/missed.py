@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from operator import attrgetter
@@ -41,28 +40,9 @@ class MissedValue:
     is_lost: bool | None = None
 
     @property
-    def label(self) -> str:
-        key = "" if self.write.key is None else f" of key {self.write.key}"
-        reason = "" if self.write == self.cited else f", the latest write after {self.cited.value}"
-        return f"the deletion{key}" if self.write.value is None else f"the value {self.write.value}{key}{reason}"
-
-    def in_own_terms(self, text: str) -> str:
-        """Adapts a text about "the value" to a change that has no value of its own, and "the read" to a send."""
-        text = text if self.read.f != "send" else text.replace("the read", "a later send")
-        noun = {"dequeue": "dequeue", "change": "change", "add": "addition", "write": "deletion"}.get(self.write.f)
-        if noun is None or self.is_unique or (noun == "deletion" and self.write.value is not None):
-            return text
-        return re.sub(r"(?<=[Tt]he )value\b", noun, text)
-
-    @property
     def last_known_ns(self) -> int:
         """The time until which the value certainly had not disappeared."""
         return max(access.start_ns for access in (self.write, *self.sightings))
-
-    @property
-    def older(self) -> Access | None:
-        """The write of the value that a register has returned instead."""
-        return self.kept if self.write.replaces else None
 
 
 def missed_value(history: History, anomaly: Anomaly) -> MissedValue | None:

@@ -115,7 +115,8 @@ class _Finder:
         self._payload = re.compile(rb"v%s-[\w-]{%d}" % (value, filler))
         # The patterns begin with a literal, which makes the search several times faster.
         self._number = re.compile(rb"%s(?<![A-Za-z\d.]%s)(?![\da-f]{3}|\.?\d)" % (value, value))
-        self._joined = re.compile(rb"%s%s(?<=[\x00-\x08]%s%s)(?!\d)" % (key, value, key, value))
+        pair = key + value
+        self._joined = re.compile(rb"%s(?:(?<=[\x00-\x08]%s)|(?<=[a-z][./:]%s))(?!\d)" % (pair, pair, pair))
         token = rb"(?<![A-Za-z\d.])%s(?![A-Za-z\d]|\.\d)" % key
         self._key = re.compile(token)
         self._key_before = re.compile(rb"%s(?:[^\d\n]{1,40}|(?:(?!key).){1,80}?\Wvalue\W{1,4})\Z" % token)
@@ -136,7 +137,7 @@ class _Finder:
 
     def _form(self, data: bytes, start: int, end: int) -> Form | None:
         since = max(start - CONTEXT_BYTES, 0)
-        if _COUNTER.search(data, max(start - 16, 0), start):
+        if is_counter(data, start):
             return None
         if self.sought.key is None or (self.sought.is_element and _is_listed(data, start)):
             return Form.KEYED
@@ -158,6 +159,11 @@ class _Finder:
                 before = data[max(match.start() - _BINARY_CONTEXT_BYTES, 0) : match.start()]
                 if any(form in before for form in keys):
                     yield Occurrence(self.sought.name, Form.BINARY, *match.span())
+
+
+def is_counter(data: bytes, start: int) -> bool:
+    """Returns whether the number at `start` follows a name such as `term` or `offset`."""
+    return bool(_COUNTER.search(data, max(start - 16, 0), start))
 
 
 def _is_listed(data: bytes, start: int) -> bool:

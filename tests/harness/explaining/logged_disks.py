@@ -77,3 +77,22 @@ def told(
         disk_calls.write(run, disk_calls_in(io.BytesIO(disk.log), 0, query))
     exchanges.write(run, messages, [])
     return Stories(run, history).of(anomaly)
+
+
+def text(story: Story) -> str:
+    return "\n".join(step.sentence for step in story.steps)
+
+
+def message(at_s: float, route: str, text: str, reply: str = "ok", **fields: Any) -> Entry:
+    """Returns an exchange that went well, unless `fields` say otherwise."""
+    (node, peer), time_ns = route.split(), ns(at_s)
+    usual = {"plain_text": text, "plain_reply": reply, "arrived_ns": time_ns + 1000, "answered_ns": time_ns + 2000}
+    return Entry(time_ns, "exchange", node, "", text, peer, reply)._replace(**usual | fields)
+
+
+def late(at_s: float, route: str, text: str, arrived_s: float, **fields: Any) -> Entry:
+    return message(at_s, route, text, arrived_ns=ns(arrived_s), answered_ns=ns(arrived_s + 0.001), **fields)
+
+
+LOST: dict[str, Any] = {"outcome": "the reply never arrived", "is_error": True, "answered_ns": None}
+"""The fields of an exchange whose reply is lost."""

@@ -37,7 +37,7 @@ def stale_read(script: Script) -> History:
         (
             {"files": [LOG | {"dropped_bytes": 500, "zeroed_bytes": 100, "ever_synced": True}]},
             "the file `log` on n1 lost 607 of its 1,923 bytes (500 cut off, 100 now zeros, 7 back to older content); "
-            "it had been synced before, but this change had not",
+            "this change had not been synced",
         ),
         (
             {"files": [{"file": "db", "undone": ["rename"], "old_name": "db.new", "ever_synced": False}]}
@@ -65,7 +65,6 @@ def stale_read(script: Script) -> History:
 def test_a_loss_is_described_as_far_as_its_evidence_goes(measured: dict[str, Any], expected: str) -> None:
     history = stale_read(Script().fault("power-1", 2, 3, {"n1": applied(**measured)}))
     diagnosis = Diagnosis(None, history)
-    assert Stories(None, history).of(about_the_clients(history)).near == [f"In power-1 at 2.010 s, {expected}."]
     assert [entry.text for entry in diagnosis.entries()] == [expected]
 
 
@@ -77,15 +76,14 @@ def test_harmless_or_foreign_evidence_gives_no_sentence(files: Any) -> None:
     assert list(Diagnosis(None, history).entries()) == []
 
 
-def test_unconnected_losses_are_only_near_and_later_ones_are_not_listed() -> None:
+def test_without_disk_calls_a_loss_is_a_step_but_not_said_to_have_taken_the_value() -> None:
     script = Script()
     for number, at_s in enumerate((0.5, 2, 4, 6, 12), 1):
         script.fault(f"power-{number}", at_s, at_s + 0.2, {"n1": applied(files=[LOG])})
     history = stale_read(script)
-    unknown, title, *losses, more = Stories(None, history).lines(about_the_clients(history))
-    assert unknown.startswith("The cause is unknown") and title.startswith("Near in time")
-    assert [loss.split()[1] for loss in losses] == ["power-4", "power-3", "power-2"]
-    assert more == "  `splitbrain logs` lists 1 more."
+    story = Stories(None, history).of(about_the_clients(history))
+    assert any(step.sentence.startswith("`log` on n1 lost") for step in story.steps)
+    assert "stopped n1" in story.suspicion and "power-5" not in story.suspects
 
 
 def wait(since_s: float, until_s: float, peer_state: str = "silent", **fields: Any) -> dict[str, Any]:

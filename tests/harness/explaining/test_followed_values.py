@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 
 import splitbrain
-from splitbrain.harness._explaining.story.telling import first_story
 from tests.supervised import needs_namespaces
 
 SERVER = r"""
@@ -56,8 +55,8 @@ REQUESTS = {
 @pytest.mark.parametrize(
     ("flaw", "expected"),
     [
-        ("mapping", "n1 had not synced `log` since it wrote the value there"),
-        ("snapshot", "which had the only copy of the value."),
+        ("mapping", "from `log` on n1."),
+        ("snapshot", "which had itself discarded"),
     ],
     ids=["mapping", "snapshot"],
 )
@@ -76,4 +75,4 @@ def test_the_story_names_the_file_that_lost_the_value(tmp_path: Path, flaw: str,
         settle=0,
         seed=1,
     )
-    assert expected in first_story(outcome.folder, outcome.history, outcome.claims)[0]
+    assert expected in outcome.finding["conclusion"]

@@ -9,7 +9,7 @@ from contextlib import suppress
 from splitbrain.harness.running._timeline.entries import printable_text
 from splitbrain.harness.running._timeline.unframing import http, postgres, resp
 
-_CHARS_MAX = 1000
+CHARS_MAX = 1000
 _SEPARATORS = re.compile("[·↵«»]")
 
 
@@ -21,7 +21,7 @@ class Reader:
 
     def read(self, request: bytes, reply: bytes) -> tuple[str, str]:
         """Returns what a request and its reply say, each on one line."""
-        asked, answered = (" ".join(text.split())[:_CHARS_MAX] for text in self._read(request, reply))
+        asked, answered = (" ".join(text.split())[:CHARS_MAX] for text in self._read(request, reply))
         return asked, answered
 
     def _read(self, request: bytes, reply: bytes) -> tuple[str, str]:

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 
-from splitbrain.harness.running._timeline.disk_calls import NAMELESS, DiskCall, Mark
+from splitbrain.harness.running._timeline.disk_calls import DiskCall, Mark
 
 _COPIES_AT_EACH_END = 4
 """A store that appends a whole collection for each change has thousands of copies in a file. Following all would take
@@ -27,12 +27,11 @@ class Copy:
     renamed: DiskCall | None = None
     ended: DiskCall | None = None
 
-    @property
-    def is_nameless(self) -> bool:
-        return self.file.endswith(NAMELESS)
-
     def exists_at(self, time_ns: int) -> bool:
         return self.made.time_ns <= time_ns and (self.ended is None or time_ns < self.ended.time_ns)
+
+    def file_at(self, time_ns: int) -> str:
+        return self.renamed.file if self.renamed and time_ns <= self.renamed.time_ns else self.file
 
     def overlaps(self, start: int, end: int) -> bool:
         return start < self.end and self.offset < end
@@ -40,30 +39,30 @@ class Copy:
 
 def copies_in(calls: Iterable[DiskCall], value: str) -> list[Copy]:
     """Returns the copies in the order of their making."""
-    return _Follower(value, is_found=True).follow(calls)
+    return _Follower(lambda call: [mark for mark in call.values if mark.value == value], is_found=True).follow(calls)
 
 
 def assumed_copies(calls: Iterable[DiskCall], writes: Iterable[DiskCall]) -> list[Copy]:
     """Returns a copy for each of `writes`, which are assumed to hold a value that cannot be found in their bytes."""
-    marked = {write: write._replace(values=(Mark("", write.offset, write.size or 0),)) for write in writes}
-    return _Follower("", is_found=False).follow(marked.get(call, call) for call in calls)
+    marks = {id(write): [Mark("", write.offset, write.size or 0)] for write in writes}
+    return _Follower(lambda call: marks.get(id(call), []), is_found=False).follow(calls)
 
 
 class _Follower:
-    def __init__(self, value: str, *, is_found: bool) -> None:
-        self._value = value
+    def __init__(self, marks_of: Callable[[DiskCall], list[Mark]], *, is_found: bool) -> None:
+        self._marks_of = marks_of
         self._is_found = is_found
         self._copies: dict[Copy, None] = {}
         self._existing: list[Copy] = []
 
     def follow(self, calls: Iterable[DiskCall]) -> list[Copy]:
         for call in calls:
-            if (self._existing or call.values) and not call.error:
+            if (self._existing or self._marks_of(call)) and not call.error:
                 self._take(call)
         return list(self._copies)
 
     def _take(self, call: DiskCall) -> None:
-        marks = {mark.offset: mark for mark in call.values if mark.value == self._value}
+        marks = {mark.offset: mark for mark in self._marks_of(call)}
         for copy in list(self._ended_by(call, set(marks))):
             copy.ended = call
             self._existing.remove(copy)

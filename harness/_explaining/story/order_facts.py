@@ -1,0 +1,103 @@
+"""The facts about the order of messages: those that overtook a subject, came between its steps, or came too late."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterator
+from itertools import islice
+
+from splitbrain.harness._explaining.story.call_facts import SHORT_CHARS_MAX, call_fact
+from splitbrain.harness._explaining.story.calls import TASK_NS, Call, between, role_of
+from splitbrain.harness._explaining.story.inquiry import Inquiry
+from splitbrain.harness._explaining.story.steps import Fact, Step, Weight
+from splitbrain.harness._explaining.story.trail import Mention, with_key
+from splitbrain.harness._explaining.story.words import quoted
+from splitbrain.harness.running._timeline.entries import seconds
+
+_RIVALS_MAX = 2
+
+
+def order_facts(inquiry: Inquiry) -> Iterator[Fact]:
+    yield from _reuse(inquiry)
+    rivals = list(islice(_rivals(inquiry), _RIVALS_MAX))
+    for mention in (*rivals, *_stale_replies(inquiry), *(_overtaking(inquiry) or _interleaved(inquiry))):
+        yield call_fact(inquiry, mention, Weight.DIFFERENCE)
+
+
+def _reuse(inquiry: Inquiry) -> Iterator[Fact]:
+    """Yields a late reply with the subject, and a later call on its connection about what the failure also names."""
+    subject, calls = inquiry.subject, inquiry.records.calls
+    late = {mention.call.connection: mention for mention in inquiry.trail.mentions if mention.call.is_delayed}
+    others = [clue for clue in subject.clues if not inquiry.name.endswith(clue.id) and not clue.is_serial]
+    candidates = [call for call in between(calls, 0, subject.end_ns) if any(c.id in call.text for c in others)]
+    if subject.write and subject.key not in (None, str(subject.write.key)):
+        candidates += [call for cited in subject.cited for call in inquiry.made_for(cited)]
+    for call in candidates:
+        earlier = late.get(call.connection)
+        if earlier and call.entry.source and earlier.call.time_ns < call.time_ns and call is not earlier.call:
+            node, peer, request = call.entry.node, call.entry.peer, quoted(call.text, SHORT_CHARS_MAX)
+            sentence = f"{node} sends {peer} {request} on the same connection as at {seconds(earlier.call.time_ns)}."
+            yield call_fact(inquiry, earlier, Weight.HIT)
+            yield Fact(Weight.HIT, Step(call.time_ns, sentence, node, peer))
+            return
+
+
+def _rivals(inquiry: Inquiry) -> Iterator[Mention]:
+    """Yields the changes to a value's key that reached an answering node after it, but were older or delayed."""
+    subject, write, own = inquiry.subject, inquiry.subject.write, inquiry.trail.calls
+    if write is None:
+        return
+    sent_ns = own[0].time_ns if own else write.start_ns
+    older = {mention.call: mention for mention in inquiry.older.mentions if mention.is_in_request}
+    calls = (call for call in between(inquiry.records.calls, 0, subject.end_ns) if call.entry.peer in inquiry.answering)
+    later = [call for call in calls if sent_ns < (call.entry.arrived_ns or 0) <= subject.end_ns and call.is_change]
+    yield from (older[call] for call in later if call in older and call not in own)
+    for call in with_key([call for call in later if call.is_late or call.hit], subject.key):
+        has_value = inquiry.reached_ns.get(call.entry.peer, sys.maxsize) < (call.entry.arrived_ns or 0)
+        if has_value and call not in own and call not in older:
+            yield Mention(call)
+
+
+def _stale_replies(inquiry: Inquiry) -> list[Mention]:
+    """Returns the first reply in which a node gave the older value to another, although it had got the subject."""
+    reached_ns, own = inquiry.reached_ns, set(inquiry.trail.calls)
+    replies = (mention for mention in inquiry.older.mentions if not mention.is_in_request)
+    stale = (reply for reply in replies if reached_ns.get(reply.sender, sys.maxsize) <= reply.call.end_ns)
+    later = (reply for reply in stale if reply.call in own or role_of(reply.sender) != role_of(reply.receiver))
+    return [reply for reply in later if reply.call.end_ns <= inquiry.subject.end_ns and reply.sender != reply.receiver][
+        :1
+    ]
+
+
+def _overtaking(inquiry: Inquiry) -> list[Mention]:
+    """Returns the last mentions that were completed while the first disturbed call was under way."""
+    own = inquiry.trail.mentions
+    for slow in [mention.call for mention in inquiry.disturbed[:1] if mention.call.is_delayed]:
+        inside = [other for other in own if slow.time_ns < other.call.time_ns and other.call.end_ns < slow.end_ns]
+        others = [other for other in inside if other.call.request != slow.request and not other.call.is_disturbed]
+        changes = [other for other in others if other.call.is_change and other.is_in_request]
+        return (changes if changes or inquiry.subject.write else others)[-_RIVALS_MAX:]
+    return []
+
+
+def _interleaved(inquiry: Inquiry) -> list[Mention]:
+    """Returns a node's read and its next change of that data, with another change that came in between."""
+    subject, own = inquiry.subject, {mention.call: mention for mention in inquiry.trail.mentions}
+    calls = [call for call in own if inquiry.name or call.end_ns >= inquiry.since_ns]
+    if write := subject.write:
+        calls = with_key(between(inquiry.records.calls, write.start_ns - TASK_NS, write.end_ns + TASK_NS), subject.key)
+    reads: list[Call] = []
+    latest: dict[tuple[str, str], Call] = {}
+    for call in calls:
+        reads = [read for read in reads if call.time_ns - read.end_ns <= TASK_NS]
+        if call.is_read:
+            reads.append(call)
+        elif call.is_change and call.is_handled:
+            rival, latest[call.place] = latest.get(call.place), call
+            earlier = [read for read in reads if (read.entry.node, read.place) == (call.entry.node, call.place)]
+            read = max(earlier, key=lambda read: (read.connection == call.connection, read.time_ns), default=None)
+            is_about_subject = not write or (rival in own and call not in own and not write.replaces)
+            if read and rival and rival.time_ns >= read.time_ns and rival.kind == call.kind and is_about_subject:
+                return [own.get(other, Mention(other)) for other in (read, rival, call)]
+            reads = [other for other in reads if other is not read]
+    return []

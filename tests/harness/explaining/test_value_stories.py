@@ -1,0 +1,287 @@
+"""The stories of values, counters and cycles show what hit them, and claim an absence only with proof."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from random import Random
+from typing import Any
+
+import pytest
+
+from splitbrain.harness._explaining.story.telling import ROW_CHARS, ROWS_MAX, Stories
+from splitbrain.harness.contracts.checker import Anomaly
+from splitbrain.harness.contracts.operation import Type
+from splitbrain.harness.running._timeline.entries import Entry
+from splitbrain.harness.running.run_directory import Epoch, RunFolder
+from tests.harness.explaining.logged_disks import LOST, late, message, text, told
+from tests.histories import Script, ns
+
+SIDES = [["n1"], ["n2"]]
+
+
+def stale(reader: str = "n1") -> Script:
+    """Writes 57 at 5 s, and misses it at 20 s."""
+    return Script().op(5, f="write", key="4", value=57).op(20, reader, key="4")
+
+
+def outdated(reader: str = "n2") -> Script:
+    """Writes 57 at 5 s, and reads 31 instead at 20 s, which was written at 4 s."""
+    script = Script().op(5, f="write", key="4", value=57).op(20, reader, key="4", value=31)
+    return script.op(4, f="write", key="4", value=31)
+
+
+def citing(script: Script, *processes: int, says: str = "", type: str = "a-plugins-own") -> Anomaly:
+    return Anomaly(type, says, tuple(op.index for op in script.history() if op.process in processes))
+
+
+def test_the_last_read_that_had_the_value_clears_earlier_restarts(tmp_path: Path) -> None:
+    script = stale().fault("kill-1", 6, 7, ["n1"]).fault("kill-2", 12, 13, ["n1"])
+    assert told(tmp_path, script).suspects == ("kill-1", "kill-2")
+    assert told(tmp_path, script.op(8, key="4", value=57)).suspects == ("kill-2",)
+
+
+def test_a_register_is_followed_to_its_latest_value(tmp_path: Path) -> None:
+    script = stale().op(8, f="write", key="4", value=58).fault("kill-1", 6, 7, ["n1"]).fault("kill-2", 12, 13, ["n1"])
+    story = told(tmp_path, script)
+    assert (story.subject, story.suspects) == ("the value 58 of key 4", ("kill-2",))
+    assert "57" not in text(story)
+
+
+def test_a_partition_that_was_in_the_way_comes_before_one_that_was_not(tmp_path: Path) -> None:
+    script = stale("n2").cut("partition-1", 4, 6, [["n2"], ["n1", "n3"]])
+    story = told(tmp_path, script.cut("partition-2", 7, 21, [["n3"], ["n1", "n2"]]))
+    assert (story.suspects, story.suspicion) == (("partition-1", "partition-2"), "partition-1 separated n1 from n2.")
+
+
+@pytest.mark.parametrize(
+    ("request_text", "is_found"),
+    [
+        ("SET kv/4 57", True),
+        ('{"key":4,"stamp":9,"value":57}', True),
+        ('{"term":4,"index":57}', False),
+        ("SET kv/4 570", False),
+    ],
+)
+def test_a_message_carries_the_value_only_with_its_key(tmp_path: Path, request_text: str, is_found: bool) -> None:
+    story = told(tmp_path, stale("n2"), messages=[late(5.005, "n1 n2", request_text, 21)])
+    assert ("which arrives only at 21.000 s" in text(story)) == is_found
+
+
+@pytest.mark.parametrize("steps", [[1], [["delete", 4]], [["cas", 4, 1, 2]], [[[], 4, 1]]])
+def test_a_transaction_of_another_form_is_skipped(tmp_path: Path, steps: list[Any]) -> None:
+    assert told(tmp_path, stale().op(8, f="txn", key="4", value=steps)).subject == "the value 57 of key 4"
+
+
+@pytest.mark.parametrize(("old", "new"), [(71, 75), (75, 71)])
+def test_of_two_concurrent_writes_the_story_follows_that_of_the_proof(tmp_path: Path, old: int, new: int) -> None:
+    history = Script().op(1, f="write", value=71).op(1, f="write", value=75).op(2, value=75).op(3, value=71).history()
+    says = f"Process 2 read {old} at 2 s although {new} had been written over it"
+    story = Stories(RunFolder(tmp_path), history).of(Anomaly("stale-read", says, tuple(range(len(history)))))
+    assert story.subject == f"the value {new} of key x"
+
+
+@pytest.mark.parametrize(
+    ("messages", "is_proven"),
+    [
+        ([message(4.001, "n1 n2", "SET 4 31")], True),
+        ([], False),
+        ([message(4.001, "n1 n2", "SET in another format")], False),
+        ([message(4.001, "n1 n2", "SET 4 31"), message(6, "n1 n2", "SNAPSHOT ".ljust(1000, "x"))], False),
+    ],
+    ids=["another value is found", "no messages", "no value is found", "a message is cut off"],
+)
+def test_a_value_was_never_sent_only_if_the_search_would_have_found_it(
+    tmp_path: Path, messages: list[Entry], is_proven: bool
+) -> None:
+    story = told(tmp_path, outdated().fault("kill-1", 5.02, 30, ["n1"]), messages=messages)
+    assert ("no message had brought 57 to n2" in text(story)) == is_proven
+    assert story.suspects == ("kill-1",)
+
+
+@pytest.mark.parametrize(("arrived_s", "is_alone"), [(5.002, False), (5.9, True)])
+def test_an_acknowledgement_says_if_no_other_node_has_the_value(
+    tmp_path: Path, arrived_s: float, is_alone: bool
+) -> None:
+    messages = [message(4.001, "n1 n2", "SET 4 31"), late(5.001, "n1 n2", "SET 4 57", arrived_s)]
+    assert ("which no other node has" in text(told(tmp_path, outdated(), messages=messages))) == is_alone
+
+
+def test_an_older_value_that_arrives_later_is_shown(tmp_path: Path) -> None:
+    messages = [late(4.001, "n1 n2", "SET 4 31", 6), message(5.001, "n1 n2", "SET 4 57")]
+    assert "n2 only now gets `SET 4 31`, which n1 sent at 4.001 s." in text(told(tmp_path, outdated(), None, messages))
+
+
+def test_under_a_wrong_clock_both_timestamps_are_shown(tmp_path: Path) -> None:
+    messages = [message(4.001, "n1 n2", "SET 4 31 1767225609000"), message(5.001, "n1 n2", "SET 4 57 1767225605000")]
+    story = told(tmp_path, outdated().fault("clock-1", 3, 4.5, ["n1"]), messages=messages)
+    assert "1767225609000" in text(story) and "1767225605000" in text(story)
+    assert story.suspects == ("clock-1",)
+
+
+def test_a_read_of_an_unfinished_write_is_a_step(tmp_path: Path) -> None:
+    script = Script().op(5.1, key="4", value=57).op(5.2, "n2", key="4").op(5, f="write", key="4", value=57, took=1)
+    assert text(told(tmp_path, script, messages=[late(5.001, "n1 n2", "SET 4 57", 5.9)])).splitlines() == [
+        "The write of 57 to key 4 begins on n1, and is not acknowledged in time.",
+        "n1 sends n2 `SET 4 57`, which arrives only at 5.900 s.",
+        "A read of key 4 on n1 returns 57.",
+        "A read of key 4 on n2 returns null.",
+    ]
+
+
+def test_a_stage_that_similar_values_passed_is_missed(tmp_path: Path) -> None:
+    script = Script().op(5, "api", f="add", key="4", value=57).op(20, "api", key="4", value=[])
+    messages = [message(5.001, "api db", "INSERT 4 57", source="#1"), late(5.002, "api db", "COMMIT", 7, source="#1")]
+    for at_s, value in ((5.5, 58), (6, 59)):
+        script.op(at_s, "api", f="add", key="6", value=value)
+        messages += [message(at_s, "api db", f"INSERT 6 {value}"), message(at_s + 0.1, "job view", f"SADD 6 {value}")]
+    steps = text(told(tmp_path, script, messages=messages)).splitlines()
+    assert "job sends view `SADD 6 58` for 58, but no such request for 57." in steps
+    assert "db only now gets `COMMIT`, which api sent at 5.002 s." in steps
+
+
+def test_an_invalidation_before_the_commit_is_shown(tmp_path: Path) -> None:
+    messages = [
+        message(5.001, "n1 db", "UPDATE key 4 to 57", source="#1"),
+        message(5.002, "n1 cache", "DEL price:4"),
+        message(5.003, "n1 db", "COMMIT", source="#1"),
+    ]
+    assert "n1 sends cache `DEL price:4`.\nn1 sends db `COMMIT`." in text(told(tmp_path, outdated(), None, messages))
+
+
+def test_changes_of_leader_and_new_warnings_are_steps_but_echoes_and_usual_lines_are_not(tmp_path: Path) -> None:
+    lines = [(1, "n2", "became leader in term 1"), (4.5, "n1", "became leader in term 2"), (9, "n2", "WARN no space")]
+    lines += [(at_s, "n2", words) for at_s in range(1, 20) for words in ("WARN slow disk", "ERROR connection refused")]
+    folder = RunFolder(tmp_path)
+    folder.write_epoch(Epoch(0, 0))
+    folder.output.write_text("".join(f"{ns(at_s)}\t{node}\tlog\t{words}\n" for at_s, node, words in sorted(lines)))
+    steps = text(told(tmp_path, stale("n2").cut("partition-1", 4, 21, SIDES))).splitlines()
+    assert [step for step in steps if " logs " in step] == [
+        "n2 logs `became leader in term 1`.",
+        "n1 logs `became leader in term 2`.",
+        "n2 logs `WARN no space`.",
+    ]
+
+
+def counter(last: int) -> Script:
+    """Adds 3 at 1 s and 4 at 3 s. The counter is read at 2 s, and at 9 s."""
+    script = Script().op(9, key="0", value=last).op(1, f="add", key="0", value=3).op(2, key="0", value=3)
+    return script.op(3, f="add", key="0", value=4, took=2)
+
+
+@pytest.mark.parametrize(("last", "total"), [(3, "at least 7"), (11, "at most 7")])
+def test_a_counter_suspects_the_restart_since_its_last_possible_value(tmp_path: Path, last: int, total: str) -> None:
+    script = counter(last).fault("kill-1", 1.5, 1.6, ["n1"]).fault("kill-2", 6, 7, ["n1"])
+    story = told(tmp_path, script, anomaly=citing(script, 0))
+    assert (story.subject, story.suspects) == ("counter 0", ("kill-2",))
+    assert story.headline == f"Counter 0 was {last}, although its additions came to {total}."
+
+
+@pytest.mark.parametrize(("second", "ending"), [("[[0, 4]]", "."), ("[[0, 4], [2, 1]]", ", but with more data.")])
+def test_a_counter_that_is_too_high_shows_a_repeated_request(tmp_path: Path, second: str, ending: str) -> None:
+    messages = [message(3.001, "n1 db", "POST /add [[0, 4]]", **LOST), message(4, "n1 db", f"POST /add {second}")]
+    story = told(tmp_path, counter(11), messages=messages, anomaly=citing(counter(11), 0))
+    assert f"n1 sends db the same request as at 3.001 s{ending}" in text(story)
+
+
+@pytest.mark.parametrize("f", ["add", "order", "a-plugins-change"])
+def test_a_doubled_value_shows_the_lost_reply_and_the_repeat_whatever_its_type(tmp_path: Path, f: str) -> None:
+    script = Script().op(9, key="4", value=[57, 57]).op(3, f=f, key="4", value=57, took=2)
+    messages = [message(3.001, "n1 db", "ADD 4 57", **LOST), message(4, "n1 db", "ADD 4 57")]
+    story = told(tmp_path, script, messages=messages, anomaly=citing(script, 0, says="57 appears 2 times"))
+    assert story.headline == "The value 57 of key 4 was written once, but returned twice."
+    assert "db handles it, but the reply is lost.\nn1 sends db the same request as at 3.001 s." in text(story)
+
+
+def test_a_message_to_two_replicas_is_no_repeated_request(tmp_path: Path) -> None:
+    script = Script().op(9, key="4", value=[57, 57]).op(3, f="add", key="4", value=57)
+    messages = [message(3.001, f"n1 {peer}", "ADD 4 57") for peer in ("n2", "n3")]
+    story = told(tmp_path, script, messages=messages, anomaly=citing(script, 0, says="57 twice"))
+    assert story.subject == "the value 57 of key 4" and "same request" not in text(story)
+
+
+def test_a_message_that_is_taken_twice_suspects_the_restart_in_between(tmp_path: Path) -> None:
+    script = Script().op(3, f="dequeue", value=57).op(9, f="dequeue", value=57).op(1, f="enqueue", value=57)
+    script.fault("kill-1", 2, 2.5, ["n1"]).fault("kill-2", 6, 7, ["n1"])
+    story = told(tmp_path, script, anomaly=citing(script, 0, 1, says="57 was delivered twice"))
+    assert story.suspects == ("kill-2",) and story.steps[-1].sentence.endswith("returns 57 again.")
+
+
+@pytest.mark.parametrize(
+    ("key", "outcome", "headline"),
+    [
+        ("7", Type.OK, "A read of key 4 returned 57, which was written to key 7."),
+        ("4", Type.FAIL, "The write of 57 to key 4 was reported as failed, but took effect."),
+    ],
+)
+def test_an_unexpected_value_is_traced_to_its_write(tmp_path: Path, key: str, outcome: Type, headline: str) -> None:
+    script = Script().op(9, key="4", value=57).op(3, type=outcome, f="write", key=key, value=57)
+    assert told(tmp_path, script, anomaly=citing(script, 0, says="Process 4 read 57")).headline == headline
+
+
+@pytest.mark.parametrize(
+    ("type", "later"),
+    [
+        ("lost", {"f": "poll", "value": [["poll", {"4": [[8, 58]]}]]}),
+        ("inconsistent-offset", {"f": "send", "value": [["send", 4, [7, 58]]]}),
+    ],
+)
+def test_a_message_of_a_log_is_followed(tmp_path: Path, type: str, later: dict[str, Any]) -> None:
+    script = Script().op(5, f="send", key=None, value=[["send", 4, [7, 57]]]).op(9, key=None, **later)
+    story = told(tmp_path, script.fault("kill-1", 6, 7, ["n1"]), anomaly=citing(script, 0, 1, type=type))
+    assert (story.subject, story.suspects) == ("the value 57 of key 4", ("kill-1",))
+
+
+@pytest.mark.parametrize(
+    ("sides", "suspicion"),
+    [
+        (SIDES, "partition-1 separated n1 from n2."),
+        ([["n1", "n2"], ["n3"]], "partition-1 was active meanwhile."),
+        (None, ""),
+    ],
+)
+def test_a_cycle_names_its_transactions_and_the_partition_between_them(
+    tmp_path: Path, sides: Any, suspicion: str
+) -> None:
+    script = Script()
+    for node, read, written in (("n1", 1, 2), ("n2", 2, 1)):
+        script.op(5, node, f="txn", key=None, value=[["r", read, []], ["append", written, 9]])
+    history = (script.cut("partition-1", 4, 6, sides) if sides else script).history()
+    first, second = (op.index for op in history if op.f == "txn" and op.type is Type.INVOKE)
+    cycle = [{"from": first, "to": second}, {"from": second, "to": first}]
+    story = told(tmp_path, script, anomaly=Anomaly("G2-item", "", (first, second), details={"cycle": cycle}))
+    assert story.suspicion == suspicion
+    assert story.steps[-2].sentence == "n1 commits T1, begun at 5.000 s: `[[r, 1, []], [append, 2, 9]]`."
+
+
+@pytest.mark.parametrize(("node", "deed"), [("n1", "stopped n1"), ("n2", "was active on n2 meanwhile")])
+def test_a_second_holder_of_a_lock_has_a_story_too(tmp_path: Path, node: str, deed: str) -> None:
+    script = Script().op(1, f="acquire", value=7).op(5, f="acquire", value=8).fault("kill-1", 2, 3, [node])
+    story = told(tmp_path, script, anomaly=citing(script, 0, 1))
+    assert (story.subject, story.suspicion) == ("the operations of the proof", f"kill-1 {deed}.")
+
+
+@pytest.mark.parametrize("seed", range(40))
+def test_any_proof_gets_a_short_story_in_order_whose_suspects_are_steps(tmp_path: Path, seed: int) -> None:
+    random, script, nodes = Random(seed), Script(), ["n1", "n2", "db"]
+    values = [None, 7, 57, "a17", [], [57, 57], [7, [57]], [["r", 4, None], ["append", 4, 57]], {"a": 1}]
+    for _ in range(12):
+        f = random.choice(["read", "read", "write", "add", "cas", "txn", "dequeue", "enqueue", "own"])
+        outcome = random.choice([Type.OK] * 4 + [Type.FAIL, Type.INFO, None])
+        key, took = random.choice(["4", "4", None]), random.choice([0.01, 2])
+        script.op(
+            random.uniform(0, 9), random.choice(nodes), outcome, f=f, key=key, value=random.choice(values), took=took
+        )
+    for number, family in enumerate(random.choices(["kill", "power", "pause", "clock", "disk"], k=4)):
+        at_s = random.uniform(0, 9)
+        script.fault(f"{family}-{number}", at_s, at_s + 1, [random.choice(nodes)], worker=number)
+    messages = [
+        message(random.uniform(0, 9), " ".join(random.sample(nodes, 2)), words, **random.choice([{}, LOST]))
+        for words in random.choices(["SET 4 57", "GET 4", "SET 4 7", "COMMIT", "POST /a17"], k=30)
+    ]
+    anomaly = citing(script, *random.sample(range(12), random.randint(1, 6)), says=random.choice(["57", "a17", ""]))
+    story = told(tmp_path, script, messages=messages, anomaly=anomaly)
+    times_ns = [step.time_ns for step in story.steps]
+    assert times_ns == sorted(times_ns)
+    assert sum(-(-len(step.sentence) // ROW_CHARS) for step in story.steps) <= ROWS_MAX
+    assert all(step.sentence.endswith(".") for step in story.steps)
+    assert set(story.suspects[:1]) <= {step.fault for step in story.steps}
