@@ -34,7 +34,12 @@ def disk_facts(inquiry: Inquiry) -> Iterator[Fact]:
         answering = [node for node in inquiry.answering if node in inquiry.records.storing_nodes]
         seeing = [cited.node for cited in inquiry.subject.cited if cited.is_needed and not cited.is_wrong]
         is_decisive = place == 0 and (bool(losses) or storage.node in [*answering, storage.node][:1] + seeing)
-        work = [*_storing(storage), *_upkeep(storage), *_last_work(storage, stop), *_first_work(storage, stop)]
+        upkeep = list(_upkeep(storage))
+        if any(fact.hit for fact in upkeep):  # the subject was gone before the stop could interrupt anything
+            losses = [fact for fact in losses if not fact.hit or fact.hit.harm is not Harm.DAMAGED]
+        else:
+            upkeep += _last_work(storage, stop)
+        work = [*_storing(storage), *upkeep, *_first_work(storage, stop)]
         yield from (fact if place == 0 else fact._replace(weight=Weight.CONTEXT) for fact in losses)
         yield from (fact if is_decisive else fact._replace(weight=Weight.ROUTINE) for fact in work)
 
@@ -154,13 +159,34 @@ def _first_work(storage: Storage, stop: FaultSpan) -> Iterator[Fact]:
 def _around(storage: Storage, event: DiskCall) -> list[DiskCall]:
     """Returns the making of new files and the removal of old ones around a call, without the usual writes."""
     stops_ns = [stop.start_ns for stop in storage.records.stops(storage.node, 0, storage.inquiry.subject.end_ns)]
-    start_ns = max([event.time_ns - _UPKEEP_NS, *(time_ns + 1 for time_ns in stops_ns if time_ns < event.time_ns)])
+    start_ns = max(
+        [
+            event.time_ns - _UPKEEP_NS,
+            min(event.time_ns, 0),
+            *(time_ns + 1 for time_ns in stops_ns if time_ns < event.time_ns),
+        ]
+    )
     end_ns = min([event.time_ns + PAUSE_NS, *(time_ns for time_ns in stops_ns if time_ns >= event.time_ns)])
     near = [call for call in storage.during(start_ns, end_ns) if _is_change(call)]
-    last = max(place for place, call in enumerate(near) if call is event or call.action in _UPKEEP)
-    new = {call.file for call in near if call.action in ("rename", "create")}
-    kept = [call for call in near[: last + 1] if call is event or call.action in _UPKEEP or call.file in new]
-    return kept + [call for call in near[last + 1 :] if call.is_on_directory or call.file in new][:2]
+    at = next(place for place, call in enumerate(near) if call is event)
+    seen: set[tuple[str, str]] = {(event.action, event.new_name or event.file)}
+    before, after = _one_round(near[:at][::-1], seen)[::-1], _one_round(near[at + 1 :], seen)
+    last = max((place for place, call in enumerate(after, 1) if call.action in _UPKEEP), default=0)
+    new = {call.file for call in (*before, event, *after) if call.action in ("rename", "create")}
+    done = [*before, event, *after[:last]]
+    kept = [call for call in done if call is event or call.action in _UPKEEP or call.file in new]
+    return kept + [call for call in after[last:] if call.is_on_directory or call.file in new][:2]
+
+
+def _one_round(calls: Sequence[DiskCall], seen: set[tuple[str, str]]) -> list[DiskCall]:
+    """Returns the first calls, until one repeats a step of upkeep that was `seen`."""
+    for place, call in enumerate(calls):
+        if call.action in _UPKEEP and call.action != "create":
+            step = call.action, call.new_name or call.file
+            if step in seen:
+                return list(calls[:place])
+            seen.add(step)
+    return list(calls)
 
 
 def _is_change(call: DiskCall) -> bool:

@@ -21,6 +21,7 @@ from splitbrain.harness.running._timeline.packets import CLIENT
 from splitbrain.harness.running._timeline.value_search import Form, Sought, ValueSearch, is_counter
 
 _SIMILAR_IDS_MAX = 6
+_SIMILAR_WRITES = 4
 
 _POLL_NS = 30_000_000_000
 """A replica may have asked for news this long before there were any."""
@@ -122,7 +123,9 @@ def similar_writes(history: History, subject: Subject) -> list[Access]:
     similar: list[Access] = []
     for since_ns in (0, write.start_ns + 1):
         others = (other for other in writes_from(history, since_ns) if other.start_ns != write.start_ns)
-        similar += islice((other for other in others if other.f == write.f and other.value != write.value), 2)
+        similar += islice(
+            (other for other in others if other.f == write.f and other.value != write.value), _SIMILAR_WRITES
+        )
     return list(dict.fromkeys(reversed(similar)))[::-1]
 
 
