@@ -35,13 +35,23 @@ def disk_facts(inquiry: Inquiry) -> Iterator[Fact]:
         seeing = [cited.node for cited in inquiry.subject.cited if cited.is_needed and not cited.is_wrong]
         is_decisive = place == 0 and (bool(losses) or storage.node in [*answering, storage.node][:1] + seeing)
         upkeep = list(_upkeep(storage))
-        if any(fact.hit for fact in upkeep):  # the subject was gone before the stop could interrupt anything
+        if any(fact.hit for fact in upkeep) or _is_long_gone(storage):
             losses = [fact for fact in losses if not fact.hit or fact.hit.harm is not Harm.DAMAGED]
         else:
             upkeep += _last_work(storage, stop)
         work = [*_storing(storage), *upkeep, *_first_work(storage, stop)]
         yield from (fact if place == 0 else fact._replace(weight=Weight.CONTEXT) for fact in losses)
         yield from (fact if is_decisive else fact._replace(weight=Weight.ROUTINE) for fact in work)
+
+
+def _is_long_gone(storage: Storage) -> bool:
+    """Returns whether a node removed its last copy, and did the same work twice more before a stop could disturb it."""
+    endings = [copy.ended for copy in storage.copies if copy.ended and copy.ended.action in _UPKEEP]
+    if not storage.is_found or len(endings) < len(storage.copies):
+        return False
+    last = max(endings, key=lambda call: call.time_ns)
+    later = storage.during(last.time_ns + 1, storage.stops[0].start_ns)
+    return sum((call.action, call.file) == (last.action, last.file) for call in later) > 1
 
 
 def _storing(storage: Storage) -> Iterator[Fact]:
@@ -159,13 +169,8 @@ def _first_work(storage: Storage, stop: FaultSpan) -> Iterator[Fact]:
 def _around(storage: Storage, event: DiskCall) -> list[DiskCall]:
     """Returns the making of new files and the removal of old ones around a call, without the usual writes."""
     stops_ns = [stop.start_ns for stop in storage.records.stops(storage.node, 0, storage.inquiry.subject.end_ns)]
-    start_ns = max(
-        [
-            event.time_ns - _UPKEEP_NS,
-            min(event.time_ns, 0),
-            *(time_ns + 1 for time_ns in stops_ns if time_ns < event.time_ns),
-        ]
-    )
+    restarts_ns = [time_ns + 1 for time_ns in stops_ns if time_ns < event.time_ns]
+    start_ns = max([event.time_ns - _UPKEEP_NS, min(event.time_ns, 0), *restarts_ns])
     end_ns = min([event.time_ns + PAUSE_NS, *(time_ns for time_ns in stops_ns if time_ns >= event.time_ns)])
     near = [call for call in storage.during(start_ns, end_ns) if _is_change(call)]
     at = next(place for place, call in enumerate(near) if call is event)

@@ -55,8 +55,8 @@ REQUESTS = {
 @pytest.mark.parametrize(
     ("flaw", "expected"),
     [
-        ("mapping", "from `log` on n1."),
-        ("snapshot", "which had itself discarded"),
+        ("mapping", "`log` on n1 lost"),
+        ("snapshot", "empties `log` (which had"),
     ],
     ids=["mapping", "snapshot"],
 )
@@ -75,4 +75,5 @@ def test_the_story_names_the_file_that_lost_the_value(tmp_path: Path, flaw: str,
         settle=0,
         seed=1,
     )
-    assert expected in outcome.finding["conclusion"]
+    steps = "\n".join(step["sentence"] for step in outcome.finding["story"])
+    assert expected in steps and "`snapshot` on n1" not in steps + outcome.finding["conclusion"]
