@@ -15,6 +15,7 @@ from splitbrain.harness._explaining.headline import headline
 from splitbrain.harness._explaining.story.steps import Step, Story
 from splitbrain.harness._explaining.story.telling import Stories
 from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts._checker_names import printed
 from splitbrain.harness.contracts._documents import reading
 from splitbrain.harness.contracts._documents.anomalies import anomaly_of, is_about
 from splitbrain.harness.contracts._documents.cause import Cause, Standing
@@ -139,7 +140,7 @@ class Findings:
         missed = missed_value(history, anomaly)
         return {
             "claim": claim,
-            "extent": self._extent(claim),
+            "extent": self._extent(claim, anomaly),
             "anomaly": anomaly.type,
             "message": anomaly.message,
             "headline": story.headline or headline(history, anomaly, missed),
@@ -156,16 +157,10 @@ class Findings:
             "next": self._next_command(claim, cause),
         }
 
-    def _extent(self, claim: str) -> str:
-        """Returns the reason of a claim without the violation that it quotes, for which the headline stands."""
-        judged = next(judged for judged in self._claims if judged.id == claim)
-        examples = [anomaly.message.rstrip(".") for anomaly in _violations(judged)]
-        quoted = [judged.why.index(example) for example in examples if example in judged.why]
-        if quoted:
-            summary = judged.why[: min(quoted)]
-            return (summary.rpartition("; ")[0] or summary.rpartition(": ")[0]).strip()
-        names_lost_write = any(anomaly.details.get(IS_LOST) for anomaly in judged.anomalies[:1])
-        return judged.why.partition("; ")[0] if names_lost_write else judged.why
+    def _extent(self, claim: str, anomaly: Anomaly) -> str:
+        """Returns what the reason of a claim adds to the violation and the loss."""
+        summary = _summary(next(judged for judged in self._claims if judged.id == claim))
+        return "" if summary in anomaly.message or summary in self._loss else summary
 
     def _acquitted(self, story: Story, cause: Cause) -> list[str]:
         """Returns the faults that the story must no longer show as the trouble."""
@@ -192,12 +187,12 @@ class Findings:
         return f"{cause['standing'].capitalize()} cause: {' '.join(filter(None, sentences))}"
 
     def _next_command(self, claim: str, cause: Cause) -> str:
-        if self._run is None:
+        violated = [judged.id for judged in self._claims if judged.verdict is Verdict.FAIL]
+        if self._run is None or claim not in violated:
             return ""
         is_settled = cause["standing"] in ("confirmed", "no-fault")
         words = ["splitbrain", "shrink" if is_settled else "explain", str(self._run.path)]
-        first = next((judged.id for judged in self._claims if judged.verdict is Verdict.FAIL), claim)
-        return shlex.join(words if claim == first else [*words, "--claim", claim])
+        return shlex.join(words if claim == violated[0] else [*words, "--claim", printed(claim)])
 
     @cached_property
     def _stories(self) -> Stories:
@@ -235,6 +230,16 @@ def store(run: RunFolder, finding: Finding) -> None:
 def _violations(claim: JudgedClaim) -> Sequence[Anomaly]:
     """A claim can fail without an anomaly, as when an expected violation does not occur. Its reason then stands in."""
     return claim.anomalies or ([Anomaly("", claim.why, ())] if claim.verdict is Verdict.FAIL else [])
+
+
+def _summary(claim: JudgedClaim) -> str:
+    """Returns the reason of a claim without the violation that it quotes as an example."""
+    examples = (anomaly.message.rstrip(".") for anomaly in claim.anomalies)
+    if starts := [claim.why.index(example) for example in examples if example in claim.why]:
+        before = claim.why[: min(starts)]
+        return before.rpartition("; ")[0] or before.rpartition(": ")[0]
+    names_lost_write = any(anomaly.details.get(IS_LOST) for anomaly in claim.anomalies[:1])
+    return claim.why.partition("; ")[0] if names_lost_write else claim.why
 
 
 def _without_blame(standing: Standing) -> Cause:

@@ -29,16 +29,17 @@ class Row(NamedTuple):
 
     @classmethod
     def labelled(cls, label: str, text: str, *, is_copied: bool = False) -> Row:
-        return cls(f"{label + ':':7} ", text, is_copied)
+        return cls(f"{label and label + ':':7} ", text, is_copied)
 
     def __str__(self) -> str:
         return printable(self.head + self.text)
 
 
 def lines(finding: Finding, witness: Sequence[str] = ()) -> list[str]:
-    """Returns the whole finding, without control characters. The lines of `witness` stand in for a missing story."""
-    operations = [Row("  ", line) for line in witness if not (finding["story"] or line in finding["quoted"])]
-    return [printable(finding["headline"]), *map(str, (*operations, *rows(finding), *next_rows(finding)))]
+    """Returns the whole finding, without control characters. `witness` has the operations of its proof."""
+    operations = [line for line in witness if line not in finding["quoted"]]
+    proof = [Row.labelled("" if place else "proof", line) for place, line in enumerate(operations)]
+    return [printable(finding["headline"]), *map(str, (*rows(finding), *proof, *next_rows(finding)))]
 
 
 def rows(finding: Finding) -> Iterator[Row]:

@@ -49,7 +49,7 @@ def wheel(tmp_path_factory: pytest.TempPathFactory) -> Path:
 def test_the_readme_finds_the_bug_in_your_own_system(wheel: Path) -> None:
     [example] = [command for command in README.commands if "new target kv" in command.script]
     output = machine.run(f"set +e\n{example.script}\ntest $? = {example.exits}", software=wheel)
-    assert "✗ fail  kv" in output and "it was never synced" in pages.spaced(output), output
+    assert "✗ fail  The value" in output and "never synced" in pages.spaced(output), output
 
 
 def test_the_scenario_of_the_readme_passes_without_the_bug(wheel: Path) -> None:

@@ -69,8 +69,7 @@ def test_each_way_of_waiting_for_a_vanished_server_is_named(splitbrain: Splitbra
     [run] = tmp_path.glob("runs/*/*")
 
     waits = {entry["node"]: entry for entry in splitbrain.json("logs", str(run), "--kind", "wait")["entries"]}
-    near, facts = parse((run / "report.html").read_text()).all("ul", class_="diagnosis")
-    assert "power-1" in near.text
+    facts = parse((run / "report.html").read_text()).one("ul", class_="diagnosis")
     assert waits.keys() == limits.keys()
     for node, limit in limits.items():
         text = waits[node]["text"]

@@ -32,9 +32,9 @@ def recorded(splitbrain: Any, name: str, call: int) -> list[dict[str, Any]]:
 
 def test_a_failure_is_explained_and_recurs_until_it_is_fixed(splitbrain: Any) -> None:
     done = splitbrain(*CARTS, *BUG, "--budget", "1h")
-    headline, message, *rest = done.stdout.splitlines()
-    assert (done.returncode, headline) == (1, "✗ fail  crdt: crdt-cart-keeps: came-back in cart"), done.stderr
-    assert "but is back" in message and rest[-1].split()[:2] == ["next", "splitbrain"]
+    headline, *rest = done.stdout.splitlines()
+    assert done.returncode == 1 and headline.startswith("✗ fail  ") and "but is back" in headline, done.stderr
+    assert "  claim:  crdt-cart-keeps" in done.stdout and rest[-1].split()[:2] == ["next", "splitbrain"]
     assert (splitbrain.folder / rest[-2].split()[1]).is_file()
     assert [run["verdict"] for run in recorded(splitbrain, "carts", 0)].count("fail") == 1
 

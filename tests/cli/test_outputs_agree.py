@@ -57,14 +57,14 @@ def generated(seed: int) -> list[str]:
 
 def assert_outputs_agree(splitbrain: Splitbrain, words: list[str]) -> tuple[str, dict[str, Any]]:
     """Returns what the run has printed, and its verdict.json."""
-    printed = splitbrain("run", *words).stdout
+    printed = splitbrain("run", *words, "--verbose").stdout
     [file] = splitbrain.folder.glob("runs/*/2*/verdict.json")
     verdict = json.loads(file.read_text())
     page = file.with_name("report.html").read_text()
     assert_terminal_agrees(printed, verdict)
     assert_page_agrees(page, verdict)
     assert_claims_agree(verdict)
-    assert_story_agrees(printed, text_of(page), verdict)
+    assert_story_agrees(verdict)
     assert facts(splitbrain.json("check", str(file.parent))) == facts(verdict)
     if verdict["workload"] in REGISTERS and verdict["impact"]["lost_writes"] is not None:
         checked = splitbrain.json("check", str(file.with_name("history.arrow")), "--model", "lost-writes")
@@ -129,13 +129,13 @@ def calls_a_write_lost(anomaly: dict[str, Any]) -> bool:
     return is_named or bool(anomaly["details"].get("is_lost"))
 
 
-def assert_story_agrees(printed: str, page: str, verdict: dict[str, Any]) -> None:
-    """A value that the story does not call merely stale is counted as lost, and a failed claim names it."""
-    applied = {fault["id"] for fault in verdict["faults"] if fault["status"] == "applied"}
-    assert set(re.findall(r"✗ ([a-z]+-\d+):", printed)) <= applied
-    for step, value, doubt in re.findall(r"(?m)(✗ (\d+) is missing(.*))$", printed):
-        assert step in page
-        if not doubt:
+def assert_story_agrees(verdict: dict[str, Any]) -> None:
+    """Only applied faults are blamed. A value that the headline calls lost is counted, and a failed claim names it."""
+    assert ("finding" in verdict) == (verdict["verdict"] == "fail")
+    if finding := verdict.get("finding"):
+        applied = {fault["id"] for fault in verdict["faults"] if fault["status"] == "applied"}
+        assert set(finding["cause"]["faults"]) <= applied
+        for value in re.findall(r"value (\d+)\b.* lost", finding["headline"]):
             assert verdict["impact"]["lost_writes"]
             reasons = [claim["why"] for claim in verdict["claims"] if claim["verdict"] == "fail"]
             assert any(re.search(rf"(?<![\d.,]){value}\b(?![.,]\d)", why) for why in reasons), reasons
@@ -163,7 +163,8 @@ def test_a_write_that_a_power_loss_dropped_is_counted_named_and_told(splitbrain:
     server.write_text(re.sub(r".*os\.fsync.*\n", "", server.read_text()))
     words = ["kv/kv.yaml", "--nodes", "3", "--nemesis", "power", "--interval", "1s", "--time", "4s", "--seed", "1"]
     printed, verdict = assert_outputs_agree(splitbrain, words)
-    [subject] = re.findall(r"What happened to (the value \d+ of key \d+)", printed)
-    assert re.search(rf"{subject} was acknowledged at [\d.]+ s, and then lost", printed.splitlines()[1])
+    subject = verdict["finding"]["subject"]
+    assert subject.lower() in printed.splitlines()[0].lower()
+    assert re.search(rf"{subject} was acknowledged at [\d.]+ s, and then lost", verdict["claims"][0]["why"])
     assert verdict["impact"]["lost_writes"] > 0
     assert not re.search(r"rocess 9\d{8}", printed)

@@ -75,8 +75,8 @@ def test_json_lists_the_installed_names(splitbrain: Any) -> None:
 
 
 def test_a_run_prints_hyphens_and_stores_the_old_spelling(splitbrain: Any) -> None:
-    output = splitbrain(*OVERSELLING_RUN.split(), "--expect", "no_oversell").stdout
-    assert "fail  no-oversell: " in output
+    output = splitbrain(*OVERSELLING_RUN.split(), "--expect", "no_oversell", "--verbose").stdout
+    assert "claim:  no-oversell" in output and "fail  no-oversell: " in output
     assert underscored_in(output) == []
 
     [run] = (splitbrain.folder / "runs" / "multi-leader").glob("2*")

@@ -69,18 +69,18 @@ def test_every_output_of_a_run_says_it_first_and_blames_no_fault(
     splitbrain: Splitbrain, stores: dict[str, str]
 ) -> None:
     done = splitbrain("run", "honest", "--nodes", "3", "--expect", "linearizable", *KILLS, *SHORT, **stores)
-    warning, remedy, verdict, *_, report = done.stdout.splitlines()
+    warning, verdict, conclusion, *_, report, _ = done.stdout.splitlines()
     assert done.returncode == 1 and verdict.startswith("✗ fail")
-    assert warning.startswith(f"warning: {HEADLINE}, so these 3 nodes") and "set `nodes` to 1" in remedy
+    assert warning.startswith(f"warning: {HEADLINE}, so these 3 nodes") and "set `nodes` to 1" in conclusion
     assert "No fault is blamed" in done.stdout and "kill-" not in done.stdout
 
-    folder = splitbrain.folder / Path(report.strip()).parent
+    folder = splitbrain.folder / Path(report.split()[1]).parent
     stored = json.loads((folder / "verdict.json").read_text())
     assert stored["unconnected"]["nodes"] == ["n1", "n2", "n3"] and not defect("run", stored)
     page = (folder / "report.html").read_text()
-    assert page.index(HEADLINE) < page.index('id="headline"') and "Likely cause" not in page
+    assert page.index(HEADLINE) < page.index('id="headline"') and "Suspected cause" not in page
     markdown = write_finding(folder).read_text()
-    assert markdown.splitlines()[2].startswith(f"**Warning:** {HEADLINE}") and "Likely cause" not in markdown
+    assert markdown.splitlines()[2].startswith(f"**Warning:** {HEADLINE}") and "Suspected cause" not in markdown
     assert splitbrain("check", str(folder), **stores).stdout.startswith(warning)
 
 
@@ -90,7 +90,7 @@ def test_a_gate_begins_the_failure_with_it(splitbrain: Splitbrain, stores: dict[
     done = splitbrain("gate", "claims.yaml", "--jobs", "1", "--json", **stores)
     [case] = json.loads(done.stdout)["cases"]
     assert case["verdict"] == "fail" and case["shown"]["message"].startswith(HEADLINE)
-    assert any(line.startswith("No fault is blamed") for line in case["shown"]["witness"])
+    assert case["shown"]["finding"]["conclusion"].startswith("No fault is blamed")
     assert done.stderr.count(f"warning: honest: {HEADLINE}") == 1
 
 

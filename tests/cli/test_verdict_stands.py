@@ -48,7 +48,7 @@ def break_plugins(monkeypatch: pytest.MonkeyPatch, *names: str) -> None:
         "running.replay.violation_messages.retrace",
         "running.likely_mistakes.notes",
         "running.node_errors.explained",
-        "cli.show.counts",
+        "cli._failed_runs.print_rows",
     ],
 )
 def test_a_run_whose_explanation_fails(
@@ -94,4 +94,4 @@ def test_the_verdict_and_an_announcement_precede_the_replay(
     monkeypatch.setattr(violation_messages, "retrace", lambda *_, **__: printed.append(capsys.readouterr()))
     assert exit_code(*RUN, *more) == 1
     [before] = printed
-    assert "fail" in before.out and "replaying the run" in before.err
+    assert not before.out and "the run has failed; replaying it" in before.err

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from splitbrain.harness._explaining.runs import explain
 from splitbrain.harness.batch import _shrink
 from splitbrain.harness.batch._gate import claims_file
 from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
@@ -120,6 +121,6 @@ def test_a_gate_has_the_diagnosis_that_a_run_prints(tmp_path: Path) -> None:
     """
     outcome = shop.run(tmp_path, script, entry={"prepare": ["power"]})
     [judged] = run_and_judge(outcome.experiment.plan, ["exit-codes"], tmp_path, Keep.FAILURES).judged
-    of_run, of_gate = outcome.finding, judged.sightings[0].finding
+    of_run, of_gate = explain(outcome).finding, judged.sightings[0].finding
     assert of_run and of_gate
     assert {**of_gate, "next": ""} == {**of_run, "next": ""}

@@ -151,7 +151,7 @@ def test_fixtures_and_marker_make_tests_in_python(tmp_path: Path, run_pytest: Py
     assert "test_story PASSED" in done.stdout
     assert "test_story_that_fails PASSED" in done.stdout
     assert "test_broken FAILED" in done.stdout
-    assert re.search(r"linearizable: fail: .*\n +\d+\.\d+ to .* process \d+ on n\d: ", done.stdout)
+    assert re.search(r"linearizable: fail: (.*\n)+? +proof: +\d+\.\d+ to .* process \d+ on n\d: ", done.stdout)
     assert "replay: splitbrain run multi-leader" in done.stdout
 
 

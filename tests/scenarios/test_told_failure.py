@@ -25,17 +25,18 @@ def test_pytest_and_the_terminal_print_the_same_story(project: Project) -> None:
         """
     )
     output = project.pytest().output
-    checked = project.splitbrain("check", str(project.only_run())).stdout
-    *steps, report = checked.partition("What happened to order-17:\n")[2].splitlines()
-    assert all(step.strip() in output for step in steps), output
-    lost, repeated = (step for step in steps if "web → db" in step and "PUT /kv/order-17 1" in step)
-    assert lost.endswith("✗ sweep-1: the request is handled, but the reply is lost") and "↻ repeats" in repeated
-    assert "but the reply is lost" in (project.folder / report.strip()).read_text()
+    run = project.only_run()
+    checked = project.splitbrain("check", str(run), "--verbose").stdout
+    steps = json.loads((run / "verdict.json").read_text())["finding"]["story"]
+    assert all(step["sentence"] in output and step["sentence"] in checked for step in steps), output
+    lost, repeated = (step for step in steps if "PUT /kv/order-17 1" in step["sentence"] and step["peer"] == "db")
+    assert lost["is_trouble"] and "reply is lost" in lost["sentence"] and "repeats" in repeated["sentence"]
+    assert "reply is lost" in (run / "report.html").read_text()
     assert "2 of 3 requests served" in checked
 
 
 @needs_namespaces
-def test_the_witness_of_a_gates_run_ends_with_the_story(project: Project) -> None:
+def test_the_violation_of_a_gates_run_has_the_story(project: Project) -> None:
     project.write(
         "audit.py",
         """
@@ -50,6 +51,6 @@ def test_the_witness_of_a_gates_run_ends_with_the_story(project: Project) -> Non
     project.write("kv.yaml", json.dumps(target | {"test": [audit]}))
     fields = {"target": str(project.folder / "kv.yaml"), "workload": "commands", "nemeses": [], "time": 1, "settle": 0}
     [claim] = run_and_judge(Plan.build(fields), ["exit-codes"], project.folder / "runs", Keep.FAILURES).judged
-    witness = claim.sightings[0].witness
-    assert any(line.startswith("What happened to order-17") for line in witness[1:]), witness
-    assert "web → db" in witness[-1] and "PUT /kv/order-17 1" in witness[-1]
+    finding = claim.sightings[0].finding
+    assert finding and finding["subject"] == "order-17"
+    assert any(step["peer"] == "db" and "PUT /kv/order-17 1" in step["sentence"] for step in finding["story"])

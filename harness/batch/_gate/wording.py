@@ -56,7 +56,7 @@ def entry_status(entry: EntryDocument) -> str:
 
 
 def explanation(violation: ViolationDocument) -> list[str]:
-    """Returns the lines of a violation's finding. Without a story, the counterexample shows what happened."""
+    """Returns the lines of a violation's finding. A run that was not saved has only its message and its proof."""
     finding = violation.get("finding")
     if finding is None:
         return [violation["message"], *violation["witness"]]

@@ -150,6 +150,8 @@ def run_and_judge(
             has_time_to_replay = _WITH_REPLAY * (time.monotonic() - began) < cpu_limit_s
             outcome = _saved(run, outcome, replays=study is None and has_time_to_replay)
             judged = _explained(judged, outcome)
+            if study is None:  # a campaign has its own order of failures
+                judged = tuple(_led_by(outcome.finding, claim) for claim in judged)
     return replace(
         result,
         judged=judged,
@@ -274,6 +276,17 @@ def _explained(judged: tuple[Judged, ...], outcome: Outcome) -> tuple[Judged, ..
         replace(claim, sightings=tuple(explained(claim.claim, violation) for violation in claim.sightings))
         for claim in judged
     )
+
+
+def _led_by(finding: Finding | None, claim: Judged) -> Judged:
+    """Puts the violations that the findings describe first, so that a gate shows the same one as the run's report."""
+    if claim.sightings and not (finding and finding["claim"] == claim.claim):
+        finding = claim.sightings[0].finding
+
+    def is_described(violation: Violation) -> tuple[bool, ...]:
+        return tuple(bool(by and violation.message.endswith(by["message"])) for by in (finding, violation.finding))
+
+    return replace(claim, sightings=tuple(sorted(claim.sightings, key=is_described, reverse=True)))
 
 
 def _failure(violation: Violation) -> _Failure:

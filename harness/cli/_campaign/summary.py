@@ -66,7 +66,7 @@ def _failure(failure: CampaignFailure, runs_root: Path, room: int) -> list[str]:
     report = [f"  report:   {show.plain(runs_root / failure['run'])}/report.html"] if failure["run"] else []
     room -= 1 + len(report)
     message = [f"  {show.plain(first_line(wording.headline(failure)))}"]
-    evidence = [f"  {show.plain(line)}" for line in failure.get("story", ())]
+    evidence = [f"    {show.plain(line)}" for line in failure.get("story", ())]
     best_run = [f"  best run: {wording.best_run(failure)}"]
     symptoms = dict.fromkeys(
         f"{printed(symptom['claim'])}: {symptom['anomaly']}" for symptom in failure.get("also", ())

@@ -48,4 +48,4 @@ class Finding(TypedDict):
     tested: str
     """The results of the replays, in words. Empty if there were none."""
     next: str
-    """The command to run next. Empty if the run is not stored."""
+    """The command to run next. Empty if the run is not stored, or if its claim expects the violation."""

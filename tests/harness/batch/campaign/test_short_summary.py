@@ -43,12 +43,13 @@ def test_a_fault_that_the_table_has_measured_is_not_called_untried(capsys: Captu
 @pytest.mark.parametrize("count", [1, 2, 5, 9, 10, 40])
 def test_any_number_of_failures_fits_and_none_goes_unmentioned(count: int, capsys: Capture) -> None:
     found = answer([ran(1, FAIL), ran(2, ERROR, problem="no disk\n" * 50)])
-    found["failures"] = [found["failures"][0] | {"story": ["[bold]a step"] * 14}] * count
+    found["failures"] = [found["failures"][0] | {"story": ["the cause", *["[bold]a step"] * 13]}] * count
     lines = printed(found, capsys)
     assert len(lines) <= 24
     shown = sum("report.html" in line for line in lines)
     assert shown == count or f"and {count - shown} more, which the page lists" in lines
-    assert lines.count("    [bold]a step") == (14 if count == 1 else 0)
+    assert lines.count("    [bold]a step") == (13 if count == 1 else 0)
+    assert count > 2 or lines.count("    the cause") == count
     assert lines[-2].startswith("next:     splitbrain findings nightly --runs runs")
 
 
