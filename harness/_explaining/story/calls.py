@@ -27,12 +27,13 @@ TASK_NS = 50_000_000
 _HIT_NS = 1_000_000_000
 """The longest time from the start of a request to the record of the fault that hit it."""
 
-_RECORDING_NS = 1_000_000
+RECORDING_NS = 1_000_000
 """A stalled thread resumes up to this long before the end of its fault is recorded."""
 
 _TABLE = re.compile(r'\b(?:FROM|INTO|UPDATE) ["`]?(\w+)', re.IGNORECASE)
 _RESOURCE = re.compile(r"^\w+ (?:/api)?(?:/v\d+)?\W*([A-Za-z_]+)")
-_READ = re.compile(r"(?:[HM]?GET|HGETALL|EXISTS|HEAD|SELECT|XREAD\w*) ", re.IGNORECASE)
+_READ = re.compile(r"(?:[HM]?GET|HGETALL|EXISTS|HEAD|SELECT|XREAD\w*) |\W+type\W+(?:read|get)", re.IGNORECASE)
+_WORD = re.compile(r"\W*\w*\W*")
 _ERROR = re.compile(r"5\d\d [A-Z]|ERR")
 _REFUSAL = re.compile(r"4\d\d [A-Z]")
 _ATTEMPT = re.compile(r"""((?:idempotency[\w-]*|request[-_]?id|nonce|attempt)["']?[:=] ?["']?)([\w.:-]+)""", re.I)
@@ -99,7 +100,7 @@ class Call:
     @property
     def is_change(self) -> bool:
         """Whether the request may change data. A single word, such as COMMIT, names none."""
-        return " " in self.text and not self.is_read
+        return not (self.is_read or _WORD.fullmatch(self.text))
 
     @property
     def is_delayed(self) -> bool:
@@ -130,7 +131,7 @@ class Call:
     @property
     def end_ns(self) -> int:
         """The time of the call's last effect."""
-        resumed_ns = self.hit.end_ns - _RECORDING_NS if self.hit and self.is_stalled else 0
+        resumed_ns = self.hit.end_ns - RECORDING_NS if self.hit and self.is_stalled else 0
         return max(self.time_ns, self.entry.arrived_ns or 0, self.entry.answered_ns or 0, resumed_ns)
 
 

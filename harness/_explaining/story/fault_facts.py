@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 
 from splitbrain.harness._explaining.story.call_facts import call_fact
-from splitbrain.harness._explaining.story.calls import role_of
+from splitbrain.harness._explaining.story.calls import TASK_NS, between, role_of
 from splitbrain.harness._explaining.story.inquiry import Inquiry
 from splitbrain.harness._explaining.story.records import nodes_of
 from splitbrain.harness._explaining.story.steps import Fact, Harm, Hit, Step, Weight
@@ -15,36 +15,55 @@ from splitbrain.harness._explaining.story.words import joined, shortened
 from splitbrain.harness.contracts.faults import Effect, FaultSpan
 from splitbrain.harness.running._timeline.entries import seconds
 from splitbrain.harness.running._timeline.history_entries import fault_words
+from splitbrain.harness.running._timeline.packets import CLIENT
 
 _CHARS_MAX = 120
+_LAST_CHANGES_MAX = 2
 _VERB = re.compile(r"^\w+|(?<= and )[a-z]+(?= (?:the|it) )")
 _PARAMETERS = re.compile(r" \((?:\w+ [^()]*)\)$")
 
 
 def fault_facts(inquiry: Inquiry) -> Iterator[Fact]:
-    """Yields the reasons to suspect faults, the strongest first. Without any, the latest fault is suspected."""
+    """Yields the reasons to suspect faults, the strongest first."""
     subject, name = inquiry.subject, inquiry.name
     for node in inquiry.nodes:
         if name and node not in inquiry.reached_ns:
             continue
         stops = inquiry.stops(node)
+        has_answered = node in inquiry.answering or any(cited.node == node for cited in subject.cited)
+        harm = Harm.STOPPED if has_answered or (name and not subject.write) else Harm.STOPPED_OTHER
         for stop in stops[:2] if name else stops[::-1][:2]:
             deed = f"stopped {node} after it had got {name}" if name else f"stopped {node}"
-            yield Fact(Weight.HIT, None, Hit(stop, Harm.STOPPED, deed))
+            yield Fact(Weight.HIT, None, Hit(stop, harm, deed))
     begun = [fault for fault in inquiry.records.faults if fault.injected_at_ns <= subject.end_ns]
     related = [fault for fault in begun if _is_related(inquiry, fault)]
     since_ns = max(inquiry.since_ns, inquiry.begun_ns)
     present = [fault for fault in related if _overlaps(inquiry, fault) or fault.end_ns >= since_ns]
-    if not present:
-        present = [fault for fault in related or begun if not subject.is_test or fault.end_ns >= subject.start_ns][-1:]
     for fault in sorted(present, key=lambda fault: (not _overlaps(inquiry, fault), -fault.start_ns)):
         yield Fact(Weight.HIT, None, _separation(inquiry, fault) or _presence(inquiry, fault))
+    stopped = [node for node in inquiry.nodes if inquiry.stops(node)]
+    if stopped and not name:
+        yield from _last_changes(inquiry, stopped[0])
+    elif name and not stopped:
+        since_ns = subject.start_ns if subject.is_test else 0
+        earlier = [fault for fault in related if since_ns <= fault.end_ns < inquiry.begun_ns and fault not in present]
+        lasting = [fault for fault in earlier if not present or fault.has(Effect.RESTARTS, Effect.OPERATES)]
+        yield from (Fact(Weight.HIT, None, _presence(inquiry, fault)) for fault in lasting[-1:])
+
+
+def _last_changes(inquiry: Inquiry, node: str) -> Iterator[Fact]:
+    """Yields the last requests of a node before its stop. They may be the first half of some work."""
+    stop_ns = inquiry.stops(node)[-1].start_ns
+    recent = between(inquiry.records.calls, stop_ns - TASK_NS, stop_ns)
+    sent = [call for call in recent if call.entry.node == node and call.entry.peer != CLIENT and call.is_change]
+    for call in sent[-_LAST_CHANGES_MAX:]:
+        yield Fact(Weight.CONTEXT, call_fact(inquiry, Mention(call), Weight.CONTEXT).step)
 
 
 def _is_related(inquiry: Inquiry, fault: FaultSpan) -> bool:
     """Returns whether a fault affected a node of the subject, or a replica of one."""
     roles = set(map(role_of, inquiry.nodes))
-    is_general = not (inquiry.name or inquiry.answering) or fault.has(Effect.SURGES)
+    is_general = not inquiry.name or fault.has(Effect.SURGES)
     return is_general or not roles.isdisjoint(map(role_of, nodes_of(fault)))
 
 
@@ -59,9 +78,10 @@ def _separation(inquiry: Inquiry, fault: FaultSpan) -> Hit | None:
 
 
 def _presence(inquiry: Inquiry, fault: FaultSpan) -> Hit:
-    when = "meanwhile" if fault.end_ns >= inquiry.begun_ns else "earlier"
+    begun_ns = inquiry.begun_ns if inquiry.name else inquiry.subject.good_ns
+    when = "meanwhile" if fault.end_ns >= begun_ns else "earlier"
     if aimed := fault_fact(inquiry, fault, Weight.HIT).hit:
-        return aimed._replace(harm=Harm.PRESENT)
+        return aimed._replace(harm=Harm.PRESENT if inquiry.name else Harm.DISTURBED)
     where = "" if fault.has(Effect.CUTS) or not nodes_of(fault) else f" on {joined(nodes_of(fault))}"
     return Hit(fault, Harm.PRESENT, f"was active{where} {when}")
 

@@ -35,12 +35,13 @@ class Inquiry:
 
     @cached_property
     def since_ns(self) -> int:
-        """The time until which all was well. Without one value to follow, that is before the latest fault."""
+        """The time until which all was well. One wrong answer may show what the latest fault did long before."""
         subject = self.subject
         begun = [fault for fault in self.records.faults if fault.injected_at_ns <= subject.end_ns]
-        if self.name or subject.is_test or not begun or any(fault.end_ns >= subject.good_ns for fault in begun):
-            return subject.good_ns
-        return begun[-1].injected_at_ns
+        is_one_answer = not self.name and sum(cited.is_needed for cited in subject.cited) == 1
+        if is_one_answer and begun and not any(fault.end_ns >= subject.good_ns for fault in begun):
+            return begun[-1].injected_at_ns
+        return subject.good_ns
 
     @property
     def begun_ns(self) -> int:
@@ -62,19 +63,19 @@ class Inquiry:
         """The nodes on whose state the wrong answer rests: those that its node asked last, and that node itself."""
         wrong = [cited for cited in self.subject.cited if cited.is_wrong]
         calls = [call for cited in wrong for call in self.made_for(cited) if call.end_ns <= cited.end_ns]
-        asked = [call.entry.peer for call in reversed(calls) if call.reply]
+        asked = [call.entry.peer for call in reversed(calls) if call.entry.arrived_ns and not call.entry.is_error]
         reporter = [] if self.subject.is_test else [self.subject.node]
         return [node for node in dict.fromkeys([*asked, *(cited.node for cited in wrong), *reporter]) if node]
 
     @cached_property
     def nodes(self) -> list[str]:
-        """All nodes that had to do with the subject, the answering ones first, or else those that were stopped."""
+        """All nodes that had to do with the subject, the answering ones first. Without a name, any stopped one."""
         cited = self.subject.cited
         asked = (call.entry.peer for operation in cited for call in self.made_for(operation))
         nodes = [*self.answering, *self.reached_ns, *(operation.node for operation in cited), *asked]
         faults = (fault for fault in self.records.faults[::-1] if fault.has(Effect.RESTARTS))
         restarted = (node for fault in faults for node in nodes_of(fault) if self.stops(node))
-        return list(dict.fromkeys(nodes or restarted))
+        return list(dict.fromkeys(nodes if self.name else [*nodes, *restarted]))
 
     @cached_property
     def followers(self) -> list[Call]:
@@ -123,9 +124,14 @@ class Inquiry:
         return self.records.stops(node, since_ns, self.subject.end_ns)
 
     def made_for(self, operation: Cited | Access) -> Sequence[Call]:
-        """Returns the calls about its key that an operation's node, or a node that this asked, made for it."""
+        """Returns the calls about its key that an operation's node, or a node that this asked, made for it.
+
+        Without a key, all calls count, unless the node had other requests meanwhile.
+        """
         during = between(self.records.calls, operation.start_ns, operation.end_ns)
-        candidates = during if self.subject.key is None else with_key(during, self.subject.key)
+        requests = [call for call in during if (call.entry.node, call.entry.peer) == (CLIENT, operation.node)]
+        is_alone = self.subject.key is None and len(requests) == 1
+        candidates = during if is_alone else with_key(during, self.subject.key)
         busy, calls = {operation.node}, []
         for call in candidates:
             if call.entry.node in busy and call.entry.peer not in (CLIENT, call.entry.node):

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from splitbrain.harness._explaining.story.clues import token_pattern
 from splitbrain.harness._explaining.story.inquiry import Inquiry
+from splitbrain.harness._explaining.story.records import nodes_of
 from splitbrain.harness._explaining.story.steps import Fact, Step, Weight
 from splitbrain.harness._explaining.story.words import quoted
+from splitbrain.harness.contracts.faults import FaultSpan
 from splitbrain.harness.judging._failures.log_text import Severity, severity
 from splitbrain.harness.judging._impact.failovers import failovers
 from splitbrain.harness.running._timeline.entries import Entry
@@ -21,6 +23,9 @@ _CHARS_MAX = 72
 _RARE_MAX = 8
 """A kind of line that a run has more often tells of no single event."""
 
+_NODES_MAX = 2
+"""A warning that more nodes log is a part of the background."""
+
 _RECOVERY_NS = 2_000_000_000
 """An error that goes on for this long after the last fault is more than its echo."""
 
@@ -31,7 +36,7 @@ _PREFIX = re.compile(
 )
 """Matches a line's own timestamp, with the process number and the harmless level that stand beside it."""
 
-_CHANGE_OF_ROLE = re.compile(r"(?i)\blead(?:er|ing)|primary|master|promot|elected|t(?:akes?|aking|ook) over")
+_CHANGE_OF_ROLE = re.compile(r"(?i)\blead(?:er|ing|s)|primary|master|promot|elected|t(?:akes?|aking|ook) over")
 _CHANGE_OF_STATE = re.compile(
     r"(?i)\bterm\b|\bview\b|epoch|member|snapshot|checkpoint|compact|merg|migrat|recover|replay|restor|truncat"
     r"|discard|ignor|skip|dropp|expir|lease|roll(?:ed|ing)? ?back|abort|giv\w+ up"
@@ -43,9 +48,11 @@ _NOISE = re.compile(
 """Matches an error that only echoes a fault, and the frame of a stack trace."""
 
 
-def log_facts(inquiry: Inquiry, since_ns: int) -> Iterator[Fact]:
-    """Yields the most telling lines from `since_ns` until the violation. Of each kind, it takes the latest."""
+def log_facts(inquiry: Inquiry, suspects: Sequence[FaultSpan]) -> Iterator[Fact]:
+    """Yields the most telling lines since the subject or its suspects appeared. Of each kind, it takes the latest."""
     records, subject = inquiry.records, inquiry.subject
+    since_ns = min([inquiry.begun_ns, *(fault.injected_at_ns for fault in suspects)])
+    deciding = inquiry.answering or [node for fault in suspects[:1] for node in nodes_of(fault)]
     kinds: defaultdict[bytes, list[Entry]] = defaultdict(list)
     for line in records.logged(-(1 << 62), subject.end_ns):
         if not line.source.startswith("command-"):
@@ -54,8 +61,8 @@ def log_facts(inquiry: Inquiry, since_ns: int) -> Iterator[Fact]:
     for lines in kinds.values():
         during = [line for line in lines if (line.time_ns or 0) >= since_ns]
         if during:
-            ranked += _candidates(inquiry, lines, during)
-    ranked.sort(key=lambda pair: (pair[0], -(pair[1].time_ns or 0)))
+            ranked += _candidates(inquiry, lines, during, deciding)
+    ranked.sort(key=lambda pair: (pair[0], not _CHANGE_OF_ROLE.search(pair[1].text), -(pair[1].time_ns or 0)))
     for weight, line in ranked[:_LINES_MAX]:
         text = quoted(_PREFIX.sub("", line.text).strip(), _CHARS_MAX)
         is_fatal = weight is Weight.PROOF
@@ -67,8 +74,13 @@ def log_facts(inquiry: Inquiry, since_ns: int) -> Iterator[Fact]:
         yield Fact(Weight.DIFFERENCE, Step(change.time_ns, sentence, change.successor))
 
 
-def _candidates(inquiry: Inquiry, lines: list[Entry], during: list[Entry]) -> list[tuple[Weight, Entry]]:
-    """Weighs the `lines` of one kind, of which the last ones were logged `during` the story."""
+def _candidates(
+    inquiry: Inquiry, lines: list[Entry], during: list[Entry], deciding: Sequence[str]
+) -> list[tuple[Weight, Entry]]:
+    """Weighs the `lines` of one kind, of which the last ones were logged `during` the story.
+
+    Those of the `deciding` nodes weigh more.
+    """
     subject, last = inquiry.subject, during[-1]
     is_new, is_rare, is_warning = len(during) == len(lines), len(lines) <= _RARE_MAX, looks_like_error(last)
     if last.node == subject.node and last.text in subject.text and severity(last.text) >= Severity.ERROR:
@@ -80,19 +92,19 @@ def _candidates(inquiry: Inquiry, lines: list[Entry], during: list[Entry]) -> li
         healed_ns = max((fault.end_ns for fault in begun), default=0)
         is_lasting = is_new and is_warning and not is_rare and (last.time_ns or 0) > healed_ns + _RECOVERY_NS
         return [(Weight.DIFFERENCE, last)] if is_lasting else []
-    distinct = list({_PREFIX.sub("", line.text): line for line in reversed(during)}.values())[:2]
+    distinct = list({(line.node, _PREFIX.sub("", line.text)): line for line in reversed(during)}.values())[:2]
     if is_rare and _CHANGE_OF_ROLE.search(last.text):
         actors = [*inquiry.answering, subject.write.node if subject.write else ""]
         former = [line for line in lines[: -len(during)][-1:] if line.node in actors and line.node != last.node]
         return [(Weight.DIFFERENCE, line) for line in (*distinct, *former)]
-    weight = Weight.DIFFERENCE if last.node in inquiry.answering else Weight.CONTEXT
+    weight = Weight.DIFFERENCE if last.node in deciding else Weight.CONTEXT
     if is_rare and _CHANGE_OF_STATE.search(last.text):
-        return [(weight, line) for line in distinct]
+        return [(weight, line) for line in distinct if line is last or weight is Weight.DIFFERENCE]
     if (last.time_ns or 0) < inquiry.begun_ns:
         return []
-    if is_new and is_warning:
+    if is_new and is_warning and len({line.node for line in lines}) <= _NODES_MAX:
         return [(weight, line) for line in (distinct if is_rare else during[:1])]
-    return [(Weight.ROUTINE, last)] if is_new and is_rare and last.node in inquiry.nodes else []
+    return [(Weight.ROUTINE, last)] if is_new and is_rare and not is_warning and last.node in inquiry.nodes else []
 
 
 def _names_subject(inquiry: Inquiry, line: Entry) -> bool:

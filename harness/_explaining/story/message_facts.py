@@ -60,7 +60,8 @@ def _repeats(inquiry: Inquiry) -> Iterator[Fact]:
         sentence += f", but with {difference}" * bool(difference)
         sentence += f", and gets {quoted(call.reply, SHORT_CHARS_MAX)}" * has_result(call)
         yield call_fact(inquiry, earlier, Weight.DIFFERENCE)
-        step = Step(call.time_ns, f"{sentence}.", call.entry.node, call.entry.peer, is_trouble=first.is_disturbed)
+        time_ns = max(call.time_ns, first.time_ns + 1)  # the network duplicates a message at once
+        step = Step(time_ns, f"{sentence}.", call.entry.node, call.entry.peer, is_trouble=first.is_disturbed)
         yield Fact(Weight.HIT if first.is_disturbed else Weight.DIFFERENCE, step)
 
 

@@ -76,14 +76,20 @@ def _end_of_wait(inquiry: Inquiry, write: Access) -> Iterator[Fact]:
 
 
 def _source(inquiry: Inquiry, cited: Cited) -> str:
-    """Says that a node answered from its own state, or that the value never came to the nodes that answered."""
-    during = between(inquiry.records.calls, cited.start_ns, cited.end_ns)
-    has_asked = any(call.entry.node == cited.node and call.reply and call.end_ns <= cited.end_ns for call in during)
-    can_ask = any(call.entry.node == cited.node and call.entry.peer != CLIENT for call in inquiry.records.calls)
-    is_alone = bool(during) and can_ask and not has_asked and cited.is_read
+    """Says that a node answered a read from its own state, or that the value never came to the node that answered."""
     lacking = [node for node in inquiry.answering[:1] if cited.is_wrong and never_reached(inquiry, node)]
     absence = f"; no message had brought {inquiry.name} to {lacking[0]}" if lacking else ""
-    return ", without a reply from another node" * is_alone + absence
+    calls = inquiry.records.calls
+    during = between(calls, cited.start_ns, cited.end_ns)
+    if not (cited.is_read and during and any(call.entry.node == cited.node for call in calls)):
+        return absence
+    own = [call.entry for call in during if CLIENT not in (call.entry.node, call.entry.peer)]
+    if not any(entry.node == cited.node for entry in own):
+        return f", without asking another node{absence}"
+    arrivals_ns = [entry.answered_ns for entry in own if entry.node == cited.node]
+    arrivals_ns += [entry.arrived_ns for entry in own if entry.peer == cited.node]
+    has_heard = any(time_ns and time_ns <= cited.end_ns for time_ns in arrivals_ns)
+    return absence if has_heard else f", without a reply from another node{absence}"
 
 
 def _made_for(inquiry: Inquiry, cited: Cited) -> Iterator[Fact]:

@@ -52,21 +52,29 @@ def _rivals(inquiry: Inquiry) -> Iterator[Mention]:
     calls = (call for call in between(inquiry.records.calls, 0, subject.end_ns) if call.entry.peer in inquiry.answering)
     later = [call for call in calls if sent_ns < (call.entry.arrived_ns or 0) <= subject.end_ns and call.is_change]
     yield from (older[call] for call in later if call in older and call not in own)
-    for call in with_key([call for call in later if call.is_late or call.hit], subject.key):
+    yield from [stage for stage in inquiry.older.stages if not stage.is_in_request and _is_fetch(inquiry, stage)][:1]
+    delayed = [call for call in later if call.is_late or call.hit or inquiry.records.pause_before(call)]
+    for call in with_key(delayed, write.sought.key):
         has_value = inquiry.reached_ns.get(call.entry.peer, sys.maxsize) < (call.entry.arrived_ns or 0)
         if has_value and call not in own and call not in older:
             yield Mention(call)
 
 
+def _is_fetch(inquiry: Inquiry, reply: Mention) -> bool:
+    """Returns whether a reply came to an answering node that had the subject, between the write and the wrong read."""
+    subject, node = inquiry.subject, reply.receiver
+    start_ns = max(inquiry.reached_ns.get(node, sys.maxsize), subject.write.end_ns if subject.write else 0)
+    return node in inquiry.answering and start_ns < reply.call.time_ns < subject.cited[-1].start_ns
+
+
 def _stale_replies(inquiry: Inquiry) -> list[Mention]:
     """Returns the first reply in which a node gave the older value to another, although it had got the subject."""
-    reached_ns, own = inquiry.reached_ns, set(inquiry.trail.calls)
-    replies = (mention for mention in inquiry.older.mentions if not mention.is_in_request)
-    stale = (reply for reply in replies if reached_ns.get(reply.sender, sys.maxsize) <= reply.call.end_ns)
-    later = (reply for reply in stale if reply.call in own or role_of(reply.sender) != role_of(reply.receiver))
-    return [reply for reply in later if reply.call.end_ns <= inquiry.subject.end_ns and reply.sender != reply.receiver][
-        :1
-    ]
+    own, end_ns = {mention.call: mention for mention in inquiry.trail.mentions}, inquiry.subject.end_ns
+    for reply in (mention for mention in inquiry.older.mentions if not mention.is_in_request):
+        is_stale = inquiry.reached_ns.get(reply.sender, sys.maxsize) <= reply.call.end_ns <= end_ns
+        if is_stale and (reply.call in own or role_of(reply.sender) != role_of(reply.receiver)):
+            return [own.get(reply.call, reply)]
+    return []
 
 
 def _overtaking(inquiry: Inquiry) -> list[Mention]:
@@ -86,18 +94,17 @@ def _interleaved(inquiry: Inquiry) -> list[Mention]:
     calls = [call for call in own if inquiry.name or call.end_ns >= inquiry.since_ns]
     if write := subject.write:
         calls = with_key(between(inquiry.records.calls, write.start_ns - TASK_NS, write.end_ns + TASK_NS), subject.key)
-    reads: list[Call] = []
+    reads: dict[object, Call] = {}
     latest: dict[tuple[str, str], Call] = {}
-    for call in calls:
-        reads = [read for read in reads if call.time_ns - read.end_ns <= TASK_NS]
+    for call in sorted(calls, key=lambda call: call.entry.arrived_ns or call.time_ns):
         if call.is_read:
-            reads.append(call)
+            reads[call.connection, call.place] = reads[call.entry.node, call.place] = call
         elif call.is_change and call.is_handled:
             rival, latest[call.place] = latest.get(call.place), call
-            earlier = [read for read in reads if (read.entry.node, read.place) == (call.entry.node, call.place)]
-            read = max(earlier, key=lambda read: (read.connection == call.connection, read.time_ns), default=None)
+            read = reads.pop((call.connection, call.place), None) or reads.pop((call.entry.node, call.place), None)
+            if read and call.time_ns - read.end_ns > TASK_NS and not inquiry.records.pause_before(call):
+                continue
             is_about_subject = not write or (rival in own and call not in own and not write.replaces)
             if read and rival and rival.time_ns >= read.time_ns and rival.kind == call.kind and is_about_subject:
                 return [own.get(other, Mention(other)) for other in (read, rival, call)]
-            reads = [other for other in reads if other is not read]
     return []

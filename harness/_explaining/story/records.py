@@ -10,7 +10,7 @@ from functools import cached_property
 from operator import attrgetter
 
 from splitbrain.harness._explaining.diagnosis.disk_losses import DiskLoss, disk_losses
-from splitbrain.harness._explaining.story.calls import LATE_NS, Call, calls_of
+from splitbrain.harness._explaining.story.calls import LATE_NS, RECORDING_NS, TASK_NS, Call, calls_of
 from splitbrain.harness.contracts.faults import Effect, FaultSpan, spans
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.running._timeline import disk_calls, exchanges
@@ -110,8 +110,17 @@ class Records:
     def disturber(self, call: Call) -> FaultSpan | None:
         """Returns the fault that was aimed at a call, or that affected its link or its ends while it went wrong."""
         if call.hit or not (call.is_disturbed or call.is_delayed):
-            return call.hit
+            return call.hit or self.pause_before(call)
         return next((fault for fault in self.faults if _is_in_way(fault, call)), None)
+
+    def pause_before(self, call: Call) -> FaultSpan | None:
+        """Returns the pause from which a node had just resumed when it sent a change, perhaps on stale knowledge."""
+        ended = (fault for fault in self._pauses if 0 <= call.time_ns - fault.end_ns + RECORDING_NS <= TASK_NS)
+        return next((fault for fault in ended if call.entry.node in nodes_of(fault) and call.is_change), None)
+
+    @cached_property
+    def _pauses(self) -> list[FaultSpan]:
+        return [fault for fault in self.faults if fault.has(Effect.PAUSES)]
 
     @cached_property
     def disk(self) -> DiskCalls:

@@ -66,10 +66,12 @@ class Harm(IntEnum):
     DAMAGED = 2
     """It took data from another file that the node needed."""
     STOPPED = 3
-    """It stopped a node that had it."""
+    """It stopped a node that had it, and that answered a client afterwards."""
     DISTURBED = 4
     """It kept one of its messages from arriving in time."""
-    PRESENT = 5
+    STOPPED_OTHER = 5
+    """It stopped another node that had it."""
+    PRESENT = 6
     """It affected one of its nodes meanwhile."""
 
 

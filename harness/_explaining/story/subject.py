@@ -205,6 +205,7 @@ def _named(history: History, anomaly: Anomaly, rows: Sequence[int], words: Seque
     ends = [history[history.completion(row) or row] for row in rows]
     values = {str(value): value for end in ends for value in _elements(end.value)}
     named = [values[word] for word in dict.fromkeys(words) if word in values and word != anomaly.key]
+    named = [value for value in named if any(history[row].value == value for row in rows)] or named
     if len(named) != 1 or (write := _origin(history, named[0], ends[-1].key, ends[-1].time)) is None:
         return None
     cited = _cited_operations(history, [row for row in rows if history[row].time != write.start_ns])
@@ -223,8 +224,9 @@ def _operations(history: History, anomaly: Anomaly, rows: Sequence[int]) -> Subj
     names = transaction_names(cycle_steps(history, anomaly))
     cited = _cited_operations(history, list(names) or rows, names)
     start_ns, end_ns = min(op.start_ns for op in cited), max(op.end_ns for op in cited)
+    clues = [] if names else [clue for clue in clues_of(anomaly) if clue.noun or not clue.is_serial]
     label = "the transactions of the cycle" if names else "the operations of the proof"
-    return Subject(label, start_ns, start_ns, end_ns, "", cited, anomaly.key, clues=clues_of(anomaly))
+    return Subject(label, start_ns, start_ns, end_ns, "", cited, anomaly.key, clues=clues)
 
 
 def _reported(history: History, anomaly: Anomaly) -> Subject:

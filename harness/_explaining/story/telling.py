@@ -78,8 +78,7 @@ def _story(records: Records, anomaly: Anomaly) -> Story | None:
     told = {fact.step.fault for fact in facts if fact.step and fact.weight <= Weight.HIT}
     untold = [hit for hit in hits if hit.fault.id not in told or hit.fault.has(Effect.RESTARTS)]
     faults = [fault_fact(inquiry, hit.fault, Weight.HIT) for hit in untold]
-    since_ns = min([inquiry.begun_ns, *(hit.fault.injected_at_ns for hit in hits)])
-    steps = _fitting([*faults, *facts, *log_facts(inquiry, since_ns)])
+    steps = _fitting([*faults, *facts, *log_facts(inquiry, [hit.fault for hit in hits])])
     if not steps or not (records.run or hits):
         return None
     suspicion = f"{hits[0].fault.id} {hits[0].deed}." if hits else ""
@@ -100,7 +99,7 @@ def _strongest(hits: Iterable[Hit]) -> list[Hit]:
         ranked = [hit for hit in ranked if hit.harm is not Harm.PRESENT or hit.fault.has(Effect.OPERATES)]
     if last := next((hit for hit in ranked if hit.harm is Harm.DESTROYED), None):
         nodes = set(nodes_of(last.fault))
-        later = (hit for hit in ranked if hit.harm is Harm.STOPPED and hit.fault.start_ns > last.fault.start_ns)
+        later = (hit for hit in ranked if hit.harm >= Harm.STOPPED and hit.fault.start_ns > last.fault.start_ns)
         harmless = [hit.fault.id for hit in later if nodes.issuperset(nodes_of(hit.fault))]
         ranked = [hit for hit in ranked if hit.fault.id not in harmless]
     return ranked[:_SUSPECTS_MAX]

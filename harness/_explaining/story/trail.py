@@ -162,7 +162,8 @@ def _of_value(records: Records, subject: Subject, write: Access) -> Trails:
 def _search(calls: Sequence[Call], writes: Sequence[Access]) -> dict[Access, list[Mention]]:
     search = ValueSearch((write.sought for write in writes), loosest=Form.NEAR_KEY)
     values = {str(write.value) for write in writes}
-    texts = ((call, f"{call.text} {call.reply}".encode()) for call in calls if call.entry.peer != CLIENT)
+    between_nodes = (call for call in calls if call.entry.peer not in (CLIENT, call.entry.node))
+    texts = ((call, f"{call.text} {call.reply}".encode()) for call in between_nodes)
     candidates = [(call, data) for call, data in texts if any(value.encode() in data for value in values)]
     # A stream's messages are joined, so that one may seem to have been sent before its value was written.
     places = [(call, data, place) for call, data in candidates for place in search.find(data, call.end_ns)]

@@ -253,11 +253,11 @@ def test_a_cycle_names_its_transactions_and_the_partition_between_them(
     assert story.steps[-2].sentence == "n1 commits T1, begun at 5.000 s: `[[r, 1, []], [append, 2, 9]]`."
 
 
-@pytest.mark.parametrize(("node", "deed"), [("n1", "stopped n1"), ("n2", "was active on n2 meanwhile")])
-def test_a_second_holder_of_a_lock_has_a_story_too(tmp_path: Path, node: str, deed: str) -> None:
-    script = Script().op(1, f="acquire", value=7).op(5, f="acquire", value=8).fault("kill-1", 2, 3, [node])
+def test_a_second_holder_of_a_lock_suspects_the_restart_of_its_own_node_first(tmp_path: Path) -> None:
+    script = Script().op(1, f="acquire", value=7).op(5, f="acquire", value=8)
+    script.fault("kill-1", 2, 3, ["n1"]).fault("kill-2", 3.5, 4, ["n2"])
     story = told(tmp_path, script, anomaly=citing(script, 0, 1))
-    assert (story.subject, story.suspicion) == ("the operations of the proof", f"kill-1 {deed}.")
+    assert (story.subject, story.suspects) == ("the operations of the proof", ("kill-1", "kill-2"))
 
 
 @pytest.mark.parametrize("seed", range(40))
@@ -285,3 +285,33 @@ def test_any_proof_gets_a_short_story_in_order_whose_suspects_are_steps(tmp_path
     assert sum(-(-len(step.sentence) // ROW_CHARS) for step in story.steps) <= ROWS_MAX
     assert all(step.sentence.endswith(".") for step in story.steps)
     assert set(story.suspects[:1]) <= {step.fault for step in story.steps}
+
+
+def test_a_change_that_a_paused_node_sends_on_an_old_read_is_shown(tmp_path: Path) -> None:
+    messages = [
+        message(3.001, "n1 db", "GET count:0", "3"),
+        message(4, "n2 db", "SET count:0 5"),
+        message(4.901, "n1 db", "SET count:0 7"),
+    ]
+    script = counter(11).fault("pause-1", 3.002, 4.9, ["n1"])
+    steps = text(told(tmp_path, script, messages=messages, anomaly=citing(script, 0))).splitlines()
+    assert [step for step in steps if " sends " in step] == [
+        "n1 sends db `GET count:0`, and gets `3`.",
+        "n2 sends db `SET count:0 5`.",
+        "n1 sends db `SET count:0 7`, just after its pause.",
+    ]
+
+
+def test_a_wrong_total_shows_the_last_requests_of_a_node_that_was_stopped_earlier(tmp_path: Path) -> None:
+    script = Script().op(9, key=None, value={"a": 90, "b": 100}).fault("kill-1", 3, 4, ["coordinator"])
+    messages = [message(2.999, "coordinator shard1", "POST /commit/t7")]
+    story = told(tmp_path, script, messages=messages, anomaly=citing(script, 0))
+    assert story.suspects == ("kill-1",) and story.steps[0].sentence == "coordinator sends shard1 `POST /commit/t7`."
+
+
+def test_a_one_way_request_counts_as_asking_another_node(tmp_path: Path) -> None:
+    request = message(20, "client n2", "read 4")
+    one_way = [message(20.001, "n2 n1", "read 4", "", answered_ns=None), message(20.002, "n1 n2", "null", "")]
+    assert "another node" not in text(told(tmp_path, stale("n2"), messages=[request, *one_way]))
+    alone = [request, message(3, "n2 n1", "hello")]
+    assert "without asking another node" in text(told(tmp_path, stale("n2"), messages=alone))
