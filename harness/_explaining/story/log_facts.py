@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import sys
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
@@ -54,7 +55,7 @@ def log_facts(inquiry: Inquiry, suspects: Sequence[FaultSpan]) -> Iterator[Fact]
     since_ns = min([inquiry.begun_ns, *(fault.injected_at_ns for fault in suspects)])
     deciding = inquiry.answering or [node for fault in suspects[:1] for node in nodes_of(fault)]
     kinds: defaultdict[bytes, list[Entry]] = defaultdict(list)
-    for line in records.logged(-(1 << 62), subject.end_ns):
+    for line in records.logged(-sys.maxsize, subject.end_ns):
         if not line.source.startswith("command-"):
             kinds[shape(line.text)].append(line)
     ranked = []
@@ -108,12 +109,12 @@ def _candidates(
 
 
 def _names_subject(inquiry: Inquiry, line: Entry) -> bool:
-    """Returns whether a node logged the subject's key or ID while one of its calls with the subject was in trouble."""
+    """Returns whether a node logged the subject's key while it waited for a call with the subject."""
     sought, time_ns = inquiry.trail.sought, line.time_ns or 0
-    waiting = (call for call in inquiry.trail.calls if call.entry.node == line.node and call.is_delayed)
+    waiting = (call for call in inquiry.trail.delayed if call.entry.node == line.node)
     is_waiting = any(call.time_ns <= time_ns <= call.end_ns for call in waiting)
     term = (sought.key or sought.value) if sought else inquiry.name.rpartition(" ")[2]
     is_named = bool(term and token_pattern(term).search(_PREFIX.sub("", line.text)))
-    if sought and sought.key is None and not inquiry.subject.write:  # a unique ID needs no call beside it
+    if sought and sought.key is None and not inquiry.subject.write:  # for a unique ID, either sign suffices
         return is_named or is_waiting
     return is_named and is_waiting

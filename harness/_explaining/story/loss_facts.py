@@ -116,7 +116,8 @@ def _loss(storage: Storage, stop: FaultSpan, loss: DiskLoss, left: DiskCall | No
         sentence += " in a power loss"
     if taken:
         sentence += f", including {name if storage.is_found else f'the write of {seconds(taken[0].made.time_ns)}'}"
-    has_other_syncs = any(call.file == "/" or (call.new_name and call.new_name in loss.names) for call in earlier)
+    has_synced_disk = any(call.file == "/" and call.time_ns > 0 for call in earlier)  # splitbrain syncs it at 0
+    has_other_syncs = has_synced_disk or any(call.new_name and call.new_name in loss.names for call in earlier)
     if loss.is_name_lost and synced >= 0 and not unsynced:
         sentence += "; the file was synced, but its directory was not"
     elif unsynced and synced < 0 and not has_other_syncs and storage.records.has_disk_calls(0, stop.start_ns):

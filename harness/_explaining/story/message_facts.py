@@ -27,9 +27,15 @@ _BROADCAST_NS = 10_000_000
 
 def disturbance_facts(inquiry: Inquiry) -> Iterator[Fact]:
     for mention, previous in zip(inquiry.disturbed, [None, *inquiry.disturbed], strict=False):
-        is_same = previous is not None and previous.call.text == mention.call.text
+        is_same = previous is not None and _is_told_just_before(inquiry, previous.call, mention.call)
         yield call_fact(inquiry, mention, Weight.HIT, is_same=is_same)
     yield from _repeats(inquiry)
+
+
+def _is_told_just_before(inquiry: Inquiry, previous: Call, call: Call) -> bool:
+    """Returns whether two calls are one broadcast, whose first step has the time at which it was sent."""
+    is_broadcast = previous.text == call.text and 0 <= call.time_ns - previous.time_ns <= _BROADCAST_NS
+    return is_broadcast and not (previous.is_late and (previous.entry.arrived_ns or 0) <= inquiry.subject.end_ns)
 
 
 def _repeats(inquiry: Inquiry) -> Iterator[Fact]:
@@ -55,10 +61,11 @@ def _repeats(inquiry: Inquiry) -> Iterator[Fact]:
     pairs.sort(key=lambda pair: (not pair[0].is_in_request, not pair[0].call.is_disturbed))
     for earlier, later in pairs[:1]:
         first, call = earlier.call, later.call
-        difference = with_short_ids(call.difference_from(first)) or "more data" * (call.request != first.request)
         sentence = f"{call.entry.node} sends {call.entry.peer} the same request as at {seconds(first.time_ns)}"
-        sentence += f", but with {difference}" * bool(difference)
-        sentence += f", and gets {quoted(call.reply, SHORT_CHARS_MAX)}" * has_result(call)
+        if call.text != first.text:
+            sentence += f", but with {with_short_ids(call.difference_from(first)) or 'more data'}"
+        if has_result(call):
+            sentence += f", and gets {quoted(call.reply, SHORT_CHARS_MAX)}"
         yield call_fact(inquiry, earlier, Weight.DIFFERENCE)
         time_ns = max(call.time_ns, first.time_ns + 1)  # the network duplicates a message at once
         step = Step(time_ns, f"{sentence}.", call.entry.node, call.entry.peer, is_trouble=first.is_disturbed)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from itertools import islice
 from typing import NamedTuple
 
@@ -53,7 +54,7 @@ class Mention(NamedTuple):
         return self.call.entry.arrived_ns if self.is_in_request else self.call.entry.answered_ns
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Trail:
     """The mentions of what a sentence calls `name`, in order. `write` has brought it, and `sought` finds it."""
 
@@ -62,11 +63,15 @@ class Trail:
     sought: Sought | None = None
     write: Access | None = None
 
-    @property
+    @cached_property
     def calls(self) -> list[Call]:
         return [mention.call for mention in self.mentions]
 
-    @property
+    @cached_property
+    def delayed(self) -> list[Call]:
+        return [call for call in self.calls if call.is_delayed]
+
+    @cached_property
     def stages(self) -> list[Mention]:
         """The mentions that carry the subject on its way: all but the reads of its key, and the clients' requests."""
         key = self.sought.key if self.sought else None

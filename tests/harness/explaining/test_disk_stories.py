@@ -160,7 +160,8 @@ def test_a_value_that_the_search_misses_is_not_said_to_be_unwritten(tmp_path: Pa
 
 @pytest.mark.parametrize("has_synced", [False, True])
 def test_the_sync_before_the_load_is_not_credited_to_the_program(tmp_path: Path, has_synced: bool) -> None:
-    disk = (begun() if has_synced else Disk().at(0.501).write(OLD)).at(5.001).write(NEW).at(9).lose(9)
+    disk = Disk().at(-0.000002).sync("/").at(0.501).write(OLD)
+    (disk.sync() if has_synced else disk).at(5.001).write(NEW).at(9).lose(9)
     story = told(tmp_path, power(stale(), 1, 9, ever_synced=True), disk)
     assert ("the program never synced it" in text(story)) != has_synced
 
