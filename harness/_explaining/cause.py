@@ -68,7 +68,7 @@ class Effort:
 
 
 QUICK = Effort(search=10, rounds=6, without_faults=3)
-"""Suffices to find one of about 16 faults without a suspect, and to confirm one that fails 5 times of 6."""
+"""Without a suspect, it finds one of the 8 nearest faults. It confirms a fault that fails in 5 rounds of 6."""
 
 
 def untested_cause(story: Story) -> Cause:
@@ -186,12 +186,12 @@ class CauseTest:
         for rounds in range(1, rounds_max + 1):
             seed = next(self._seeds)
             replays = list(self._results(_continued(plan, branch_s, seed) for plan in variants))
-            if self.needed != needed or len(replays) < len(variants):
+            if self.needed != needed or len(replays) < len(variants) or any(replay.failed for replay in replays[:-1]):
                 return
             if branch_s and len({replay.beginning for replay in replays}) > 1:
                 self._compare(0.0)  # the replay with all faults might owe its failure to a lucky beginning
                 return
-            failures += replays[-1].failed
+            failures += replays[-1].failed and set(replays[-1].injected) == set(needed)
             self._has_recurred = failures > 0
             if _chance(failures, rounds) <= _CHANCE_MAX:
                 self._is_confirmed = self.plan.cluster.name == "sim"
