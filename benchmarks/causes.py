@@ -179,7 +179,7 @@ def measured(seed: int, runs_root: Path) -> Result | None:
 
 def parser() -> Parser:
     parser = Parser(__doc__, seeds=1, from_seed=5)
-    parser.add_argument("--seeds", type=positive, default=48, help="the number of plans")
+    parser.add_argument("--seeds", type=positive, default=36, help="the number of plans")
     parser.add_argument("--from-seed", type=positive, default=1001, help="the seed of the first plan")
     return parser
 
