@@ -3,15 +3,14 @@
 
 from __future__ import annotations
 
-import re
 import shlex
 from collections.abc import Callable, Sequence
 from functools import cached_property
 from typing import NamedTuple, Protocol
 
-from splitbrain.harness._explaining.cause import replays_in_words, untested_cause
+from splitbrain.harness._explaining.cause import is_settled, replays_in_words, untested_cause
 from splitbrain.harness._explaining.diagnosis.selection import PRINTED_MAX, Diagnosis
-from splitbrain.harness._explaining.headline import headline
+from splitbrain.harness._explaining.headline import headline, in_seconds
 from splitbrain.harness._explaining.story.steps import Step, Story
 from splitbrain.harness._explaining.story.telling import Stories
 from splitbrain.harness.contracts import plugins
@@ -24,6 +23,7 @@ from splitbrain.harness.contracts._documents.run import RunDocument
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.faults import FaultSpan, Status, spans
 from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.suggestions import listed
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._impact import wording
 from splitbrain.harness.judging._impact.impact import Impact
@@ -31,12 +31,10 @@ from splitbrain.harness.judging.judge import Judged
 from splitbrain.harness.judging.witness import quoted_log
 from splitbrain.harness.running._timeline.entries import seconds
 from splitbrain.harness.running._timeline.history_entries import fault_words, period_ns
-from splitbrain.harness.running._timeline.missed import IS_LOST, missed_value
+from splitbrain.harness.running._timeline.missed import IS_LOST
 from splitbrain.harness.running._unconnected import HEADLINE
 from splitbrain.harness.running.results.outcome import Outcome
 from splitbrain.harness.running.run_directory import RunFolder
-
-_DESCRIBED_FAULTS_MAX = 3
 
 Wanted = Callable[[Anomaly], bool]
 """Selects violations. `bool` accepts all."""
@@ -136,19 +134,20 @@ class Findings:
         history = self._history
         story = (self._stories.of(anomaly) if anomaly.type else None) or Story("", ())
         cause = cause or (untested_cause(story) if self._faults else _without_blame("no-fault"))
-        acquitted = self._acquitted(story, cause)
-        missed = missed_value(history, anomaly)
+        suspects = self._faults if cause["standing"] == "no-fault" else story.suspects
+        steps = [step for step in story.steps if step.fault in cause["faults"] or step.fault not in suspects]
+        ends_in_violation = steps and steps[-1].is_trouble and not steps[-1].fault
         return {
             "claim": claim,
             "extent": self._extent(claim, anomaly),
             "anomaly": anomaly.type,
             "message": anomaly.message,
-            "headline": story.headline or headline(history, anomaly, missed),
+            "headline": story.headline or headline(history, anomaly),
             "subject": story.subject,
-            "time_ns": missed.read.end_ns if missed else period_ns(history, anomaly)[1],
+            "time_ns": steps[-1].time_ns if ends_in_violation else period_ns(history, anomaly)[1],
             "proof": list(anomaly.ops),
             "quoted": quoted_log(anomaly),
-            "story": [_document(step) for step in story.steps if not _names(step.sentence, acquitted)],
+            "story": list(map(_document, steps)),
             "waits": self._diagnosis.of_violation(anomaly, PRINTED_MAX) if anomaly.type else [],
             "loss": self._loss,
             "cause": cause,
@@ -160,38 +159,34 @@ class Findings:
     def _extent(self, claim: str, anomaly: Anomaly) -> str:
         """Returns what the reason of a claim adds to the violation and the loss."""
         summary = _summary(next(judged for judged in self._claims if judged.id == claim))
-        return "" if summary in anomaly.message or summary in self._loss else summary
-
-    def _acquitted(self, story: Story, cause: Cause) -> list[str]:
-        """Returns the faults that the story must no longer show as the trouble."""
-        suspects = self._faults if cause["standing"] == "no-fault" else story.suspects
-        return [id for id in suspects if id not in cause["faults"]]
+        return "" if summary in anomaly.message or summary in self._loss else in_seconds(summary)
 
     def _conclusion(self, story: Story, cause: Cause) -> str:
+        """States the cause. The story's suspicion is repeated only if its fault is still blamed."""
+        blamed, standing = cause["faults"], cause["standing"]
         if story.remedy:
             return f"No fault is blamed, because {HEADLINE}. {story.remedy}"
-        blamed = cause["faults"]
-        is_upheld = not story.suspects or story.suspects[0] in blamed
-        suspicion = story.suspicion if is_upheld and not _names(story.suspicion, self._acquitted(story, cause)) else ""
         if not blamed:
-            needless = "No fault is needed." if cause["standing"] == "no-fault" else ""
-            suspected = suspicion and f"Suspected cause: {suspicion}"
-            return " ".join(filter(None, (needless, suspected))) or "The cause is unknown."
-        if cause["standing"] != "confirmed" and suspicion and story.suspects:
-            return f"Suspected cause: {suspicion}"
-        told = story.suspects[:1] if suspicion else ()
-        untold = [self._faults[id] for id in blamed if id in self._faults and id not in told]
-        sentences = [*map(_fault_sentence, untold[:_DESCRIBED_FAULTS_MAX]), suspicion]
-        if more := untold[_DESCRIBED_FAULTS_MAX:]:
-            sentences.append(f"It also involves {', '.join(fault.id for fault in more)}.")
-        return f"{cause['standing'].capitalize()} cause: {' '.join(filter(None, sentences))}"
+            return "No fault is needed." if standing == "no-fault" else "The cause is unknown."
+        if story.suspects and story.suspects[0] in blamed:
+            first, deed = story.suspects[0], story.suspicion
+        else:
+            first, deed = blamed[0], self._described(blamed[0])
+        others = [id for id in blamed if id != first]
+        also = f" It also {'needs' if standing == 'confirmed' else 'may need'} {listed(others)}." if others else ""
+        return f"{standing.capitalize()} cause: {deed}{also}"
+
+    def _described(self, id: str) -> str:
+        if (fault := self._faults.get(id)) is None:
+            return f"{id}."
+        words = fault_words(fault.resolved, fault.nodes, fault.family, fault.description.action)
+        return f"{id} at {seconds(fault.start_ns)}: {words}."
 
     def _next_command(self, claim: str, cause: Cause) -> str:
         violated = [judged.id for judged in self._claims if judged.verdict is Verdict.FAIL]
         if self._run is None or claim not in violated:
             return ""
-        is_settled = cause["standing"] in ("confirmed", "no-fault")
-        words = ["splitbrain", "shrink" if is_settled else "explain", str(self._run.path)]
+        words = ["splitbrain", "shrink" if is_settled(cause) else "explain", str(self._run.path)]
         return shlex.join(words if claim == violated[0] else [*words, "--claim", printed(claim)])
 
     @cached_property
@@ -234,25 +229,18 @@ def _violations(claim: JudgedClaim) -> Sequence[Anomaly]:
 
 def _summary(claim: JudgedClaim) -> str:
     """Returns the reason of a claim without the violation that it quotes as an example."""
-    examples = (anomaly.message.rstrip(".") for anomaly in claim.anomalies)
+    examples = (anomaly.message.partition("; ")[0].rstrip(".") for anomaly in claim.anomalies)
     if starts := [claim.why.index(example) for example in examples if example in claim.why]:
         before = claim.why[: min(starts)]
         return before.rpartition("; ")[0] or before.rpartition(": ")[0]
-    names_lost_write = any(anomaly.details.get(IS_LOST) for anomaly in claim.anomalies[:1])
-    return claim.why.partition("; ")[0] if names_lost_write else claim.why
+    if any(anomaly.details.get(IS_LOST) for anomaly in claim.anomalies[:1]):  # the reason ends with that write
+        tally, separator, _ = claim.why.partition("; ")
+        return tally if separator else ""
+    return claim.why
 
 
 def _without_blame(standing: Standing) -> Cause:
     return {"standing": standing, "faults": [], "trials": []}
-
-
-def _names(text: str, faults: Sequence[str]) -> bool:
-    return not set(re.findall(r"[\w-]+", text)).isdisjoint(faults)
-
-
-def _fault_sentence(fault: FaultSpan) -> str:
-    words = fault_words(fault.resolved, fault.nodes, fault.family, fault.description.action)
-    return f"{fault.id} at {seconds(fault.start_ns)}: {words}."
 
 
 def _document(step: Step) -> StoryStep:

@@ -13,7 +13,7 @@ from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.judging.witness import invocations_of
 from splitbrain.harness.running._timeline.history_entries import cycle_steps, transaction_names
-from splitbrain.harness.running._timeline.missed import MissedValue
+from splitbrain.harness.running._timeline.missed import MissedValue, missed_value
 
 STEPS_MAX = 3
 """A sentence describes each edge of a cycle only if the cycle has at most this many edges."""
@@ -28,6 +28,7 @@ _NAMED = re.compile(r"(T1 = \[\[.{1,4000}?\(process -?\d+\))\. (T\d+ comes befor
 
 _PROCESS = re.compile(r"\b([Pp])rocess (\d{1,10})\b")
 _MILLISECONDS = re.compile(r"(?<![\w.,])(\d[\d,]{0,20}(?:\.\d+)?) ms\b")
+_WAITED = re.compile(r"; splitbrain waited \d+ s for the system to settle$")
 
 _EDGES = {
     "ww": "{start} wrote{key} before {end}",
@@ -39,16 +40,16 @@ _EDGES = {
 _OTHER_EDGE = "{start} comes before {end}"
 
 
-def headline(history: History, anomaly: Anomaly, missed: MissedValue | None) -> str:
-    """Says what went wrong. `missed` is the value that the violation's story follows, if it follows one."""
-    if missed and missed.read.is_read:
+def headline(history: History, anomaly: Anomaly) -> str:
+    """Says what went wrong. If a read has missed a value, it names the one that the violation's story follows."""
+    if (missed := missed_value(history, anomaly)) and missed.read.is_read:
         return _of_missed_value(missed)
     text = sentence(history, anomaly)
     if "command" in anomaly.details or not anomaly.ops:
         return text  # it quotes the user's test or program
-    text = _MILLISECONDS.sub(_in_seconds, _naming_clients(text, history, anomaly))
+    text = in_seconds(_naming_clients(_WAITED.sub("", text), history, anomaly))
     is_key_named = anomaly.key is None or re.search(rf"[a-z] [\"`]?{re.escape(anomaly.key)}(?![\w.,]\d|\w)", text)
-    return text if is_key_named else f"Key {anomaly.key}: {text}"
+    return re.sub(r"^key ", "Key ", text) if is_key_named else f"Key {anomaly.key}: {text}"
 
 
 def sentence(history: History, anomaly: Anomaly) -> str:
@@ -109,7 +110,11 @@ def _naming_clients(text: str, history: History, anomaly: Anomaly) -> str:
     return _PROCESS.sub(named, text)
 
 
-def _in_seconds(time: re.Match[str]) -> str:
-    """Rounds to milliseconds, as the steps of a story do. A shorter time keeps its digits."""
-    milliseconds = float(time[1].replace(",", ""))
-    return f"{milliseconds / 1000:.{6 if 0 < milliseconds < 1 else 3}f} s"
+def in_seconds(text: str) -> str:
+    """Converts milliseconds to seconds with three decimals, as in a story. A shorter time keeps its digits."""
+
+    def converted(time: re.Match[str]) -> str:
+        milliseconds = float(time[1].replace(",", ""))
+        return f"{milliseconds / 1000:.{6 if 0 < milliseconds < 1 else 3}f} s"
+
+    return _MILLISECONDS.sub(converted, text)
