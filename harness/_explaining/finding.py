@@ -136,6 +136,9 @@ class Findings:
         cause = cause or (untested_cause(story) if self._faults else _without_blame("no-fault"))
         suspects = self._faults if cause["standing"] == "no-fault" else story.suspects
         steps = [step for step in story.steps if step.fault in cause["faults"] or step.fault not in suspects]
+        if "requests" in anomaly.details:  # they show the same operations in the user's terms
+            steps = [step for step in steps if step.fault]
+        quoted = quoted_log(anomaly)
         ends_in_violation = steps and steps[-1].is_trouble and not steps[-1].fault
         return {
             "claim": claim,
@@ -146,7 +149,8 @@ class Findings:
             "subject": story.subject,
             "time_ns": steps[-1].time_ns if ends_in_violation else period_ns(history, anomaly)[1],
             "proof": list(anomaly.ops),
-            "quoted": quoted_log(anomaly),
+            "quoted": quoted if "log" in anomaly.details else [],
+            "requests": [] if "log" in anomaly.details else quoted,
             "story": list(map(_document, steps)),
             "waits": self._diagnosis.of_violation(anomaly, PRINTED_MAX) if anomaly.type else [],
             "loss": self._loss,

@@ -37,7 +37,7 @@ class Row(NamedTuple):
 
 def lines(finding: Finding, witness: Sequence[str] = ()) -> list[str]:
     """Returns the whole finding, without control characters. `witness` has the operations of its proof."""
-    operations = [line for line in witness if line not in finding["quoted"]]
+    operations = [line for line in witness if line not in (*finding["quoted"], *finding.get("requests", ()))]
     proof = [Row.labelled("" if place else "proof", line) for place, line in enumerate(operations)]
     return [printable(finding["headline"]), *map(str, (*rows(finding), *proof, *next_rows(finding)))]
 
@@ -47,7 +47,7 @@ def rows(finding: Finding) -> Iterator[Row]:
     if finding["conclusion"]:
         yield Row("", finding["conclusion"])
     yield from map(_step_row, finding["story"])
-    yield from (Row("  | ", line) for line in abridged(finding["quoted"]))
+    yield from (Row("  | ", line) for line in (*abridged(finding["quoted"]), *finding.get("requests", ())))
     yield from (Row.labelled("wait", sentence) for sentence in finding["waits"])
     if finding["tested"]:
         yield Row.labelled("tested", finding["tested"])

@@ -106,7 +106,7 @@ def pattern(told: str) -> re.Pattern[str]:
     """What a line of output has to contain to be the one that is told: the same words, and anything in place of `…`.
 
     Numbers may be others, since another version of a store has another history under the same seed, but for those that
-    are the point: 0 stays 0 and 100 stays 100, and no other number may become 0.
+    are the point: 0 stays 0 and 100 stays 100, and no other number may become 0. The number of a key is only a name.
     """
     return re.compile(r".*?".join(_with_numbers(part) for part in told.split("…")))
 
@@ -121,6 +121,9 @@ def _with_numbers(words: str) -> str:
     for number in NUMBER.finditer(words):
         fixed = float(number[0].replace(",", "")) in (0, 100)
         made += re.escape(words[end : number.start()])
+        if made.endswith(re.escape("key ")):
+            made, end = made + NUMBER.pattern, number.end()
+            continue
         made += (
             rf"(?<![\d.,]){re.escape(number[0])}(?![\d.,]*\d)" if fixed else r"(?!0\b(?!\.\d*[1-9]))\d[\d,]*(?:\.\d+)?"
         )

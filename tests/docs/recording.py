@@ -31,7 +31,7 @@ COLUMNS = 112
 
 SHOWN = {
     "splitbrain new": r"wrote kv",
-    "splitbrain run": r" *(✗|Likely cause|What happened|\d+\.\d+ s )",
+    "splitbrain run": r".",
     "splitbrain replay": r"✗|  the history",
 }
 """The lines that are shown of each command's output, so that the recording fits on a screen. `…` marks the others."""

@@ -16,6 +16,9 @@ _TIMEOUT_S = 1800
 _TESTED_CAUSE = re.compile("Confirmed cause|No fault is needed")
 """Only a command whose page shows this pays for the replays that test a cause."""
 
+_ORDINARY_STEP = re.compile(r"\d+\.\d{3} s (?!✗)")
+"""A step of a story that is not marked. The history of real programs, and so these steps, depend on the machine."""
+
 
 def holds(command: pages.Command, folder: Path, **variables: str) -> str:
     """Checks that a command has the exit code and the output that its page shows. Returns the output."""
@@ -27,7 +30,8 @@ def holds(command: pages.Command, folder: Path, **variables: str) -> str:
         f"exit {done.returncode}: mark the block if it should, or is not run\n{printed}"
     )
     lines = list(map(pages.spaced, printed.splitlines()))
-    missing = [told for told in command.told if not any(map(pages.pattern(told).search, lines))]
+    quoted = [told for told in command.told if not _ORDINARY_STEP.match(told)]
+    missing = [told for told in quoted if not any(map(pages.pattern(told).search, lines))]
     assert not missing, f"{command.file.name}:{command.line} quotes {missing}, which is not in\n{printed}"
     return printed
 

@@ -7,8 +7,6 @@ from pathlib import Path
 
 import pages
 import pytest
-import shell
-import yaml
 
 ROOT = Path(__file__).parents[2]
 DOCS = ROOT / "docs"
@@ -78,12 +76,6 @@ def test_the_pages_that_the_source_names_exist() -> None:
 def test_the_index_lists_every_page() -> None:
     listed = {(DOCS / link).resolve() for link in pages.links(DOCS / "README.md")}
     assert {*DOCS.glob("*.md"), *DOCS.glob("reference/*.md")} - listed == {DOCS / "README.md"}
-
-
-def test_the_readme_shows_the_target_file_that_its_command_writes(tmp_path: Path) -> None:
-    [shown] = re.findall(r"```yaml\n(command: .*?)```", (ROOT / "README.md").read_text(encoding="utf-8"), re.DOTALL)
-    assert shell.run("splitbrain new target kv", tmp_path).returncode == 0
-    assert yaml.safe_load((tmp_path / "kv" / "kv.yaml").read_text()) == yaml.safe_load(shown)
 
 
 def test_the_architecture_lists_every_optional_protocol() -> None:

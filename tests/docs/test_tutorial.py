@@ -135,6 +135,7 @@ def test_links_lead_somewhere(file: Path) -> None:
         ("15 of 629 were lost", "0.5 of 629 were lost", True),
         ("read … although", "Process 3 read null at 2 ms although", True),
         ("pass raft", "fail raft", False),
+        ("the value 3 of key 13", "the value 5 of key 0", True),
     ],
 )
 def test_a_quote_is_of_words_and_of_what_none_and_all_is(told: str, line: str, same: bool) -> None:

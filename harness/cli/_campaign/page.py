@@ -38,6 +38,6 @@ def _with_finding(failure: CampaignFailure, runs_root: Path) -> CampaignFailure:
     with suppress(SplitbrainError, OSError, ValueError, LookupError, TypeError, AttributeError):
         is_saved = failure["run"] and folder.path.resolve().is_relative_to(runs_root.resolve())
         if is_saved and (finding := Findings.read(folder).leading(failure["claim"], known.matches)):
-            failure["finding"], failure["evidence"] = finding, finding["quoted"]
+            failure["finding"], failure["evidence"] = finding, [*finding["quoted"], *finding.get("requests", ())]
             failure["story"] = list(map(str, finding_text.rows(finding)))
     return failure

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import NotRequired
+
 from typing_extensions import TypedDict
 
 from splitbrain.harness.contracts._documents.cause import Cause
@@ -36,7 +38,9 @@ class Finding(TypedDict):
     proof: list[int]
     """The indices of the events that prove the violation."""
     quoted: list[str]
-    """The log lines, requests or statements that belong to the proof."""
+    """The lines of a log that belong to the proof."""
+    requests: NotRequired[list[str]]
+    """The HTTP requests or SQL statements that belong to the proof."""
     story: list[StoryStep]
     waits: list[str]
     """The long waits of programs during the violation."""
