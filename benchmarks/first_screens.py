@@ -1,53 +1,55 @@
-"""Prints the first screen of the failed run of each system in `benchmarks/failures`.
+"""Prints the first screen of the failed run of each broken twin in `benchmarks/pairs`.
 
-A reader who sees only these screens names the cause of each failure. The file CAUSE.md of each system has the true one.
-A NAME is a system, or a group: `development` or `held-out`. Never change the stories to suit a held-out system.
+A reader who sees only these screens names the cause of each failure. The README of each group has the true ones.
+A NAME is a pair or a group. Never change the stories to suit a held-out pair.
 """
 
 from __future__ import annotations
 
 import os
-import shutil
 import subprocess
-import sys
 import tempfile
 from pathlib import Path
 
-from benchmarks.common import Parser, one_of
+from benchmarks.common import SPLITBRAIN, Parser, one_of
+from benchmarks.first_minute import built, pairs
 
-SYSTEMS = sorted(script.parent for script in (Path(__file__).parent / "failures").glob("*/*/run.sh"))
-
-SCREEN_LINES = 25
+SCREEN_ROWS, SCREEN_COLUMNS = 15, 120
 RUN_S_MAX = 1800
 VIOLATED = 1
 """The exit code of a run that has failed."""
 
 
+def proven_pairs() -> list[Path]:
+    return [pair for pair in pairs() if (pair / "proof.yaml").exists()]
+
+
 def parser() -> Parser:
-    parser = Parser(__doc__, names=["tollgate"])
-    known = dict.fromkeys(name for system in SYSTEMS for name in (system.parent.name, system.name))
+    parser = Parser(__doc__, names=["02-quorum"])
+    known = dict.fromkeys(name for pair in proven_pairs() for name in (pair.parent.name, pair.name))
     parser.add_argument("names", nargs="*", metavar="NAME", type=one_of(*known), help="by default, all")
     return parser
 
 
-def first_screen(system: Path) -> list[str]:
-    """Builds and runs a copy of a system, and returns the beginning of the result. Exits unless the run fails."""
-    variables = os.environ | {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
-    with tempfile.TemporaryDirectory(prefix="splitbrain-screen-") as temporary:
-        copy = shutil.copytree(system, Path(temporary) / system.name, ignore=shutil.ignore_patterns("CAUSE.md"))
-        run = subprocess.run(
-            ["sh", "run.sh"], cwd=copy, env=variables, capture_output=True, text=True, timeout=RUN_S_MAX, check=False
-        )
+def first_screen(pair: Path) -> list[str]:
+    """Runs the plan that shows the bug of a built pair, and returns the beginning of the result."""
+    command = [*SPLITBRAIN, "run", "--plan", "proof.yaml"]
+    variables = os.environ | {"COLUMNS": str(SCREEN_COLUMNS)}
+    run = subprocess.run(
+        command, cwd=pair, env=variables, capture_output=True, text=True, timeout=RUN_S_MAX, check=False
+    )
     if run.returncode != VIOLATED:
-        raise SystemExit(f"{system.name} exited with {run.returncode}, expected a violation:\n{run.stdout}{run.stderr}")
-    return run.stdout.splitlines()[:SCREEN_LINES]
+        return [f"The run exited with {run.returncode}, and showed no violation."]
+    return run.stdout.splitlines()[:SCREEN_ROWS]
 
 
 def main() -> None:
-    names = parser().parse().names
-    for system in SYSTEMS:
-        if not names or system.name in names or system.parent.name in names:
-            print(f"== {system.name}", *first_screen(system), "", sep="\n", flush=True)
+    names = set(parser().parse().names)
+    chosen = [pair for pair in proven_pairs() if not names or {pair.name, pair.parent.name} & names]
+    with tempfile.TemporaryDirectory(prefix="splitbrain-screens-") as temporary:
+        Path(temporary).chmod(0o755)  # some servers run as another user
+        for pair in built(chosen, Path(temporary)):
+            print(f"== {pair.name}", *first_screen(pair), "", sep="\n", flush=True)
 
 
 if __name__ == "__main__":

@@ -1,7 +1,0 @@
-command: ./basalt {port} {data}
-count: 1
-client:
-  http:
-    set:
-      add: {request: "POST /sets/{key}", body: "{value}", done: 200}
-      read: {request: "GET /sets/{key}", done: {200: body}}

@@ -1,5 +1,0 @@
-#!/bin/sh
-set -eu
-cd "$(dirname "$0")"
-go build -o lobby main.go || exit 4
-exec splitbrain run --plan plan.yaml --seed 1
