@@ -43,7 +43,7 @@ def parser() -> Parser:
     parser.add_argument("--nemesis", type=one_of(*SITUATIONS), help="check only the row of this fault")
     parser.add_argument("--seed", type=positive, default=1, help="the first seed of the campaigns")
     parser.add_argument("--gate-seed", type=positive, default=1000, help="the first seed of the gate")
-    parser.add_argument("--cpu-budget", default="6m", help="the budget of the campaign in the part `gate`")
+    parser.add_argument("--cpu-budget", default="10m", help="the budget of the campaign in the part `gate`")
     parser.add_argument("--workload", default="append", help="the workloads of that campaign, separated by commas")
     parser.add_argument("--jobs", type=positive, default=1, help="the number of parallel runs")
     parser.add_argument("--work", type=Path, help="keep the installed programs and the runs in this directory")
