@@ -30,7 +30,7 @@ def test_a_plan_is_the_same_in_any_words(faults: str, claims: str, tmp_path: Pat
     file = written(tmp_path, text)
     usual = Plan.build({"target": "raft", "seed": 1, "nemeses": ["kill"], "expect": ["linearizable"]})
     assert Plan.build({}, file) == Plan.build(as_json(text)) == usual
-    assert _linting.lint([file]) == (0, [])
+    assert _linting.lint([file]) == (0, [], [])
     assert not defect("plan", as_json(text))
 
 
@@ -93,7 +93,7 @@ def test_a_target_file_is_the_same_in_any_words(claims: str, tmp_path: Path) -> 
     ],
 )
 def test_a_mistake_is_told_with_the_line_of_the_synonym(text: str, message: str, tmp_path: Path) -> None:
-    _, [mistake] = _linting.lint([written(tmp_path, text)])
+    [mistake] = _linting.lint([written(tmp_path, text)]).mistakes
     assert message in mistake
 
 

@@ -41,7 +41,7 @@ def pipe(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Pipe]:
 def test_lint_reads_every_kind_of_file(pipe: Pipe) -> None:
     texts = ["target: kv.yaml", "contenders: [raft, kv.yaml]", "command: sleep 600", "accepted: []"]
     texts.append("claims: [{target: kv.yaml, expect: linearizable}]")
-    assert lint(list(map(pipe, texts))) == (1, [])
+    assert lint(list(map(pipe, texts))) == (1, [], [])
 
 
 def test_paths_are_relative_to_the_working_directory(pipe: Pipe, tmp_path: Path) -> None:

@@ -110,7 +110,7 @@ def test_verify_shrinks_nothing_and_its_regression_test_needs_the_test(
 def test_lint_refuses_a_report_outside_the_nodes_files(tmp_path: Path) -> None:
     file = tmp_path / "kv.yaml"
     file.write_text("command: sleep 9\ntest: [{command: 'true', when: once, report: /tmp/a.xml}]\n")
-    _, [mistake] = lint([file])
+    [mistake] = lint([file]).mistakes
     assert "kv.yaml" in mistake and "write it below {data}" in mistake
 
 

@@ -114,7 +114,7 @@ def test_an_outage_that_ended_early_with_the_load_does_not_count(lasted_s: int, 
     observer = EffectsObserver(None, resolve(Plan.build({"target": "raft", "time": 460, "script": script})))
     times = {"id": "kill-1", "status": "applied", "start_ns": 0, "end_ns": lasted_s * 10**9}
     faults = [span("kill", {}, {"n1": APPLIED}) | times]
-    outcome: Any = SimpleNamespace(faults=faults, stats={}, isolation=None, history=None)
+    outcome: Any = SimpleNamespace(faults=faults, claims=[], stats={}, isolation=None, history=None)
     outcome.experiment, outcome.impact = observer.experiment, None
     assert bool(observer.seen(outcome).applied) == counts
 
