@@ -85,6 +85,14 @@ def test_the_operator_replaces_a_primary_that_restarts_as_a_standby(tmp_path: Pa
     assert any(note.endswith("so the operator's command promoted n2") for note in outcome.notes) == is_manual
 
 
+def test_the_operator_does_not_wait_for_the_end_of_the_load(tmp_path: Path) -> None:
+    kill = {"at": "2s", "lasts": "200ms", "kill": {"targets": ["n1"]}}
+    store = pair(manual=True, waits=True, fenced=True)
+    outcome, history = run(tmp_path, **store, script=[kill], time="20s", recovery="15s", expect=["works-again"])
+    [retirement] = retirements(history)
+    assert outcome.verdict is Verdict.PASS and 7e9 < retirement.time_ns < 8e9
+
+
 def test_the_operator_leaves_a_primary_alone_that_returns(tmp_path: Path) -> None:
     pause = {"at": "2s", "lasts": "200ms", "pause": {"targets": ["n1"]}}
     store = pair(manual=True, waits=True)

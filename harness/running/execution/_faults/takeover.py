@@ -115,20 +115,18 @@ class Takeovers:
         return any(not wait.done() for wait in self._waits.values())
 
     def follow_phase(self, phase: object) -> None:
-        """Ends the waits with the load, which a violation may cut short. The operator stays until the run ends."""
+        """Ends the waits with the load, which a violation may cut short."""
         if phase == "heal":
             self._scheduled_left = 0
             for wait in self._waits.values():
                 wait.cancel()
-            if self._in_force.changes and OfTarget(self._experiment.target).promotion:
-                self._spawn(self._stand_by())
 
-    async def _stand_by(self) -> None:
-        while self._in_force.faults:  # noqa: ASYNC110 - the heals have just begun, and nothing announces their end
-            await asyncio.sleep(_PAUSE_S_MAX)
+    async def _stand_by(self, changes: int) -> None:
+        """Lets the operator look for a primary, if no further fault comes for a while."""
         delay_s = _VACANCY_SHARE * failover_wait_s(self._experiment.plan, self._experiment.target)
         await asyncio.sleep(delay_s)
-        await self._operator.fill_vacancy(delay_s)
+        if self._in_force.changes == changes:
+            await self._operator.fill_vacancy(delay_s)
 
     def around(self, perform: Perform) -> Perform:
         """Returns a function that performs the operations of a nemesis, and begins the waits that follow them."""
@@ -145,6 +143,8 @@ class Takeovers:
             done = await perform(op)
             if step == "stop":
                 await self._operator.after_heal(fault)
+                if not self._in_force.faults and OfTarget(self._experiment.target).promotion:
+                    self._spawn(self._stand_by(self._in_force.changes))
             await self._hold_scheduled_fault()
             return done
 
