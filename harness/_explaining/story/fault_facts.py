@@ -83,7 +83,7 @@ def _presence(inquiry: Inquiry, fault: FaultSpan) -> Hit:
     if aimed := fault_fact(inquiry, fault, Weight.HIT).hit:
         return aimed._replace(harm=Harm.PRESENT if inquiry.name else Harm.DISTURBED)
     where = "" if fault.has(Effect.CUTS) or not nodes_of(fault) else f" on {joined(nodes_of(fault))}"
-    return Hit(fault, Harm.PRESENT, f"was active{where} {when}")
+    return Hit(fault, Harm.PRESENT, f"was active{where} {when}, but no record shows how it did harm")
 
 
 def fault_fact(inquiry: Inquiry, fault: FaultSpan, weight: Weight) -> Fact:

@@ -235,7 +235,7 @@ def test_a_message_of_a_log_is_followed(tmp_path: Path, type: str, later: dict[s
     ("sides", "suspicion"),
     [
         (SIDES, "partition-1 separated n1 from n2."),
-        ([["n1", "n2"], ["n3"]], "partition-1 was active meanwhile."),
+        ([["n1", "n2"], ["n3"]], "partition-1 was active meanwhile, but no record shows how it did harm."),
         (None, ""),
     ],
 )
