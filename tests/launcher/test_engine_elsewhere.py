@@ -138,7 +138,7 @@ def test_the_readmes_own_system_and_scenario_on_a_mac(laptop: Laptop) -> None:
     laptop.become_a_mac()
     printed = laptop.sh(README.commands[-1].script, exits=1)
     assert "this command needs Linux" in printed
-    assert "it was never synced" in printed
+    assert "the program never synced it" in " ".join(printed.split())
     [report] = laptop.project.glob("runs/kv/*/report.html")
     assert str(report.relative_to(laptop.project)) in printed
     assert "Linux container" not in laptop.sh("splitbrain check runs/kv/*", exits=1)
