@@ -75,7 +75,9 @@ def test_each_way_of_waiting_for_a_vanished_server_is_named(splitbrain: Splitbra
         text = waits[node]["text"]
         assert re.search(rf"app.py {node}` \(pid \d+\) waited for a reply from db:7000 from \S+ s until the end", text)
         assert text.endswith(f", {limit}; db no longer had the connection, and TCP keepalive was off")
-        assert waits[node]["time_ns"] < 0.5e9 and text.replace("`", "") in facts.text
+        assert waits[node]["time_ns"] < 0.5e9
+    assert sum(wait["text"].replace("`", "") in facts.text for wait in waits.values()) == 3
+    assert facts.text.endswith("splitbrain logs lists 1 more wait.")
     assert f"On forever, {waits['forever']['text']}." in done.stdout
 
 

@@ -203,7 +203,7 @@ def test_the_keyboard_reaches_everything_in_order(browser: Chromium, pages: dict
     focused = """(({tagName, className, textContent}) =>
         `${tagName} ${className} ${textContent.trim().slice(0, 24)}`)(document.activeElement)"""
     stops = []
-    for _ in range(15):
+    for _ in range(16):
         browser.press("Tab", 9)
         stops.append(browser.evaluate(focused))
         assert browser.evaluate("getComputedStyle(document.activeElement).outlineStyle") == "solid"
@@ -211,8 +211,9 @@ def test_the_keyboard_reaches_everything_in_order(browser: Chromium, pages: dict
     assert [stop.split()[-1] for stop in stops[1:11]] == [
         "Verdict", "Violation", "Timeline", "Claims", "time", "Clients", "Faults", "Nodes", "Operations", "Run",
     ]  # fmt: skip
-    assert stops[11].startswith("BUTTON theme") and stops[12].startswith("BUTTON copy Copy")
-    assert stops[13].startswith("A in-timeline See it among all") and stops[14].endswith("partition-2")
+    assert stops[11].startswith("BUTTON theme") and stops[12].endswith(" s"), "the time of the finding"
+    assert stops[13].startswith("BUTTON copy Copy")
+    assert stops[14].startswith("A in-timeline See it among all") and stops[15].endswith("partition-2")
 
 
 def test_skipping_goes_to_the_verdict(browser: Chromium, pages: dict[str, Path]) -> None:
