@@ -5,7 +5,6 @@ from __future__ import annotations
 import sys
 import time
 from collections.abc import Callable, Sequence
-from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from splitbrain.harness._explaining.runs import explain, needs_replay, with_finding
@@ -19,7 +18,6 @@ from splitbrain.harness.running._launch.run import Outcome
 from splitbrain.harness.running.execution.live_checks import Standings, summary
 
 if TYPE_CHECKING:
-    from splitbrain.harness.batch._workers.budget import Budget
     from splitbrain.harness.running.planning.plan import Plan
 
 DONE_MIN = 0.02
@@ -142,22 +140,6 @@ def replay_for_messages(outcome: Outcome) -> Outcome:
     except KeyboardInterrupt:
         echo("splitbrain: the replay was interrupted; `splitbrain report --exchanges RUN` repeats it", err=True)
         return with_finding(outcome)
-
-
-def with_tested_cause(outcome: Outcome, budget: Budget | None = None, jobs: int | None = None) -> Outcome:
-    """Returns the outcome with a finding whose cause was tested by replays. Ctrl-C ends only those replays."""
-    if outcome.finding is None:
-        return outcome
-    from splitbrain.harness.batch._causes import tested_findings  # a passing run needs no workers
-
-    path = outcome.folder.path
-    try:
-        with termination_as_interrupt(), _Replaying():
-            tested = tested_findings({path: outcome.finding}, budget, jobs)
-    except KeyboardInterrupt:
-        echo("splitbrain: the test of the cause was interrupted; `splitbrain explain` repeats it", err=True)
-        return outcome
-    return replace(outcome, finding=tested.get(path, outcome.finding))
 
 
 class _Replaying(Ticker):

@@ -15,7 +15,8 @@ from splitbrain.harness.batch._known_failures.run_results import JudgedRun
 from splitbrain.harness.batch._workers.parallel import Lost, Task, perform, processors
 from splitbrain.harness.cli import show
 from splitbrain.harness.cli._failed_runs import show_run
-from splitbrain.harness.cli.live import Live, replay_for_messages, with_tested_cause
+from splitbrain.harness.cli._tested_causes import with_tested_cause
+from splitbrain.harness.cli.live import Live, replay_for_messages
 from splitbrain.harness.cli.output import echo, saving
 from splitbrain.harness.clusters.maelstrom.exchange import FOLDER, RECORD
 from splitbrain.harness.contracts._documents.run_commands import SeriesDocument, SeriesRun

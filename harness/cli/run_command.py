@@ -57,7 +57,8 @@ def command(
     from splitbrain.harness.cli._failed_runs import show_run
     from splitbrain.harness.cli._options.plan_from_options import _planned, plan_from
     from splitbrain.harness.cli._preparing import probed_plan
-    from splitbrain.harness.cli.live import Live, replay_for_messages, with_tested_cause
+    from splitbrain.harness.cli._tested_causes import with_tested_cause
+    from splitbrain.harness.cli.live import Live, replay_for_messages
     from splitbrain.harness.running import advice
     from splitbrain.harness.running.planning._nemeses.unused_options import refuse_unused_options
     from splitbrain.harness.running.planning._resolving.experiment import resolve

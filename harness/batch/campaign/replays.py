@@ -71,7 +71,7 @@ def replay_smallest(
     return process_cpu_s() - began_cpu_s
 
 
-def decide_causes(record: Record, new: Collection[str], runs_root: Path, workers: int, budget: Budget) -> None:
+def _decide_causes(record: Record, new: Collection[str], runs_root: Path, workers: int, budget: Budget) -> None:
     """Tests the cause of each failure in its best run, if that run's folder is among `new`."""
     shown: dict[Path, Finding] = {}
     for distinct in findings(record.runs):

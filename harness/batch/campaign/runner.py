@@ -38,7 +38,7 @@ from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.batch.campaign._search.stored import Attempt
 from splitbrain.harness.batch.campaign._situations import survey as situation_survey
 from splitbrain.harness.batch.campaign._situations.survey import SituationSurvey
-from splitbrain.harness.batch.campaign.replays import _reserve, decide_causes, replay_smallest
+from splitbrain.harness.batch.campaign.replays import _decide_causes, _reserve, replay_smallest
 from splitbrain.harness.contracts._documents.fields import Json
 from splitbrain.harness.contracts._no_claim import NO_CLAIM
 from splitbrain.harness.contracts.errors import HarnessError
@@ -168,7 +168,7 @@ def running(menus: Sequence[SearchSpace], recorder: Recorder, settings: Settings
         jobs = min(settings.workers, processors())
         record = recorder.read()
         replay_smallest(record, failed, settings.runs_root, jobs, runner.budget)
-        decide_causes(record, failed, settings.runs_root, jobs, runner.budget)
+        _decide_causes(record, failed, settings.runs_root, jobs, runner.budget)
 
 
 class Runner:
