@@ -17,7 +17,7 @@ REQUESTS = {"read": {"request": "GET /{key}", "done": {404: None}}, "write": {"r
 @pytest.mark.parametrize(
     ("expect", "code", "message"),
     [
-        ("recovers", 1, "recovers: node n1 could not restart after kill-1, and stayed down"),
+        ("recovers", 1, "✗ fail  node n1 could not restart after kill-1, and stayed down"),
         ("availability", 4, "kill-1 could not be healed"),
     ],
 )

@@ -22,8 +22,7 @@ _ORDINARY_STEP = re.compile(r"\d+\.\d{3} s (?!✗)")
 
 def holds(command: pages.Command, folder: Path, **variables: str) -> str:
     """Checks that a command has the exit code and the output that its page shows. Returns the output."""
-    if any(map(_TESTED_CAUSE.search, command.told)):
-        variables["SPLITBRAIN_CAUSE_BUDGET"] = "1h"
+    variables["SPLITBRAIN_CAUSE_BUDGET"] = "1h" if any(map(_TESTED_CAUSE.search, command.told)) else "0"
     done = run(command.script, folder, **variables)
     printed = done.stdout + done.stderr
     assert done.returncode == command.exits, (
