@@ -18,7 +18,7 @@ class Server(Node):
     If it is `fenced`, a node that restarts is a standby.
     """
 
-    def __init__(self, host: Host, *, timer_s: float | None, waits: bool, reports: bool, fenced: bool) -> None:
+    def __init__(self, host: Host, *, timer_s: float | None, waits: bool, reports: bool, fenced: bool = False) -> None:
         super().__init__(host)
         self._timer_s, self._waits, self._reports = timer_s, waits, reports
         self._beat_s, self._beats = min((timer_s or 4) / 4, 1), 0
