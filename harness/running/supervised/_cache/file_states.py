@@ -91,6 +91,6 @@ def _bytecode(path: Path, is_imported: bool) -> tuple[bool | None, str]:
         recorded = [contents[_TIME_OF_SOURCE], contents[_SIZE_OF_SOURCE]]
         present = (int(source.st_mtime), source.st_size)
         is_current = recorded == [struct.pack("<I", field % (1 << 32)) for field in present]
-    if is_imported and is_current:
+    if is_imported and is_current is not None:
         del contents[_TIME_OF_SOURCE]
     return is_current, hashlib.sha256(contents).hexdigest()
