@@ -9,6 +9,8 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.batch.campaign._overview.sentences import with_own_options
+from splitbrain.harness.batch.campaign._search.scope import TOO_HARSH
+from splitbrain.harness.cli._campaign import brief
 from splitbrain.reports.serve.campaigns import Campaigns
 from splitbrain.reports.serve.store import Store
 
@@ -98,3 +100,11 @@ def test_a_pass_says_what_is_untried_and_the_next_command_goes_on(splitbrain: An
 def test_advice_about_a_setting_that_the_command_lacks_is_left_out(advice: str, is_kept: bool) -> None:
     why = f"no kill was injected. To change that, {advice}"
     assert with_own_options(why, is_test=True) == (why if is_kept else "no kill was injected")
+
+
+def test_a_pass_names_the_faults_that_a_claim_about_time_never_gets() -> None:
+    impossible = [{"family": family, "why": TOO_HARSH} for family in ("sweep", "kill")]
+    impossible.append({"family": "disk", "why": "no claim covers it"})
+    account = {"each": [{"family": "kill"}], "impossible": impossible}
+    lines = list(brief._too_harsh({"experiments": {"cache": account}}))
+    assert lines == ["faults that are too harsh for claims about time: sweep"]

@@ -12,6 +12,7 @@ from splitbrain.harness.batch.campaign._overview.sentences import missing_failov
 from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.batch.campaign._search.account import State
 from splitbrain.harness.batch.campaign._search.schedule import AT_RANDOM
+from splitbrain.harness.batch.campaign._search.scope import TOO_HARSH
 from splitbrain.harness.cli import show
 from splitbrain.harness.cli._campaign import summary, tables, wording
 from splitbrain.harness.cli._failed_runs import print_rows
@@ -128,7 +129,7 @@ def _coverage(found: CampaignDocument, passes: Sequence[Run]) -> Iterator[_Row]:
     count = f" ({len(tried):,} of {len(experiments):,} combinations of claim, fault and place{in_all})"
     yield "tried", (names or "nothing") + (count if experiments else "")
     yield from (("load", item["text"]) for item in found["overload"])
-    for place, gap in enumerate(_untried(tried, untried)):
+    for place, gap in enumerate([*_untried(tried, untried), *_too_harsh(found)]):
         yield "" if place else "untried", gap
     yield from (("failover", sentence) for sentence in missing_failovers(found).values())
 
@@ -150,6 +151,15 @@ def _untried(tried: Sequence[ExperimentDocument], untried: Sequence[ExperimentDo
         yield f"likeliest variants: {_listed(likeliest)}"
     elif untried and not (unchecked or absent):
         yield f"{len(untried):,} combinations of faults that were tried with other claims, or in other places"
+
+
+def _too_harsh(found: CampaignDocument) -> Iterator[str]:
+    """Yields the claimed faults that no further invocation will try."""
+    for account in found["experiments"].values():
+        planned = {experiment["family"] for experiment in account["each"]}
+        harsh = [fault["family"] for fault in account["impossible"] if fault["why"] == TOO_HARSH]
+        if never_planned := [family for family in harsh if family not in planned]:
+            yield f"faults that are too harsh for claims about time: {', '.join(never_planned)}"
 
 
 def _variant(experiment: ExperimentDocument) -> str:

@@ -14,6 +14,8 @@ from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.faults.description import covers
 from splitbrain.harness.running.planning.plan import PluginSpec
 
+TOO_HARSH = "the schedule is too harsh for claims about time, and no other claim covers it"
+
 
 def scope_of(candidates: Candidates) -> Scope:
     """Returns the experiments of the first run of each schedule, and the faults that schedules have to do without.
@@ -88,5 +90,5 @@ def _why(space: SearchSpace, schedule: Schedule, fault: PluginSpec) -> str:
     if space.bounds.families is not None and fault.name not in claimed_families(space):
         return "--nemesis excludes it"
     if schedule.conditions.is_harsh and all(map(measures_time, covering)):
-        return "the schedule is too harsh for claims about time, and no other claim covers it"
+        return TOO_HARSH
     return space.refusal(fault, space.bounds.nodes or max(schedule.conditions.nodes))
