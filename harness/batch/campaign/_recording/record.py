@@ -179,7 +179,10 @@ class Run:
     has_own_faults: bool = False
     """Whether the target's tests have injected a fault themselves."""
     has_missed_load: bool = False
-    """Whether a fault came too late for the load, met none of it, or killed the test command that is the load."""
+    """Whether a fault came too late for the load, met none of it, or killed the test command that is the load.
+
+    An operator command that never succeeded beside a sweep has not met the load either.
+    """
 
     @property
     def searches(self) -> bool:

@@ -70,7 +70,7 @@ def schedules(subject: Subject) -> list[Schedule]:
     return [
         *(schedule(subject, callers) for schedule in sweeps),
         *([_sweep_of_clients(subject)] if _has_clients(subject) and not callers else []),
-        *([_sweep_of_commands(subject)] if subject.profile.commands else []),
+        *_sweeps_of_commands(subject),
     ]
 
 
@@ -88,7 +88,12 @@ def _callers(subject: Subject) -> dict[str, Any]:
 def _all_callers(subject: Subject) -> dict[str, Any]:
     if len(subject.system.nodes) == 1:
         return {"callers": CLIENTS}
-    return {"callers": [CLIENTS, *(subject.system.roles if subject.has_roles else subject.system.names)]}
+    return {"callers": [CLIENTS, *_nodes(subject)]}
+
+
+def _nodes(subject: Subject) -> list[str]:
+    """Returns the names by which the option `callers` selects every node."""
+    return list(subject.system.roles if subject.has_roles else subject.system.names)
 
 
 def _conditions(subject: Subject, **fields: Any) -> Conditions:
@@ -190,15 +195,24 @@ def _sweep_of_clients(subject: Subject) -> Schedule:
     )
 
 
-def _sweep_of_commands(subject: Subject) -> Schedule:
-    """Sweeps the requests that operator commands make or cause. A step that seemed to fail may have taken effect."""
-    return RandomSchedule(
+def _sweeps_of_commands(subject: Subject) -> list[Schedule]:
+    """Sweeps the requests that operator commands make or cause. A step that seemed to fail may have taken effect.
+
+    Commands have few kinds of request, so later runs are no longer than the first. The clients of a database are left
+    to the other sweeps: a held statement keeps its transaction's locks, for which a command would wait until the end.
+    """
+    is_database = subject.space.is_database
+    if not subject.profile.commands or (is_database and len(subject.system.nodes) == 1):
+        return []
+    callers = {"callers": _nodes(subject)} if is_database else _all_callers(subject)
+    schedule = RandomSchedule(
         SWEEP_OF_COMMANDS,
-        [[fault("operator", interval=_COMMAND_INTERVAL)], [_eager(subject, _all_callers(subject))]],
-        time_s=_sweep_s(subject, _RATE),
+        [[fault("operator", interval=_COMMAND_INTERVAL)], [_eager(subject, callers)]],
+        time_s=_FIRST_SWEEP_S if _has_clients(subject) else _sweep_s(subject, _RATE),
         load=_load(subject, _RATE),
         conditions=_conditions(subject),
     )
+    return [schedule]
 
 
 def _rare_requests(subject: Subject, callers: dict[str, Any]) -> Schedule:

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from itertools import islice
 from typing import NamedTuple
@@ -18,6 +18,7 @@ from splitbrain.harness.contracts._documents.fields import JsonObject
 from splitbrain.harness.contracts._documents.reading import read
 from splitbrain.harness.contracts._documents.run import FaultDocument
 from splitbrain.harness.contracts._documents.simulation import MeasuringReport
+from splitbrain.harness.contracts._draws.requests import FAMILY_OF
 from splitbrain.harness.contracts._load import own_faults
 from splitbrain.harness.contracts.faults import Evidence, FaultDescription, Status
 from splitbrain.harness.contracts.faults.effect_check import why_no_effect
@@ -99,7 +100,7 @@ class EffectsObserver:
             rare=sweeping.rare_places(reported_kinds, system.roles),
             isolation=outcome.isolation.reading if outcome.isolation else None,
             costs=Observation.of(outcome),
-            has_missed_load=_has_missed_load(outcome),
+            has_missed_load=_has_missed_load(outcome) or _has_thwarted_command(outcome),
         )
 
 
@@ -113,6 +114,19 @@ def _has_missed_load(outcome: Outcome) -> bool:
     if families and not begun.issuperset(outcome.experiment.planned.scripted):
         return True
     return any(not family["ops"] or family.get("requests") == 0 for family in families)
+
+
+def _has_thwarted_command(outcome: Outcome) -> bool:
+    """Returns whether the clients were served, but an operator command never succeeded while a sweep hit requests."""
+    if not any(claim.coverage.get("ok_ops") for claim in outcome.claims):
+        return False
+    applied = [span for span in outcome.faults if span["status"] == Status.APPLIED.value]
+    is_swept = any(span["family"] in FAMILY_OF.values() for span in applied)
+    return is_swept and _commands(applied) != _commands(outcome.faults)
+
+
+def _commands(spans: Iterable[FaultDocument]) -> set[str]:
+    return {str(span["resolved"]["command"]) for span in spans if "command" in span["resolved"]}
 
 
 def _ratios(outcome: Outcome, system: System) -> tuple[Ratio, ...]:

@@ -33,10 +33,11 @@ from tests.supervised import needs_supervisor
 MEASURED = Profile(load_s=0.2, groups=(), syncing=("store",))
 
 
-def store(folder: Path, kind: str = "durable") -> SearchSpace:
+def store(folder: Path, kind: str = "durable", **fields: Any) -> SearchSpace:
     program = [str(Path(sys.executable).resolve()), "-IS", str(Path(__file__).with_name("brief_check.py"))]
     roles = {"store": {"command": [*program, kind], "port": 7000}, "tests": {"idle": True}}
-    return described(folder, roles=roles, spare=["tests"], test=[{"command": [*program, "check"], "when": "once"}])
+    test = [{"command": [*program, "check"], "when": "once"}]
+    return described(folder, roles=roles, spare=["tests"], test=test, **fields)
 
 
 def scripted(*times_s: tuple[float, float]) -> Plan:
@@ -118,6 +119,23 @@ def test_a_crash_that_kills_the_command_is_in_vain_and_warned_of(tmp_path: Path)
     result = run_and_judge(plan, [], tmp_path, Keep.NONE, partial(EffectsObserver, None))
     assert result.result.verdict is UNSURE and result.seen.has_missed_load
     assert "`idle: true`" in result.result.why and "`idle: true`" in result.warnings[target.name, "killed_command"]
+
+
+@needs_supervisor
+@pytest.mark.parametrize("is_swept", [True, False])
+def test_only_a_sweep_excuses_an_operator_command_that_never_succeeds(tmp_path: Path, is_swept: bool) -> None:
+    target = store(tmp_path, operator={"works": "true", "fails": "false"}).target
+    script = [
+        {"at": 0.01, "lasts": 0.01, "operator": {"commands": "fails"}},
+        {"at": 0.05, "lasts": 0.01, "operator": {"commands": "works"}},
+    ]
+    sweep = {"name": "sweep", "interval": "10ms", "callers": "tests", "behaviours": "hold-reply"}
+    nemeses = [sweep] if is_swept else []
+    plan = Plan.build({"target": target, "time": 30, "script": script, "nemeses": nemeses})
+    result = run_and_judge(plan, [], tmp_path, Keep.NONE, partial(EffectsObserver, None))
+    assert result.result.verdict is UNSURE and "fails never succeeded" in result.result.why
+    assert set(result.applied) == set(plan.families)
+    assert result.seen.has_missed_load is is_swept
 
 
 @needs_supervisor

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -65,6 +66,18 @@ def test_the_requests_of_operator_commands_are_swept(tmp_path: Path) -> None:
     [plan] = plans_named("sweep-of-commands", space, Profile(commands=("rebalance",)))
     admit(resolve(plan))
     assert plan.families == ["operator", "sweep"]
+
+
+def test_a_later_sweep_of_commands_is_as_short_as_the_first(tmp_path: Path) -> None:
+    space, profile = group(tmp_path, operator={"rebalance": "true"}), Profile(commands=("rebalance",))
+    [first], [later] = (plans_named("sweep-of-commands", space, profile, depth=depth) for depth in (0, 1))
+    assert later.time == first.time
+
+
+def test_the_commands_of_a_database_meet_no_held_transaction(tmp_path: Path) -> None:
+    space = replace(group(tmp_path, operator={"vacuum": "true"}), is_database=True)
+    [plan] = plans_named("sweep-of-commands", space, Profile(commands=("vacuum",)))
+    assert plan.nemeses[1].options["callers"] == ["n1", "n2", "n3"]
 
 
 def test_an_application_begins_with_many_clients_on_few_keys_and_has_its_clients_swept_apart(tmp_path: Path) -> None:
