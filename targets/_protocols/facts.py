@@ -16,8 +16,8 @@ from splitbrain.harness.contracts.foreign_text import printable
 from splitbrain.harness.contracts.system import Mount
 from splitbrain.targets._promises.products import product_of
 from splitbrain.targets._promises.rows import (
+    FOR_EACH_WRITE,
     IN_MEMORY,
-    NEVER,
     ON_DISK,
     PERHAPS_IN_MEMORY,
     PRODUCT,
@@ -84,7 +84,7 @@ async def facts_of(servers: Servers, reports: Mapping[str, SelfReport], writer: 
     for node, frequency in syncs.items():
         facts[node][SYNCS] = frequency
     unlocated = {node for node in syncs if facts[node][STORAGE] == PERHAPS_IN_MEMORY}
-    on_disk = {node for node in syncs if syncs[node] != NEVER}
+    on_disk = {node for node in syncs if syncs[node] == FOR_EACH_WRITE}  # fewer syncs may be those of a log file
     if unlocated - on_disk:
         on_disk.update(await writers_to_disk(servers, list(syncs), writer))
     for node in unlocated & on_disk:

@@ -36,6 +36,10 @@ _WRITES, _PAUSE_S = 8, 0.1
 _TRIES_MAX = 30
 """The attempts at the first write, for which a new stream or topic may still have to elect a leader."""
 
+_FIRST_AT_PAUSE = _TRIES_MAX + _WRITES + 1
+_FIRST_AT_STALLS = _FIRST_AT_PAUSE + 2
+"""The first numbers that the later observations write. A table may refuse a number that it already has."""
+
 _FAULT = "observation"
 
 _COUNTING = Impairment("slow", delay_ms=0)
@@ -80,9 +84,31 @@ async def observed_syncs(servers: Servers, nodes: Sequence[str], writer: Writer)
     counts = await _repair(disks)
     if not all(are_acknowledged):
         return {}
-    if not any(counts.get(node) for node in nodes) and max(counts.values()) >= _WRITES:  # the nodes are proxies
+    syncing = [node for node, syncs in counts.items() if syncs >= _WRITES]
+    may_be_proxies = bool(syncing) and not any(counts.get(node) for node in nodes)
+    if may_be_proxies and await _waits_for(servers, syncing, write):
         return dict.fromkeys(nodes, FOR_EACH_WRITE)
     return {node: _frequency(counts[node]) for node in nodes if node in counts}
+
+
+async def _waits_for(servers: Servers, nodes: Sequence[str], write: Write) -> bool:
+    """Returns whether a write waits while `nodes` are paused, which tells a proxy's servers from unrelated services.
+
+    Stalling their disks would miss a defective server that replies before it writes.
+    """
+    processes = servers.cluster.processes
+    assert processes is not None, "the simulator can pause nodes"
+    now_s = asyncio.get_running_loop().time
+    began_s = now_s()
+    await _succeeds(write, _FIRST_AT_PAUSE)
+    usual_s = now_s() - began_s
+    await processes.pause(nodes)
+    async with asyncio.TaskGroup() as tasks:
+        attempt = tasks.create_task(_succeeds(write, _FIRST_AT_PAUSE + 1))
+        await asyncio.sleep(2 * usual_s)
+        is_acknowledged = attempt.done() and attempt.result()
+        await processes.resume(nodes)
+    return not is_acknowledged
 
 
 async def writers_to_disk(servers: Servers, nodes: Sequence[str], writer: Writer) -> list[str]:
@@ -100,7 +126,7 @@ async def writers_to_disk(servers: Servers, nodes: Sequence[str], writer: Writer
 
 
 async def _needing_disks(disks: Disks, nodes: Sequence[str], write: Write) -> list[str]:
-    numbers = count(_TRIES_MAX + _WRITES + 1)
+    numbers = count(_FIRST_AT_STALLS)
     now_s = asyncio.get_running_loop().time
     began_s = now_s()
     if not await _succeeds(write, next(numbers)):
