@@ -51,7 +51,7 @@ def test_the_groups_name_only_options_that_exist() -> None:
     [
         ("", "README.md"),
         ("gate", "gate.md"),
-        ("docs/install.md#other-versions", "install.md"),
+        ("docs/install.md", "install.md"),
         ("reference/nemeses.md", "reference/nemeses.md"),
         ("recipes", "recipes/README.md"),
         ("lost-job.md", "recipes/lost-job.md"),

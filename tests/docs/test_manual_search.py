@@ -8,6 +8,7 @@ import pytest
 from click.testing import CliRunner
 
 from splitbrain.harness.cli._manual.search import search
+from splitbrain.harness.cli._manual.sections import markdown_by_anchor
 from splitbrain.harness.cli.main import cli
 from splitbrain.harness.contracts._documents.listings import ManualPageDocument, ManualSearchDocument
 from splitbrain.harness.contracts.errors import UsageError
@@ -59,6 +60,18 @@ def test_the_page_of_a_result_can_be_printed() -> None:
     page = json.loads(docs(best["page"], "--json"))
     assert_declared(ManualPageDocument, page)
     assert page["text"].startswith(f"# {best['title']}\n")
+
+
+def test_an_anchor_selects_its_section() -> None:
+    assert docs("docs/limits.md#budgets").startswith("## Budgets\n")
+    with pytest.raises(UsageError, match="did you mean budgets"):
+        docs("limits#budget")
+
+
+def test_a_section_has_its_subsections_and_its_former_anchors() -> None:
+    section = '## One\n```sh\n# comment\n```\n<a id="inside"></a>\nText.\n### Detail\n'
+    sections = markdown_by_anchor(f'# Title\n<a id="before"></a>\n\n{section}## Two\n')
+    assert sections["one"] == sections["before"] == sections["inside"] == section
 
 
 def test_a_search_without_a_result_says_so() -> None:

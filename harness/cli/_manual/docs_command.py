@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 import click
 
 import splitbrain
+from splitbrain.harness.cli._manual.sections import markdown_by_anchor
 from splitbrain.harness.cli._options.options import json_option
 from splitbrain.harness.cli.output import echo
 from splitbrain.harness.contracts.errors import UsageError
@@ -34,23 +35,24 @@ def command(words: Sequence[str], is_search: bool, as_json: bool) -> None:
     Examples:
       splitbrain docs
       splitbrain docs troubleshooting | less
+      splitbrain docs limits#budgets
       splitbrain docs double charge
       splitbrain docs --search gate --json
 
     The default page is the quickstart, and the page `contents` lists all others. A search lists the sections that match
-    best, each with its page and an excerpt.
+    best, each with its page and an excerpt. PAGE#ANCHOR prints one section.
     """
     files = {str(file.relative_to(MANUAL).with_suffix("")): file for file in MANUAL.rglob("*.md")}
     files |= {str(file.relative_to(MANUAL)): file for file in MANUAL.glob("schemas/*.json")}
     query = " ".join(words).strip()
     if is_search and not query:
         raise UsageError("--search needs words, as in `splitbrain docs --search double charge`")
-    path = query.partition("#")[0]
+    path, _, anchor = query.partition("#")
     name = path.removeprefix("docs/").removesuffix(".md").rstrip("/") if query else "README"
     if is_search:
         _print_sections(query, _search(files, query), as_json)
     elif page := _page_called(name, files):
-        document: ManualPageDocument = {"page": page, "text": files[page].read_text(encoding="utf-8")}
+        document: ManualPageDocument = {"page": page, "text": _text(files[page], anchor)}
         echo(json.dumps(document) if as_json else document["text"].rstrip("\n"))
     elif not path.endswith((".md", ".json")) and (sections := _search(files, query)):
         _print_sections(query, sections, as_json)
@@ -62,6 +64,17 @@ def _page_called(name: str, files: Mapping[str, Path]) -> str | None:
     """Accepts a directory for its first page, and a name without its directory, as in the links within one."""
     candidates = [name, f"{name}/README", *sorted(page for page in files if page.endswith(f"/{name}"))]
     return next((page for page in candidates if page in files), None)
+
+
+def _text(file: Path, anchor: str) -> str:
+    """Returns a page, or the section that an anchor names. A schema has no sections."""
+    text = file.read_text(encoding="utf-8")
+    if not anchor or file.suffix != ".md":
+        return text
+    sections = markdown_by_anchor(text)
+    if anchor not in sections:
+        raise UsageError(no_such("section", anchor, sections))
+    return sections[anchor]
 
 
 def _search(files: Mapping[str, Path], query: str) -> list[FoundSection]:

@@ -1,4 +1,4 @@
-"""Splits a page of the manual into its sections, as plain text."""
+"""Splits a page of the manual into its sections."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 _HEADING = re.compile(r"#{1,6} (.+)")
+_ANCHOR = re.compile(r'<a id="([^"]*)"></a>')
 _LINK = re.compile(r"!?\[([^\]]*)\]\([^)\s]*\)")
 _MARKUP = re.compile(r'<!--.*?-->|<a id="[^"]*"></a>|(?:\| *:?-{3,}:? *)+\||\*\*|`')
 
@@ -35,6 +36,28 @@ def sections_of(page: str) -> Iterator[Section]:
         else:
             lines.append(line)
     yield Section(heading, _plain(" ".join(lines)))
+
+
+def markdown_by_anchor(page: str) -> dict[str, str]:
+    """Returns each section with its subsections. An `<a id>` belongs to the section of the text that follows it."""
+    lines = page.splitlines(keepends=True)
+    starts: dict[str, int] = {}
+    levels: dict[int, int] = {}
+    start, anchors, is_code = 0, list[str](), False
+    for number, line in enumerate(lines):
+        anchors += _ANCHOR.findall(line)
+        if line.lstrip().startswith("```"):
+            is_code = not is_code
+        elif not is_code and (found := _HEADING.match(line)):
+            start, levels[number] = number, line.index(" ")
+            anchors.append(Section(_plain(found[1]), "").anchor)
+        while anchors and _plain(line):
+            starts.setdefault(anchors.pop(), start)
+
+    def end_of(start: int) -> int | None:
+        return next((number for number in levels if number > start and levels[number] <= levels[start]), None)
+
+    return {anchor: "".join(lines[start : end_of(start)]) for anchor, start in starts.items()}
 
 
 def _plain(markdown: str) -> str:
