@@ -104,7 +104,7 @@ def explained(
         experiments = Experiments(folder, failure, budget_s, runs_max, jobs, cpu_budget_s)
         try:
             with (
-                AttemptsProgress("explaining", lambda: experiments.stage, budget_s) as progress,
+                AttemptsProgress("explaining", lambda: experiments.stage, budget_s, cpu_budget_s) as progress,
                 attempts(jobs, failure, progress.tell, with_patterns=True) as pool,
             ):
                 experiments.run(pool)

@@ -170,7 +170,7 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         known_rows = KnownRows(recorder.read())
         try:
             with (
-                CampaignProgress(name, runs_max, budget_s, known_rows) as progress,
+                CampaignProgress(name, runs_max, budget_s, known_rows, is_test=is_brief) as progress,
                 runner.running(menus, recorder, settings, progress.watch) as running,
             ):
                 progress.follow(running, _measuring_runs([] if given["blind"] else menus, subjects, before))

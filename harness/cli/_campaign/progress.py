@@ -25,14 +25,20 @@ _MEASURING_WEIGHT = 0.2
 _TYPICAL_RUNS = 5
 """The runs of the search that an estimate needs. The first ones are short, and one of them has the first start."""
 
+_TYPICAL_SHARE = 0.25
+"""The share of a budget that an estimate needs. The start uses CPU time at another rate than parallel runs do."""
+
 
 class CampaignProgress(Ticker):
     """A context manager that shows a campaign's share done, time left, run counts, failures and current runs."""
 
-    def __init__(self, name: str, runs_max: float, budget_s: float, rows: KnownRows | None = None) -> None:
+    def __init__(
+        self, name: str, runs_max: float, budget_s: float, rows: KnownRows | None = None, *, is_test: bool = False
+    ) -> None:
         super().__init__()
         self._rows = rows
-        self._name = name
+        self._title = f"{'test' if is_test else 'campaign'} {name}"
+        self._is_test = is_test
         self._runs_max = runs_max
         self._budget_s = budget_s
         self._began = time.monotonic()
@@ -60,10 +66,15 @@ class CampaignProgress(Ticker):
         done = len(searched) + _MEASURING_WEIGHT * measured
         total = self._runs_max + _MEASURING_WEIGHT * max(measured, self._measuring_expected)
         self._share, self._searched = done / total, len(searched)
-        is_measuring = self._measuring_expected > 0 and not searched
+        if self._is_test:  # its summary counts the first runs too
+            counts = f"{wording.runs(len(ended))} done"
+        elif not searched and (measured or self._measuring_expected):
+            counts = f"measuring: {wording.runs(measured)} done"
+        else:
+            counts = self._counts(searched)
         distinct = len(findings(ended))
         parts = [
-            f"measuring: {wording.runs(measured)} done" if is_measuring else self._counts(searched),
+            counts,
             f"{distinct} distinct failure{'s' * (distinct > 1)}" if distinct else "",
             ", ".join(dict.fromkeys(f"{plan.target.name} {plan.workload.name}" for plan in plans)),
         ]
@@ -80,7 +91,11 @@ class CampaignProgress(Ticker):
         budget = self._runner.budget if self._runner and self._runner.budget.is_limited else None
         elapsed_s = budget.used.wall_s if budget else time.monotonic() - self._began
         spent = budget.used_share if budget else 0
-        is_typical = spent > self._share or self._searched >= _TYPICAL_RUNS
+        is_typical = spent > max(self._share, _TYPICAL_SHARE) or self._searched >= _TYPICAL_RUNS
         of_budget = f" of {format_duration(self._budget_s)}" if math.isfinite(self._budget_s) else ""
-        left = share_and_time_left(max(self._share, spent), elapsed_s, self._budget_s, is_typical=is_typical)
-        return f"campaign {self._name}: {elapsed_s:.0f} s{of_budget} · {left} · {self._status}"
+        limit_s = self._budget_s
+        if budget and math.isfinite(budget.limit.cpu_s):
+            of_budget += f", CPU budget {format_duration(budget.limit.cpu_s)}"
+            limit_s = math.inf  # the CPU time may end long before the wall time
+        left = share_and_time_left(max(self._share, spent), elapsed_s, limit_s, is_typical=is_typical)
+        return f"{self._title}: {elapsed_s:.0f} s{of_budget} · {left} · {self._status}"
