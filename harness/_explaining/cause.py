@@ -122,7 +122,12 @@ def _replays(number: int) -> str:
 
 
 def firmer(old: Cause, new: Cause) -> Cause:
-    """Returns the better supported cause. A failure without faults is a proof, which no other replay can undo."""
+    """Returns the better supported cause. A failure without faults is a proof, which no other replay can undo.
+
+    `new` has begun with the suspects of `old`. If it lacks one, a replay has failed without that fault.
+    """
+    if not is_settled(old) and new["trials"] and not set(old["faults"]) <= set(new["faults"]):
+        return new
 
     def support(cause: Cause) -> tuple[bool, bool, int]:
         return cause["standing"] == "no-fault", cause["standing"] == "confirmed", len(cause["trials"])

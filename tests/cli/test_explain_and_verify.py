@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from cli.conftest import Splitbrain, wait_until
 
+from splitbrain.harness._explaining.finding import update
 from splitbrain.harness.batch._known_failures.attempts import attempts
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch.explain.experiments import Experiments
@@ -75,6 +76,12 @@ def test_a_small_budget_goes_to_the_necessary_faults(splitbrain: Splitbrain) -> 
     with attempts(1, failure, lambda plan: None) as pool:
         experiments.run(pool)
     assert (experiments.found.needed, experiments.found.runs) == (["pause-1", "kill-1"], 5)
+
+    update(folder, experiments.found.cause)
+    without_budget = Experiments(folder, failure, budget_s=3600, runs_max=0, jobs=1)
+    without_budget.store()
+    assert (without_budget.found.needed, without_budget.found.untested) == (["pause-1", "kill-1"], ["kill-1"])
+    assert "It remains to be tested whether the failure needs kill-1." in without_budget.found.sentences
 
 
 def test_verify_tells_a_fix_from_another_change_and_the_gate_keeps_watching(splitbrain: Splitbrain, run: str) -> None:

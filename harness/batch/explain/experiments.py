@@ -86,7 +86,10 @@ class Experiments:
         pool.budget = self._budget
         self._test.run(self._results)
         self._stage = "with other seeds"
-        self.found.with_needed = self._rate(self._plan_to_vary())
+        self.store()
+        rate = self._rate(self._plan_to_vary())
+        if not self.found.needed or set(self.found.needed) == set(self._test.needed):  # else it is of other faults
+            self.found.with_needed = rate
         if self._plan.cluster.name == "sim" and self._is_repeatable():
             self._moment()
         self.found.is_complete = self._within()
@@ -160,15 +163,22 @@ class Experiments:
             for line, count in lines
         ]
 
+    def _fewest_faults(self, cause: Cause) -> list[str]:
+        """Returns the fewest faults with which the failure was seen, also by the replays of an earlier command."""
+        if is_settled(cause):
+            return [id for id in self.found.injected if id in cause["faults"]]
+        failing = (trial["faults"] for trial in cause["trials"] if trial["failed"])
+        return min([self._test.needed, *failing], key=len)
+
     def store(self) -> None:
         """Writes what was measured so far to the run directory."""
         found = self.found
         found.cause = firmer(self._earlier_cause, self._test.cause)
-        blamed = [id for id in found.injected if id in found.cause["faults"]]
-        found.needed = blamed if is_settled(found.cause) else self._test.needed
+        found.needed = self._fewest_faults(found.cause)
         found.without_faults = _share_with(found.cause, set())
         omitted = {id: _share_with(found.cause, set(found.needed) - {id}) for id in found.needed}
         found.without = {id: share for id, share in omitted.items() if share.runs and len(omitted) > 1}
+        found.untested = [] if is_settled(found.cause) else [id for id, share in omitted.items() if not share.runs]
         found.lines = self._telling_lines()
         found.failing, found.passing = map(len, self._contrast.comparable())
         found.sentences = sentences(found, {span["id"]: span for span in self._spans})

@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from splitbrain.harness._explaining.cause import replays_in_words
+from splitbrain.harness.contracts._documents.cause import Cause
 from splitbrain.harness.contracts._documents.run import FaultDocument
 from splitbrain.harness.contracts._draws.requests import SUMMARY, cause_of
 from splitbrain.harness.contracts._load.own_faults import of_plan
@@ -49,7 +50,20 @@ def _faults(found: Explanation, spans: Spans) -> Iterator[str]:
         yield f"With {_joined(names)} and other seeds, {found.with_needed} failed."
     has_doubts = found.cause and any("doubt" in trial for trial in found.cause["trials"])
     if found.cause and (found.cause["faults"] or has_doubts) and (replays := replays_in_words(found.cause)):
-        yield f"The cause is {found.cause['standing']}: {replays}."
+        yield f"{_standing(found.cause)}: {replays}."
+    if found.untested:
+        number = len(found.untested)
+        untested = _joined(found.untested) if number <= _NAMED_MAX else f"{number} of the faults"
+        yield f"It remains to be tested whether the failure needs {untested}."
+
+
+def _standing(cause: Cause) -> str:
+    """Does not call suspects the cause if every replay with only them has passed."""
+    decided = (trial for trial in cause["trials"] if "doubt" not in trial)
+    failures = [trial["failed"] for trial in decided if set(trial["faults"]) == set(cause["faults"])]
+    if cause["faults"] and failures and not any(failures):
+        return "The replays do not support the suspected cause, so other faults may be needed"
+    return f"The cause is {cause['standing']}"
 
 
 def _hits(needed: Sequence[FaultDocument]) -> Iterator[str]:

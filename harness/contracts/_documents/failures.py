@@ -80,6 +80,8 @@ class ExplanationDocument(TypedDict):
     injected: list[str]
     needed: list[str]
     """The smallest subset of the `injected` faults with which the failure was seen."""
+    untested: NotRequired[list[str]]
+    """The faults of `needed` that may be needless, because no replay has decided whether the others suffice."""
     cause: NotRequired[Cause | None]
     without_faults: FailingShare
     with_needed: FailingShare

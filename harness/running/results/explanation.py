@@ -53,6 +53,7 @@ class Explanation(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's bas
     sentences: list[str] = []
     injected: list[str] = []
     needed: list[str] = []
+    untested: list[str] = []
     cause: Cause | None = None
     without_faults: Share = Share()
     with_needed: Share = Share()

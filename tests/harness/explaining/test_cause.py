@@ -14,11 +14,13 @@ from splitbrain.harness._explaining.cause import QUICK, CauseTest, firmer, repla
 from splitbrain.harness._explaining.trials import Lead
 from splitbrain.harness.batch._known_failures.attempts import Attempt
 from splitbrain.harness.batch._shrink import TryLimit, shrink
+from splitbrain.harness.batch.explain.sentences import sentences
 from splitbrain.harness.contracts._documents.cause import Cause
 from splitbrain.harness.contracts._documents.run import FaultDocument
 from splitbrain.harness.contracts.faults import family_of
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
+from splitbrain.harness.running.results.explanation import Explanation
 
 SECOND = 10**9
 PLAN = Plan.build({"target": "raft", "nemeses": ["kill", "partition", "clock"], "time": 120, "seed": 1})
@@ -175,3 +177,17 @@ def test_a_loss_that_only_the_final_reads_show_is_cut_off_after_its_faults() -> 
     late = replace(lead("kill-2"), seen_ns=125 * SECOND)
     smallest = shrink(PLAN, needing("kill-2").failing, TryLimit(2), lead=late)
     assert (smallest.faults, smallest.time) == (["kill-2"], 5.5)
+
+
+def test_one_failure_without_a_suspect_outweighs_many_undecided_replays() -> None:
+    old: Cause = {"standing": "suspected", "faults": ["kill-2"], "trials": 9 * [{"faults": [], "failed": False}]}
+    new: Cause = {"standing": "unknown", "faults": [], "trials": [{"faults": ["clock-2"], "failed": True}]}
+    assert firmer(old, new) == new
+
+
+def test_explain_says_so_if_its_replays_speak_against_the_suspect() -> None:
+    system, test = needing("kill-1"), CauseTest(PLAN, lead("partition-2"), QUICK)
+    test.run(lambda plans: islice(system.replays(plans), 4 - len(system.plans)))
+    told = sentences(Explanation(claim="held", injected=IDS, needed=test.needed, cause=test.cause), {})[0]
+    assert told.startswith("The replays do not support the suspected cause")
+    assert "0 of 3 replays with only partition-2 failed" in told
