@@ -9,10 +9,12 @@ from typing import Any
 import pytest
 import yaml
 
+from splitbrain.checkers.works_again import WorksAgain
 from splitbrain.harness.batch._gate import choices
 from splitbrain.harness.batch._gate.stated import Stated
 from splitbrain.harness.contracts._no_claim import NO_CLAIM
 from splitbrain.harness.contracts._validation import as_list
+from splitbrain.harness.contracts.checker import Budget
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.faults import nemesis_ops, phases
 from splitbrain.harness.contracts.operation import PHASE, Operation, Type
@@ -94,6 +96,19 @@ def test_the_wait_ends_soon_after_the_system_has_settled(tmp_path: Path, expect:
 def test_the_default_wait_is_no_claim_that_the_service_works_again(tmp_path: Path) -> None:
     outcome = generated(tmp_path, {"effect": "refuses", "extent": "writes", "beginning": "last-fault"})
     assert outcome.verdict is Verdict.INCONCLUSIVE and not outcome.notes
+
+
+@pytest.mark.parametrize(("read_only_s", "verdict"), [(12, "pass"), (14, "inconclusive"), (NEVER_S, "fail")])
+def test_the_wait_for_standbys_leaves_time_for_the_probes(tmp_path: Path, read_only_s: float, verdict: str) -> None:
+    """The load ends after 3 s, so the deadline is at 13 s. One pass over the refused reads takes 5 s.
+
+    Writes that resume at 14 s are late, but too few probes have failed to prove that.
+    """
+    store = {"roles": "leader-only", "read_only_s": (2.5, read_only_s)}
+    workload = {"name": "read-write", "keys": 1, "rate": 30}
+    outcome = generated(tmp_path, store, workload=workload, settle=0, recovery=10)
+    assert outcome.history
+    assert WorksAgain(within=10).check(outcome.history, budget=Budget()).verdict.value == verdict
 
 
 def test_a_cache_converges_once_it_has_expired(tmp_path: Path) -> None:

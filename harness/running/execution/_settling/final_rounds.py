@@ -4,7 +4,7 @@ Each round begins the phase "final" anew, and only the last round counts as fina
 first round therefore has the history that it would have without the wait.
 
 A round that only lacks answers is not begun anew, but continued with a pass over those reads. Under a rate limit,
-no single pass may get all answers.
+no single pass may get all answers. A standby may never answer, so the wait for it leaves time for the probes.
 
 The stalls of the harness do not count as waiting.
 """
@@ -17,10 +17,13 @@ from functools import partial
 
 from splitbrain.harness.contracts import faults
 from splitbrain.harness.contracts.claims import Claim
-from splitbrain.harness.contracts.generators import Context, Generator, phases, sleep
+from splitbrain.harness.contracts.generators import Context, Generator, phases, sleep, time_limit
 from splitbrain.harness.contracts.generators.protocol import Liftable
 from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.observations import PROBE_TIMEOUT_S
+from splitbrain.harness.judging._pass_rule import outcomes
 from splitbrain.harness.judging._stalls.recorded import Stalls
+from splitbrain.harness.judging.answers import client_answers
 from splitbrain.harness.running.execution._probes.resuming import Deferred
 from splitbrain.harness.running.execution._settling import awaited
 from splitbrain.harness.running.execution._settling.deadline_reads import JUST_AFTER_S
@@ -34,6 +37,9 @@ _PAUSE_S, _PAUSE_GROWTH, _PAUSE_S_MAX = 1.0, 4, 32.0
 
 _CONFIRMATIONS = 2
 """The further rounds that must be right after a wrong one. Behind a load balancer, a round may miss a stale replica."""
+
+_LAST_PASS_NS = 2_000_000_000
+"""The part of the probes' time that a last pass may take. Only a node that still refuses its reads needs longer."""
 
 
 def longest_wait_s(experiment: Experiment) -> float:
@@ -53,6 +59,8 @@ class _Progress:
     """The claims that the latest round violated with its `responses`."""
     is_deciding: bool = False
     """Whether the previous round was wrong, so that the answers of this one decide between slow and lost."""
+    cutoff_ns: int | None = None
+    """The time at which the next pass ends, even if it has reads left."""
 
 
 class FinalRounds:
@@ -66,6 +74,7 @@ class FinalRounds:
         self._reads = reads
         self._mark = mark
         self._claims = awaited.awaited_claims(experiment)
+        self._compares_nodes = any(claim.expect.name == "converges" for claim in experiment.claims)
 
     def generator(self) -> Generator:
         return self._round(_Progress())
@@ -78,6 +87,9 @@ class FinalRounds:
         pass_began_ns = start.time
         history, nodes = History(self._recorded.history()), self._experiment.system.serving
         reads = only_unanswered(self._reads(), history, faults.phases(history)["final"].index, nodes)
+        if progress.cutoff_ns is not None:
+            reads = time_limit(max(progress.cutoff_ns - pass_began_ns, 0) / 1e9, reads)
+            progress = replace(progress, cutoff_ns=None)
         return phases(reads, Deferred(lambda end: self._after_pass(progress, pass_began_ns, end.time)))
 
     def _after_pass(self, progress: _Progress, pass_began_ns: int, now_ns: int) -> Liftable:
@@ -95,6 +107,9 @@ class FinalRounds:
             return self._after_pause(doubting, min(ahead_ns) - now_ns, self._mark) if ahead_ns else None
         if awaited.has_failures(responses) and self._lacks_answers(history, began_ns):
             deadline_ns = began_ns + allowed_ns if progress.is_deciding else patience_ns
+            if not progress.is_deciding and self._delays_probes(history, began_ns):
+                deadline_ns = _after_last_fault_ns(history, self._experiment.plan.recovery - PROBE_TIMEOUT_S)
+                progress = replace(progress, cutoff_ns=deadline_ns + _LAST_PASS_NS)
             return self._after_pause(progress, deadline_ns - now_ns) if deadline_ns > pass_began_ns else None
         return self._confirmation(progress, is_overdue=now_ns >= patience_ns)
 
@@ -122,9 +137,24 @@ class FinalRounds:
     def _lacks_answers(self, history: History, since_ns: int) -> bool:
         if not self._claims:
             return awaited.is_silent(history, since_ns)
-        compares_nodes = any(claim.expect.name == "converges" for claim in self._experiment.claims)
-        needs_every_node = compares_nodes or self._experiment.plan.recovery > 0
+        needs_every_node = self._compares_nodes or self._experiment.plan.recovery > 0
         return awaited.lacks_answers(history, since_ns, needs_every_node=needs_every_node)
+
+    def _delays_probes(self, history: History, since_ns: int) -> bool:
+        """Returns whether roles explain the missing answers, while a kind of operation has yet to meet the deadline."""
+        if not self._experiment.plan.recovery or self._compares_nodes:
+            return False
+        if awaited.lacks_answers(history, since_ns, needs_every_node=False):
+            return False
+        return bool(outcomes.unconfirmed(history, client_answers(history)))
+
+
+def _after_last_fault_ns(history: History, wait_s: float) -> int:
+    """Counts from the same moment as `works-again`. The last fault may have been healed before the load ended."""
+    settle_ns = faults.phases(history)["settle"].time
+    injected = (fault for fault in faults.spans(history) if fault.status is not faults.Status.SKIPPED)
+    healed_ns = max((fault.healed_at_ns or settle_ns for fault in injected), default=settle_ns)
+    return Stalls.of(history).deadline_ns(healed_ns, round(max(wait_s, 0) * 1e9))
 
 
 def _bound_ns(claim: Claim, history: History) -> int | None:
