@@ -37,8 +37,8 @@ class Store(Node):
     `lasts_s`. Apart from that, nodes refuse the requests that their `roles` leave to others, with `role_code`.
 
     Each node admits `quota` requests in each `window_s`. It refuses updates between the two ages of `read_only_s`,
-    and answers no client between those of `stalled_s`. The `terse` nodes omit the current value if they refuse an
-    operation because of its condition.
+    and answers no client between those of `stalled_s`. The last node refuses all clients between those of `loading_s`.
+    The `terse` nodes omit the current value if they refuse an operation because of its condition.
     """
 
     def __init__(
@@ -56,6 +56,7 @@ class Store(Node):
         read_only_s: Sequence[float] = (0, 0),
         stalled_s: Sequence[float] = (0, 0),
         terse: Sequence[str] = (),
+        loading_s: Sequence[float] = (0, 0),
     ) -> None:
         super().__init__(host)
         self._effect, self._extent, self._beginning = effect, extent, beginning
@@ -63,6 +64,7 @@ class Store(Node):
         self._role_code = role_code
         self._quota, self._window_s = quota, window_s
         self._read_only_s, self._stalled_s = read_only_s, stalled_s
+        self._loading_s = loading_s if self.name == self.nodes[-1] else (0, 0)
         self._is_terse = self.name in terse
         self._requests_by_window = Counter[float]()
         self._values: dict[Any, Any] = {}
@@ -123,6 +125,8 @@ class Store(Node):
         begins_s, ends_s = self._read_only_s
         if begins_s <= self._age_s() < ends_s and not is_read_only(steps):
             raise RpcError(11, READ_ONLY)
+        if self._loading_s[0] <= self._age_s() < self._loading_s[1]:
+            raise RpcError(11, "loading")
 
     def _count(self, steps: list[Step]) -> None:
         self._requests += 1

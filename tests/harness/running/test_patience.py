@@ -111,6 +111,21 @@ def test_the_wait_for_standbys_leaves_time_for_the_probes(tmp_path: Path, read_o
     assert WorksAgain(within=10).check(outcome.history, budget=Budget()).verdict.value == verdict
 
 
+@pytest.mark.parametrize("fields", [{}, {"recovery": 30}], ids=["no-deadline", "deadline"])
+@pytest.mark.parametrize(("effect", "verdict"), [("", Verdict.PASS), ("diverges", Verdict.FAIL)])
+def test_a_slow_node_is_not_taken_for_a_standby(
+    tmp_path: Path, fields: dict[str, Any], effect: str, verdict: Verdict
+) -> None:
+    """Before the fault, every node has served reads, but no set was read on all nodes. The deadline is at 33 s."""
+    store: dict[str, Any] = {"loading_s": (1.5, 32)}
+    if effect:
+        store |= {"effect": effect, "extent": "node", "began_s": 32}
+    workload = {"name": "set", "keys": 4, "rate": 30}
+    outcome = generated(tmp_path, store, workload=workload, expect=["set-full"], settle=0, **fields)
+    assert outcome.verdict is verdict
+    assert client_events(outcome)[-1].time > 32e9
+
+
 def test_a_cache_converges_once_it_has_expired(tmp_path: Path) -> None:
     assert slow(tmp_path, 10, "converges", "cache", recovery=0).verdict is Verdict.FAIL
     assert slow(tmp_path, 10, "converges", "cache").verdict is Verdict.PASS
