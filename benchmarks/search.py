@@ -51,7 +51,7 @@ RESULTS = Path(__file__).parent / "results" / "search.csv"
 TUNING = RESULTS.with_name("tuning.csv")
 SMOKE_BUG = "hashicorp-raft/local-reads"
 
-FRESH_SEED = 34_001
+FRESH_SEED = 35_001
 """The search was tuned with lower seeds. To tune it, use seeds below 1000 and `--results` with the file `TUNING`."""
 
 
