@@ -200,8 +200,14 @@ class _FirstRuns:
         return sweep is not None and can_go_first(sweep.plan.workload.name)
 
     def _are_workloads_alike(self) -> bool:
-        """Returns whether other workloads would show nothing new. A group's connections do not depend on its load."""
-        return self._space.runs_programs and len(self._profile.services) == 1 and bool(self._profile.groups)
+        """Returns whether other workloads would show nothing new. A group's connections do not depend on its load.
+
+        A real cluster shows little but the connections between roles, and only an application's depend on its load.
+        """
+        has_one_role = len(self._profile.services) == 1
+        if self._space.bounds.cluster != "sim":
+            return has_one_role or self._space.is_database
+        return self._space.runs_programs and has_one_role and bool(self._profile.groups)
 
     def _may_fail_over(self) -> bool:
         """Returns whether the system has replicas. A primary and a standby in roles of their own form no group."""

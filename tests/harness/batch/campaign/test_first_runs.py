@@ -66,6 +66,20 @@ def test_a_later_invocation_makes_only_the_first_runs_that_are_missing(tmp_path:
     assert (profile.restart_s, profile.costs) == (partial.restart_s, partial.costs)
 
 
+def test_a_store_on_a_real_cluster_meets_faults_before_its_other_workloads(tmp_path: Path) -> None:
+    """Each load takes seconds there, so those of a few workloads would fill the first minute."""
+    workloads = ("read-write", "register", "set")
+    simulated = first_runs(menu(PluginSpec.of("raft"), Bounds(workloads=workloads)), Profile())
+    [load] = next(simulated).plans
+    readings = run_and_judge(load, [], tmp_path, Keep.NONE, Instruments).seen
+    assert [plan.families for plan in simulated.send([readings]).plans] == [[], []]
+
+    real = first_runs(menu(PluginSpec.of("raft"), Bounds("process", workloads)), Profile())
+    next(real)
+    following = real.send([readings]).plans
+    assert following and all(plan.families for plan in following)
+
+
 def test_a_later_timeout_completes_a_dependency() -> None:
     first = Profile(dependencies=(RoleDependency(caller="api", callee="db", is_quiet=True),))
     later = Profile(dependencies=(RoleDependency(caller="api", callee="db", timeout_s=2),))
