@@ -34,6 +34,7 @@ from splitbrain.harness.batch.campaign._search.schedule import RandomSchedule
 from splitbrain.harness.batch.campaign._search.scope import scope_of
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.batch.campaign._search.stored import Attempt, Scope
+from splitbrain.harness.contracts._load.traits import traits_of
 from splitbrain.harness.running.planning.plan import Plan
 
 _LAG_MIN, _LAG_MAX = 8, 256
@@ -42,6 +43,13 @@ _NEW_FAMILY = 2.0
 """The factor for a run with a fault family that no run has had, and for the first sweep of rare requests.
 
 Both reach code that no run has reached.
+"""
+
+_OWN_WORKFLOWS = 2.0
+"""The further factor for that sweep if test commands are the load, whose workflows have the late and rare steps.
+
+It is the longest run of a search. Behind the cheaper ones, it would no longer fit into a few minutes, and the
+benchmark's `double_refund` and `lost_refund` would be missed.
 """
 
 _RATION = 2
@@ -168,8 +176,10 @@ class _Target:
         return [exposure == lowest[contest] for contest, exposure in zip(contests, exposures, strict=True)]
 
     def _value_if_untried(self, candidate: Candidate) -> float:
-        is_first_of_rare = candidate.part[0] == RARE_REQUESTS and not candidate.depth
-        if is_first_of_rare or not candidate.own_families <= self.ledger.runs_of_family.keys():
+        if candidate.part[0] == RARE_REQUESTS and not candidate.depth:
+            has_own_workflows = not traits_of(candidate.draft.workload).has_clients
+            return candidate.promise * _NEW_FAMILY * (_OWN_WORKFLOWS if has_own_workflows else 1)
+        if not candidate.own_families <= self.ledger.runs_of_family.keys():
             return candidate.promise * _NEW_FAMILY
         # Each run of a schedule is evidence against its prior, whichever experiments the run made.
         return candidate.promise / (1 + self.ledger.runs_of_schedule[candidate.part[0]])

@@ -9,9 +9,12 @@ from pathlib import Path
 
 import pytest
 
+from splitbrain.harness.batch.campaign._costs.model import Costs
+from splitbrain.harness.batch.campaign._profiling.profile import Profile, RoleDependency
 from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.batch.campaign._search import sweeping
 from splitbrain.harness.batch.campaign._search.candidates import Candidate
+from splitbrain.harness.batch.campaign._search.chooser import Chooser
 from splitbrain.harness.batch.campaign._search.effects import Effects
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Place, PlaceKind
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
@@ -60,6 +63,20 @@ def test_an_untried_rare_request_gets_a_new_load_and_then_a_replay(spaces: list[
 
 def test_rare_requests_that_were_tried_get_no_further_run(spaces: list[SearchSpace]) -> None:
     assert len(plans(played(spaces, range(20), partial(sees_a_refund, hits=1)), "rare-requests")) == 1
+
+
+def test_the_rare_requests_of_test_commands_follow_the_first_sweep(tmp_path: Path) -> None:
+    """The costs are those of the benchmark's shop on reused disks, where every other run is half as long."""
+    roles = {role: {"command": ["sleep", "1"], "count": 1} for role in ("db", "api")}
+    space = described(tmp_path, roles=roles, test=[{"name": "orders", "node": "api", "command": "true"}])
+    costs = Costs(nodes=2, fixed=6, idle=0.041, commands=0.15, restart=0.38)
+    profile = Profile(costs=costs, groups=(), dependencies=(RoleDependency(caller="api", callee="db"),))
+    chooser = Chooser([space], {space.target.name: profile})
+    schedules = []
+    for seed in range(6):
+        chooser.plan(seed)
+        schedules.append(chooser.candidate(seed).part[0])
+    assert schedules[schedules.index("sweep") + 1] == "rare-requests"
 
 
 def test_a_slow_network_does_not_starve_the_load(spaces: list[SearchSpace]) -> None:
