@@ -46,7 +46,7 @@ Both reach code that no run has reached.
 """
 
 _OWN_WORKFLOWS = 2.0
-"""The further factor for that sweep if test commands are the load, whose workflows have the late and rare steps.
+"""A further factor for the first sweep of rare requests under test commands, whose workflows have the rare steps.
 
 It is the longest run of a search. Behind the cheaper ones, it would no longer fit into a few minutes, and the
 benchmark's `double_refund` and `lost_refund` would be missed.
