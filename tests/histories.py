@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from splitbrain.harness._core import Recorder
+from splitbrain.harness.contracts.faults import FaultDescription
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import NEMESIS, PHASE, Operation, Type
 
@@ -110,6 +111,7 @@ class Script:
         healed: Mapping[str, Any] | None = None,
         took: float = 0.01,
         worker: int = 0,
+        description: FaultDescription | None = None,
     ) -> Script:
         """A whole fault of the family its id begins with. `nodes` are those hit, or the evidence per node; `until`
         None: never stopped.
@@ -119,7 +121,8 @@ class Script:
         resolved = {"nodes": list(evidence)} if drops is None else {"drops": {to: list(of) for to, of in drops.items()}}
         resolved |= {"shape": dict(shape)} if shape else {}
         told = {"fault": id, "draw": {}, "resolved": resolved, "nodes": evidence}
-        self.nemesis(at, f"start-{family}", {"fault": id, "draw": {}}, done=at + took, result=told, worker=worker)
+        invoked = {"fault": id, "draw": {}} | ({"description": description.to_json()} if description else {})
+        self.nemesis(at, f"start-{family}", invoked, done=at + took, result=told | invoked, worker=worker)
         if until is not None:
             told = {"fault": id, "nodes": healed or {}}
             self.nemesis(until, f"stop-{family}", {"fault": id}, done=until + took, result=told, worker=worker)

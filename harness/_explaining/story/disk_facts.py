@@ -99,9 +99,20 @@ def _upkeep(storage: Storage) -> Iterator[Fact]:
     restarts = {id(call) for stop in storage.stops for call in storage.restart(stop) if call.action != "rename"}
     events = sorted(removals, key=lambda call: call.time_ns)[-1:] or copyings[:1] or renewals[-1:]
     for event in (event for event in events if id(event) not in restarts):
-        calls = _around(storage, event)
-        phrases = storage.work(calls, is_ending=calls.index(event) >= len(calls) // 2) + _outdated(storage, calls)
-        yield storage.fact(Weight.DIFFERENCE, calls[-1].time_ns, phrases)._replace(hit=_dropped(storage, event))
+        for calls in _divided_by_storing(storage, _around(storage, event)):
+            is_ending = event not in calls or calls.index(event) >= len(calls) // 2
+            phrases = storage.work(calls, is_ending=is_ending) + _outdated(storage, calls)
+            hit = _dropped(storage, event) if event in calls else None
+            yield storage.fact(Weight.DIFFERENCE, calls[-1].time_ns, phrases)._replace(hit=hit)
+
+
+def _divided_by_storing(storage: Storage, calls: list[DiskCall]) -> list[list[DiskCall]]:
+    """Divides upkeep in the middle of which the node stored the subject, so that the steps keep the order of a race."""
+    stored_ns = storage.copies[0].made.time_ns if storage.copies else 0
+    before = [call for call in calls if call.time_ns < stored_ns]
+    after = calls[len(before) :]
+    has_replaced_file = any(call.action in _UPKEEP and call.action != "create" for call in before)
+    return [before, after] if has_replaced_file and after else [calls]
 
 
 def _dropped(storage: Storage, removal: DiskCall) -> Hit | None:
@@ -152,9 +163,14 @@ def _first_work(storage: Storage, stop: FaultSpan) -> Iterator[Fact]:
     """Yields the files that a node opened, cut or removed when it started, and one with the subject that it ignored."""
     restart, contents, name = storage.restart(stop), storage.contents, storage.inquiry.name
     opens = {call.file: call for call in reversed(restart) if call.action == "open"}
-    made = {call.file for call in restart if call.action == "create"}
-    calls = [call for call in restart if call is opens.get(call.file) or call.action in ("remove", "truncate")]
-    calls = [call for call in calls if call.file not in made or call.action == "open"]
+    made_ns = {call.file: call.time_ns for call in reversed(restart) if call.action == "create"}
+    # The opening of a file that the node has just created shows nothing of what it found.
+    calls = [
+        call
+        for call in restart
+        if (call is opens.get(call.file) and call.time_ns <= made_ns.get(call.file, call.time_ns))
+        or (call.action in ("remove", "truncate") and call.file not in made_ns)
+    ]
     telling = [call for call in calls if contents.concerning(call) or call.file in storage.named_files]
     if not calls:
         return

@@ -95,10 +95,16 @@ def fault_fact(inquiry: Inquiry, fault: FaultSpan, weight: Weight) -> Fact:
     if fault.description.action.count("{") > 1:  # it has said what the parameters would
         words = _PARAMETERS.sub("", words)
     action = _VERB.sub(lambda verb: _third_person(verb[0].lower()), shortened(words, _CHARS_MAX))
-    until = f", until {seconds(fault.end_ns)}" if fault.description.undo else ""
-    sentence = f"splitbrain {action}{until} ({fault.id})."
+    sentence = f"splitbrain {action}{_ending(fault)} ({fault.id})."
     time_ns = fault.start_ns if fault.has(Effect.RESTARTS) and not fault.has(Effect.IMPAIRS) else fault.injected_at_ns
     return Fact(weight, Step(time_ns, sentence, is_trouble=True, fault=fault.id))
+
+
+def _ending(fault: FaultSpan) -> str:
+    """Says when a fault ends. One that both impairs and restarts a node stops it only then."""
+    if fault.has(Effect.IMPAIRS) and fault.has(Effect.RESTARTS):
+        return f", and cuts the power at {seconds(fault.end_ns)}"
+    return f", until {seconds(fault.end_ns)}" if fault.description.undo else ""
 
 
 def _overlaps(inquiry: Inquiry, fault: FaultSpan) -> bool:

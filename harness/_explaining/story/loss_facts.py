@@ -113,7 +113,7 @@ def _loss(storage: Storage, stop: FaultSpan, loss: DiskLoss, left: DiskCall | No
     taken = [copy for copy in storage.copies if left and copy.ended is left]
     unevenness = _unevenness(unsynced, left) if left and not taken else ""
     sentence = f"{file} on {node} {unevenness or loss.changes}"
-    if stop.has(Effect.IMPAIRS):  # its own step does not say that it ends with a power loss
+    if stop.has(Effect.IMPAIRS):  # its own step is at its beginning, long before the loss
         sentence += " in a power loss"
     if taken:
         sentence += f", including {name if storage.is_found else f'the write of {seconds(taken[0].made.time_ns)}'}"

@@ -15,6 +15,7 @@ from splitbrain.harness._explaining.story.copies import copies_in
 from splitbrain.harness._explaining.story.steps import Story
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.running._timeline.disk_calls import DiskCall, Mark
+from splitbrain.nemeses.disk import _OF_FAILED_CALL
 from tests.harness.explaining.logged_disks import Disk, text, told
 from tests.histories import Script, applied
 
@@ -72,6 +73,12 @@ FLAWS: dict[str, tuple[Callable[[], Disk], str]] = {
         lambda: snapshot(begun().at(4), OLD).sync("tmp").at(5.001).write(NEW).at(6).rename("tmp", "db").truncate(0),
         "empties `log` (which had 57); it wrote `tmp` at 4.000 s, before it got 57.",
     ),
+    "write between the rename and the removal": (
+        lambda: (
+            snapshot(begun().at(4.99), OLD).sync("tmp").rename("tmp", "db").at(5.001).write(NEW).at(5.01).truncate(0)
+        ),
+        "to `db`; it wrote `tmp` at 4.990 s, before it got 57.\nn1 writes 57 to `log`, without a sync.",
+    ),
     "removal before the rename": (
         lambda: snapshot(stored().at(8).truncate(0), NEW).sync("tmp").at(9.2).call("open"),
         "n1 empties `log` (which had 57), writes 57 to `tmp` and syncs it.",
@@ -122,6 +129,18 @@ def test_the_whole_story_of_a_missing_sync(tmp_path: Path) -> None:
         ("`log` on n1 lost 9 of its 99 bytes, including 57.", True),
         ("A read of key 4 on n1 returns the older 31.", True),
     ]
+
+
+def test_a_file_that_a_restart_has_created_is_not_told_as_a_leftover(tmp_path: Path) -> None:
+    disk = snapshot(begun().at(9.2).call("open"), OLD).call("open", "tmp")
+    story = told(tmp_path, power(stale(), 1, 9), disk)
+    assert "After its restart, n1 opens `log` (which has the older 31).\n" in text(story)
+
+
+def test_a_failed_call_is_told_with_the_power_loss_that_ends_it(tmp_path: Path) -> None:
+    script = stale().fault("disk-1", 4, 9, ["n1"], description=_OF_FAILED_CALL)
+    story = told(tmp_path, script, stored().at(9.2).call("open").truncate(9))
+    assert "splitbrain fails one disk call of n1, and cuts the power at 9.000 s (disk-1)." in text(story)
 
 
 @pytest.mark.parametrize("seed", range(10))
