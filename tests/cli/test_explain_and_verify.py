@@ -94,7 +94,9 @@ def test_verify_tells_a_fix_from_another_change_and_the_gate_keeps_watching(spli
     assert Path(splitbrain.folder, unrelated["report"]).is_file()
 
     build(splitbrain, "")
-    assert splitbrain.json("verify", run, "--budget", "0s")["conclusion"] == "not enough evidence"
+    hurried = splitbrain.json("verify", run, "--budget", "0s")
+    assert hurried["conclusion"] == "not enough evidence"
+    assert "new build: no variation has ended" in hurried["lines"]
     claims = splitbrain.folder / "claims.yaml"
     claims.write_text("# Ours\ndefaults: {time: 1s}\nclaims:\n- {id: mine, target: raft, expect: linearizable}\n")
     fixed = splitbrain.json("verify", run, "--budget", "1h", "--add-to", "claims.yaml")

@@ -110,7 +110,7 @@ class Verification:
         for number in range(_FULL_LENGTH_TRIES):
             ended = list(pool.of([variation(lengthened, number)]))
             if not ended:
-                self.obstacle += ": give it a larger --budget"
+                self.obstacle += ": give it a larger budget"
                 return
             [attempt] = ended
             if attempt.passed:
@@ -171,7 +171,7 @@ class Verification:
         if older_rates.is_old_build_intact(self.folder):
             self.obstacle = (
                 f"{earlier}, and must be measured again, but none of {rate.runs} variations of the old build failed: "
-                "give it a larger --budget, or find the failure again"
+                "give it a larger budget, or find the failure again"
             )
         else:
             self.notes.append(f"{earlier}; to measure it again, restore the old build and verify that")
@@ -247,6 +247,8 @@ class Verification:
             yield f"new build: variation {tried} violated {self.violation}"
         elif decided := tried - self.undecided:
             yield f"new build: {decided - self.passed} of {decided} variations failed"
+        elif self.stage == "new build" and not tried:
+            yield "new build: no variation has ended"
         if undecided:
             which = f"new build: {undecided} of {tried} variations" if tried else f"{undecided} more"
             yield f"{which} neither passed nor failed; the last: {self.why_undecided}"
@@ -262,14 +264,14 @@ class Verification:
         elif self.obstacle:
             yield self.obstacle
         elif self.old is None or not self.old.failed:
-            yield "run `splitbrain verify` before you change the system, or give it a larger --budget"
+            yield "run `splitbrain verify` before you change the system, or give it a larger budget"
         elif self._doubtful:
             yield "more runs are undecided than with the old build, and they may hide the failure"
             yield f"{self.needed} variations must therefore pass for {confidence}"
         else:
             yield f"{self.needed} variations must pass for {confidence}"
             if self.old.failed < FAILURES_ENOUGH:
-                yield "fewer will do once the old build has failed more often: verify it with a larger --budget"
+                yield "fewer will do once the old build has failed more often: verify it with a larger budget"
 
     def to_json(self) -> VerifyDocument:
         """Returns the object that `verify --json` prints."""
