@@ -19,7 +19,7 @@ from splitbrain.harness.cli.completion import names
     "--model",
     metavar="NAME",
     shell_complete=names("checkers"),
-    help="Data type of the history: cas-register, queue, list-append, set-full, module:NAME, ...",
+    help="Data type of the history: cas-register, queue, list-append, set-full, MODULE:NAME, ...",
 )
 @click.option(
     "--level",
@@ -71,7 +71,7 @@ def command(history: Path, model: str | None, as_json: bool, verbose: bool = Fal
     \b
     Models of single objects, linearizable by default:
       register cas-register multi-register kv set counter mutex semaphore
-      queue priority-queue stack, or module:NAME, a model of your own
+      queue priority-queue stack, or MODULE:NAME, a model of your own
     Levels of registers:
       linearizable sequential causal pram monotonic-reads monotonic-writes
       read-your-writes writes-follow-reads

@@ -1,4 +1,4 @@
-"""Whether a plugin may be named by a reference of the form `module:name`, which can import any code."""
+"""References of the form `module:name`, which can import any code: whether they are allowed, and why one fails."""
 
 from __future__ import annotations
 
@@ -17,3 +17,10 @@ def only_installed_plugins() -> Iterator[None]:
         yield
     finally:
         ARE_ALLOWED.reset(token)
+
+
+def why_not_loaded(reference: str, problem: Exception) -> str:
+    """Returns the error of an import, with a remedy if the referenced module itself was not found."""
+    module, _, _ = reference.partition(":")
+    is_missing = isinstance(problem, ModuleNotFoundError) and f"{module}.".startswith(f"{problem.name}.")
+    return f"{problem}; put its directory on PYTHONPATH" if is_missing else str(problem)

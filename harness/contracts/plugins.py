@@ -43,7 +43,8 @@ def load(kind: str, name: str) -> Any:
         return point.load()
     except (ImportError, AttributeError, SyntaxError) as problem:
         if point.dist is None:
-            raise UnknownName(f"{_singular(kind)} {name} does not load: {problem}") from problem
+            why = _plugin_references.why_not_loaded(name, problem)
+            raise UnknownName(f"{_singular(kind)} {name} does not load: {why}") from problem
         raise HarnessError(
             f"{_singular(kind)} {name!r} of {point.dist.name} does not load from {point.value}: {problem}"
         ) from problem

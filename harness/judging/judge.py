@@ -202,6 +202,8 @@ def _checker(
     try:
         factory = lookup(expect.name)
     except UnknownName as problem:
+        if ":" in expect.name:  # a reference to the user's own class, whose error says why it does not load
+            raise
         names = [printed(name) for name in (choices() if choices else sorted(workload.expectations))]
         raise UnknownName(
             f"there is no expectation {expect.name!r} for workload {workload.name}: "

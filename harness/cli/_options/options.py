@@ -160,6 +160,7 @@ _PLAN_OPTIONS = (
         metavar="EXPECTATION",
         shell_complete=names("checkers"),
         help="Property to check instead of the target's own claims: linearizable, '{availability: {min: 0.99}}', ... "
+        "MODULE:CLASS names a checker of your own. "
         "Repeatable; a second expectation with the same name is reported as availability-2. Also spelled --claim.",
     ),
 )

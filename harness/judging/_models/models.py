@@ -4,7 +4,7 @@ A model is one of:
 
 - the name of a checker for one data type (`list-append`, `set-full`, `bank`); the level is passed as an option;
 - the name of a data type (`cas-register`, `queue`), checked by `linearizable` or by the checker named after the level;
-- a user-defined model, given as `module:NAME` and checked by `linearizable`.
+- a user-defined model, given as `MODULE:NAME` and checked by `linearizable`.
 
 Underscores and hyphens are interchangeable, and `ALIASES` lists the names that other tools use. An option that the
 model does not have is rejected by name (`harness.contracts.option_signatures`).
@@ -19,6 +19,7 @@ from typing import Any
 from splitbrain.harness.contracts import option_signatures, plugins
 from splitbrain.harness.contracts._checker_names import printed
 from splitbrain.harness.contracts._plugin_options import spelled_options
+from splitbrain.harness.contracts._plugin_references import why_not_loaded
 from splitbrain.harness.contracts.checker import Checker
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.history import History
@@ -151,5 +152,5 @@ def _imported(reference: str) -> Any:
     try:
         found = getattr(import_module(module), name)
     except (ImportError, AttributeError, ValueError) as problem:
-        raise UsageError(f"--model {reference}: {problem}") from problem
+        raise UsageError(f"--model {reference}: {why_not_loaded(reference, problem)}") from problem
     return found() if isinstance(found, type) else found

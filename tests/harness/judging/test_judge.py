@@ -1,13 +1,18 @@
 """From claims to verdicts: what passes, what fails, and above all what is neither."""
 
 import json
+import sys
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import partial
+from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 
 from splitbrain.checkers.availability import Availability
+from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.errors import HistoryError, UnknownName, UsageError
@@ -212,6 +217,25 @@ def test_an_unknown_expectation_is_refused_before_anything_starts_and_lists_what
     assert str(caught.value) == (
         "there is no expectation 'linearisable' for workload nothing: expected one of availability, broken, holds"
     )
+
+
+@pytest.mark.parametrize(
+    ("source", "why"),
+    [
+        (None, "No module named 'my_checkers'; put its directory on PYTHONPATH"),
+        ("import absent_library", "No module named 'absent_library'"),
+        ("", "module 'my_checkers' has no attribute 'Mine'"),
+    ],
+)
+def test_a_checker_of_ones_own_says_why_it_does_not_load(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, source: str | None, why: str
+) -> None:
+    if source is not None:
+        (tmp_path / "my_checkers.py").write_text(source)
+    monkeypatch.syspath_prepend(tmp_path)
+    with patch.dict(sys.modules), pytest.raises(UnknownName) as caught:
+        validate([claim("my_checkers:Mine")], Nothing(), partial(plugins.load, "checkers"))
+    assert str(caught.value) == f"checker my_checkers:Mine does not load: {why}"
 
 
 @pytest.mark.parametrize(
