@@ -77,7 +77,7 @@ def exit_code_of(folder: Path, system: str, command: str, test: str = "test_care
     claims = [claim | {"id": name, "expect": name} for name in ("exit-codes", "no-crash")]
     project.write("claims.yaml", json.dumps({"claims": claims}))
     arguments = {
-        "run": ["--plan", "plan.yaml"],
+        "run": ["--plan", "plan.yaml", "--verbose"],
         "gate": ["claims.yaml"],
         "campaign": [target, "--nemesis", family, "--seeds", "2", "--blind", "--time", "3s"],
     }
