@@ -11,6 +11,9 @@ that too, so one such read proves nothing. Three observations tell a discarded w
 - The store overlooks writes only across restarts, none of them reappears, and after one restart, every node that can
   have a copy overlooks one of them. A node that answered no read while the others were down has no copy of its own.
 
+A store whose nodes all read from a periodic snapshot passes for one that discards: a write that is replaced between two
+snapshots is never read. The first two observations are therefore ignored if all nodes are seen to lag in that way.
+
 The result is a lower bound.
 """
 
@@ -75,10 +78,7 @@ class Discarded:
 
 def discarded(operations: Sequence[Request], initial: str, faults: Sequence[FaultSpan]) -> Discarded:
     """Returns the discarded writes of a register history. `initial` is the `repr` of the initial value."""
-    by_key: dict[str | None, list[Request]] = defaultdict(list)
-    for operation in operations:
-        by_key[operation.key].append(operation)
-    registers = [_Register(of_key, initial) for of_key in by_key.values()]
+    registers = _registers(operations, initial)
     overlooked = [write for register in registers for write in register.overlooked()]
     if not overlooked:
         return Discarded()
@@ -87,9 +87,41 @@ def discarded(operations: Sequence[Request], initial: str, faults: Sequence[Faul
     unread_share = sum(register.unread for register in registers) / writes
     restarts = [fault for fault in faults if fault.applied and fault.has(Effect.RESTARTS)]
     dropped = list(_dropped_by_restarts(overlooked, restarts, operations, nodes))
-    inferred = [*_missing_everywhere(overlooked, len(nodes)), *_never_read(overlooked, unread_share), *dropped]
-    by_row = {missed.write.start: missed for missed in inferred}
+    suspects = [*_missing_everywhere(overlooked, len(nodes)), *_never_read(overlooked, unread_share)]
+    late = [missed for missed in overlooked if missed.reappeared]
+    if suspects and late:
+        undisturbed = _registers(_before_faults(operations, faults), initial)
+        if _share_a_lag(suspects, late, nodes) or _overlooking_nodes(undisturbed, suspects) == nodes:
+            suspects = []
+    by_row = {missed.write.start: missed for missed in (*suspects, *dropped)}
     return Discarded([by_row[row] for row in sorted(by_row)], is_by_restart=bool(dropped))
+
+
+def _registers(operations: Sequence[Request], initial: str) -> list[_Register]:
+    by_key: dict[str | None, list[Request]] = defaultdict(list)
+    for operation in operations:
+        by_key[operation.key].append(operation)
+    return [_Register(of_key, initial) for of_key in by_key.values()]
+
+
+def _before_faults(operations: Sequence[Request], faults: Sequence[FaultSpan]) -> list[Request]:
+    """Returns the writes that began before the first fault, and the reads that ended before it."""
+    first_ns = min((fault.injected_at_ns for fault in faults if fault.applied), default=NEVER_NS)
+    begun = (operation for operation in operations if operation.start_ns < first_ns)
+    return [operation for operation in begun if operation.f != "read" or operation.end_ns < first_ns]
+
+
+def _overlooking_nodes(registers: Sequence[_Register], suspects: Sequence[Overlooked]) -> set[str | None]:
+    """Returns the nodes on which a read of these registers overlooked one of the suspects."""
+    rows = {missed.write.start for missed in suspects}
+    overlooked = (missed for register in registers for missed in register.overlooked())
+    return {read.node for missed in overlooked if missed.write.start in rows for read in missed.reads}
+
+
+def _share_a_lag(suspects: Sequence[Overlooked], late: Sequence[Overlooked], nodes: set[str | None]) -> bool:
+    """Returns whether every node overlooked some late write, in the very reads that are evidence against a suspect."""
+    evidence = {read.start for missed in suspects for read in missed.reads}
+    return any({read.node for read in missed.reads if read.start in evidence} == nodes for missed in late)
 
 
 def _missing_everywhere(overlooked: Sequence[Overlooked], nodes: int) -> list[Overlooked]:

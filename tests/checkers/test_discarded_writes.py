@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import product
 from random import Random
 
 import pytest
@@ -143,6 +144,47 @@ def test_the_writes_of_a_node_that_discards_them_are_counted_up_to_their_number(
 
 def discarding(seed: int) -> tuple[Script, int]:
     return replicated(seed, lag_s=0, discarding="n2")
+
+
+def snapshots(seed: int, period_s: float) -> Script:
+    """A history of 30 s in which all nodes read from one snapshot. Every node is read before and after the next."""
+    random, script = Random(seed), Script()
+    applied: dict[str, list[tuple[float, int]]] = {str(key): [] for key in range(20)}
+
+    def read(now: float, node: str, key: str) -> None:
+        visible = [value for at, value in applied[key] if at < now - now % period_s]
+        script.op(now, node, key=key, value=visible[-1] if visible else None)
+
+    for step in range(1, 1500):
+        now, node, key = step * 0.02, random.choice(NODES), random.choice(list(applied))
+        if random.random() < 0.5:
+            read(now, node, key)
+        else:
+            script.op(now, node, f="write", key=key, value=step)
+            applied[key].append((now, step))
+    for now, node, key in product((32, 32 + period_s), NODES, applied):
+        read(now, node, key)
+    return script.phase("final", 31 + period_s)
+
+
+@pytest.mark.parametrize(("period_s", "fault_s"), [(6, 2), (15, 2), (31, 2), (40, 2), (40, 0), (15, None)])
+@pytest.mark.parametrize("seed", range(3))
+def test_a_write_that_was_replaced_between_two_snapshots_is_not_lost(
+    seed: int, period_s: float, fault_s: float | None
+) -> None:
+    script = snapshots(seed, period_s)
+    if fault_s is not None:
+        script.cut("partition-1", fault_s, fault_s + 1, [["n1"], ["n2", "n3"]])
+    assert checked(script).stats["lost"] == 0
+
+
+def test_a_store_whose_replicas_lag_is_still_blamed_for_what_it_discards_under_a_fault() -> None:
+    script = Script().cut("partition-1", 2.5, 5, [["n1"], ["n2", "n3"]])
+    script.op(0.1, "n1", f="write", key="y", value=1).op(0.2, "n2", key="y").op(0.3, "n2", key="y", value=1)
+    script.op(1, "n1", f="write", value=1).op(2, "n1", f="write", value=2).op(2.2, "n2", value=1)
+    for node in NODES:
+        script.op(6, node, value=1)
+    assert checked(overwritten(script)).stats["lost"] == 1
 
 
 def power_cut(seed: int, *, forwards: bool) -> tuple[Script, int]:
