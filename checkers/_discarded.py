@@ -12,7 +12,7 @@ that too, so one such read proves nothing. Three observations tell a discarded w
   have a copy overlooks one of them. A node that answered no read while the others were down has no copy of its own.
 
 A store whose nodes all read from a periodic snapshot passes for one that discards: a write that is replaced between two
-snapshots is never read. The first two observations are therefore ignored if all nodes are seen to lag in that way.
+snapshots is never read. The first two observations are therefore ignored if their reads show that all nodes lag.
 
 The result is a lower bound.
 """
@@ -78,7 +78,10 @@ class Discarded:
 
 def discarded(operations: Sequence[Request], initial: str, faults: Sequence[FaultSpan]) -> Discarded:
     """Returns the discarded writes of a register history. `initial` is the `repr` of the initial value."""
-    registers = _registers(operations, initial)
+    by_key: dict[str | None, list[Request]] = defaultdict(list)
+    for operation in operations:
+        by_key[operation.key].append(operation)
+    registers = [_Register(of_key, initial) for of_key in by_key.values()]
     overlooked = [write for register in registers for write in register.overlooked()]
     if not overlooked:
         return Discarded()
@@ -88,40 +91,23 @@ def discarded(operations: Sequence[Request], initial: str, faults: Sequence[Faul
     restarts = [fault for fault in faults if fault.applied and fault.has(Effect.RESTARTS)]
     dropped = list(_dropped_by_restarts(overlooked, restarts, operations, nodes))
     suspects = [*_missing_everywhere(overlooked, len(nodes)), *_never_read(overlooked, unread_share)]
-    late = [missed for missed in overlooked if missed.reappeared]
-    if suspects and late:
-        undisturbed = _registers(_before_faults(operations, faults), initial)
-        if _share_a_lag(suspects, late, nodes) or _overlooking_nodes(undisturbed, suspects) == nodes:
-            suspects = []
+    if _lag_explains(suspects, overlooked, nodes):
+        suspects = []
     by_row = {missed.write.start: missed for missed in (*suspects, *dropped)}
     return Discarded([by_row[row] for row in sorted(by_row)], is_by_restart=bool(dropped))
 
 
-def _registers(operations: Sequence[Request], initial: str) -> list[_Register]:
-    by_key: dict[str | None, list[Request]] = defaultdict(list)
-    for operation in operations:
-        by_key[operation.key].append(operation)
-    return [_Register(of_key, initial) for of_key in by_key.values()]
+def _lag_explains(suspects: Sequence[Overlooked], overlooked: Sequence[Overlooked], nodes: set[str | None]) -> bool:
+    """Returns whether every node was merely stale in a read that is evidence against a suspect.
 
-
-def _before_faults(operations: Sequence[Request], faults: Sequence[FaultSpan]) -> list[Request]:
-    """Returns the writes that began before the first fault, and the reads that ended before it."""
-    first_ns = min((fault.injected_at_ns for fault in faults if fault.applied), default=NEVER_NS)
-    begun = (operation for operation in operations if operation.start_ns < first_ns)
-    return [operation for operation in begun if operation.f != "read" or operation.end_ns < first_ns]
-
-
-def _overlooking_nodes(registers: Sequence[_Register], suspects: Sequence[Overlooked]) -> set[str | None]:
-    """Returns the nodes on which a read of these registers overlooked one of the suspects."""
-    rows = {missed.write.start for missed in suspects}
-    overlooked = (missed for register in registers for missed in register.overlooked())
-    return {read.node for missed in overlooked if missed.write.start in rows for read in missed.reads}
-
-
-def _share_a_lag(suspects: Sequence[Overlooked], late: Sequence[Overlooked], nodes: set[str | None]) -> bool:
-    """Returns whether every node overlooked some late write, in the very reads that are evidence against a suspect."""
+    A read was merely stale if it also overlooked a write that appeared later. One node must have overlooked its own
+    write in that way, because any node of a store with several leaders lags behind the others' writes.
+    """
     evidence = {read.start for missed in suspects for read in missed.reads}
-    return any({read.node for read in missed.reads if read.start in evidence} == nodes for missed in late)
+    late = (missed for missed in overlooked if missed.last_read_ns > missed.latest.start_ns)
+    stale_reads = [(read, missed.write) for missed in late for read in missed.reads if read.start in evidence]
+    is_stale_at_source = any(read.node == write.node for read, write in stale_reads)
+    return is_stale_at_source and {read.node for read, _ in stale_reads} == nodes
 
 
 def _missing_everywhere(overlooked: Sequence[Overlooked], nodes: int) -> list[Overlooked]:

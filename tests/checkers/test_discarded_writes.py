@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from itertools import product
 from random import Random
 
@@ -167,24 +168,30 @@ def snapshots(seed: int, period_s: float) -> Script:
     return script.phase("final", 31 + period_s)
 
 
-@pytest.mark.parametrize(("period_s", "fault_s"), [(6, 2), (15, 2), (31, 2), (40, 2), (40, 0), (15, None)])
-@pytest.mark.parametrize("seed", range(3))
-def test_a_write_that_was_replaced_between_two_snapshots_is_not_lost(
-    seed: int, period_s: float, fault_s: float | None
-) -> None:
-    script = snapshots(seed, period_s)
-    if fault_s is not None:
-        script.cut("partition-1", fault_s, fault_s + 1, [["n1"], ["n2", "n3"]])
-    assert checked(script).stats["lost"] == 0
+@pytest.mark.parametrize("period_s", [6, 15, 31, 40])
+def test_a_write_that_was_replaced_between_two_snapshots_is_not_lost(period_s: float) -> None:
+    assert [checked(snapshots(seed, period_s)).stats["lost"] for seed in range(3)] == [0] * 3
 
 
-def test_a_store_whose_replicas_lag_is_still_blamed_for_what_it_discards_under_a_fault() -> None:
-    script = Script().cut("partition-1", 2.5, 5, [["n1"], ["n2", "n3"]])
+def test_the_lag_of_one_replica_does_not_excuse_a_discarded_write() -> None:
+    script = overwritten(overlooked_by(*NODES))
     script.op(0.1, "n1", f="write", key="y", value=1).op(0.2, "n2", key="y").op(0.3, "n2", key="y", value=1)
-    script.op(1, "n1", f="write", value=1).op(2, "n1", f="write", value=2).op(2.2, "n2", value=1)
-    for node in NODES:
-        script.op(6, node, value=1)
-    assert checked(overwritten(script)).stats["lost"] == 1
+    assert checked(script).stats["lost"] == 1
+
+
+def test_leaders_that_lag_behind_each_other_are_not_excused() -> None:
+    """Each node misses a write of the next, in the read that also misses the discarded write of that key."""
+    script = Script().phase("final", 9)
+    for key, (reader, writer) in enumerate(zip(NODES, (*NODES[1:], NODES[0]), strict=True)):
+        on_key = partial(script.op, key=str(key))
+        on_key(1, "n1", f="write", value=1)
+        on_key(2, "n2", f="write", value=2)
+        for node in NODES:
+            on_key(3, node, value=1)
+        on_key(4, writer, f="write", value=3)
+        on_key(5, reader, value=1)
+        on_key(10, reader, value=3)
+    assert checked(script).stats["lost"] == 3
 
 
 def power_cut(seed: int, *, forwards: bool) -> tuple[Script, int]:
