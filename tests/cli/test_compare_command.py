@@ -52,7 +52,7 @@ def test_every_store_is_measured_in_every_cell(splitbrain: Splitbrain, tmp_path:
     assert row.startswith("| raft | not tested | linearizable: not tested | 2 |")
     assert "| yes | linearizable? (register) | never stale | at once |" in row
     page = (tmp_path / compared["report"]).read_text()
-    assert "stores behaved under partitions" in page
+    assert "When the network split, " in page and "kept answering but returned old data" in page
 
 
 def test_the_answers_do_not_depend_on_how_many_run_at_once(splitbrain: Splitbrain) -> None:
