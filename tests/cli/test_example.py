@@ -76,7 +76,8 @@ def test_its_files_for_ci_systems_are_yaml_that_names_what_there_is(checkout: Ch
     inputs = yaml.safe_load((ROOT / "action.yml").read_text())["inputs"]
     [gate] = [step for step in job["steps"] if "claims" in step.get("with", {})]
     assert set(gate["with"]) <= set(inputs)
-    script = yaml.safe_load((EXAMPLE / ".gitlab-ci.yml").read_text())["consistency"]["script"]
+    jobs = yaml.safe_load((EXAMPLE / ".gitlab-ci.yml").read_text())
+    script = jobs[jobs["consistency"]["extends"]]["script"]
     words = next(line for line in script if line.startswith("splitbrain"))
     assert checkout.sh("pip install . && " + words.replace("gate", "lint", 1).split(" --")[0]).returncode == 0
 
