@@ -119,11 +119,11 @@ def _coverage(found: CampaignDocument, passes: Sequence[Run]) -> Iterator[_Row]:
     experiments = [experiment for account in found["experiments"].values() for experiment in account["each"]]
     tried = [experiment for experiment in experiments if experiment["state"] != State.UNTRIED.value]
     untried = [experiment for experiment in experiments if experiment["state"] == State.UNTRIED.value]
-    if held := list(dict.fromkeys(printed(claim) for run in passes for claim in run.claims)):
+    if held := sorted({printed(claim) for run in passes for claim in run.claims}):
         yield "held", _listed(held)
-    loads = [run.schedule for run in passes if run.searches and not run.nemeses]
+    loads = sorted({run.schedule for run in passes if run.schedule and run.searches and not run.nemeses})
     families = sorted({family for run in passes for family in run.applied})
-    names = ", ".join(dict.fromkeys(filter(None, [*loads, *families])))
+    names = ", ".join(dict.fromkeys([*loads, *families]))
     calls = found["total"]["calls"]
     in_all = f", in {calls} invocations" if calls > 1 else ""
     count = f" ({len(tried):,} of {len(experiments):,} combinations of claim, fault and place{in_all})"
