@@ -58,7 +58,7 @@ class Stories:
 
     def most_telling(self, anomalies: Sequence[Anomaly]) -> Anomaly | None:
         """Returns the first violation that is a lost write, which its claim names, or else the first with a story."""
-        first = sorted(anomalies[:ANOMALIES_MAX], key=lambda anomaly: not anomaly.details.get(IS_LOST))
+        first = sorted(anomalies[:ANOMALIES_MAX], key=_obscurity)
         return next((anomaly for anomaly in first if self.of(anomaly)), None)
 
     def _of_separate_copies(self, anomaly: Anomaly) -> Story | None:
@@ -66,6 +66,11 @@ class Stories:
         if not (self._unconnected and self._unconnected.may_explain(anomaly)):
             return None
         return replace(_story(self._without_faults, anomaly) or Story("", ()), remedy=self._unconnected.remedy)
+
+
+def _obscurity(anomaly: Anomaly) -> tuple[bool, bool]:
+    """Ranks a lost write first. Contradictory orders of versions rank last, because they name no wrong answer."""
+    return not anomaly.details.get(IS_LOST), anomaly.type == "cyclic-versions"
 
 
 def _story(records: Records, anomaly: Anomaly) -> Story | None:
