@@ -25,6 +25,12 @@ from tests.tiers import examples
 STORE = make("targets", PluginSpec(name="raft"))
 WORKLOADS = list(dict.fromkeys(["siblings", "broadcast", *STORE.workloads]))[: examples(2, 100)]
 
+REFUSED_FOR_OTHER_CLIENTS = {("stream", "log")}
+"""Checkers and workloads that suit each other only with the store's own clients.
+
+`stream` assumes that each consumer reads every log from its start, which a client of `log` need not do.
+"""
+
 
 class Unlisted(Set):
     """A third party's workload that lists no expectations."""
@@ -56,7 +62,10 @@ def test_a_refused_checker_never_passes_a_correct_store_and_an_accepted_one_can_
             [judged] = replace(experiment, claims=[Claim.of(checker, checker, workload=workload)]).judge(history)
         except UsageError:  # a required option is missing, which `resolve` reports
             continue
-        if objection_to(checker, workload):
+        if (checker, workload) in REFUSED_FOR_OTHER_CLIENTS:
+            assert objection_to(checker, workload)
+            assert judged.verdict is Verdict.PASS, (checker, judged.why)
+        elif objection_to(checker, workload):
             assert judged.verdict is not Verdict.PASS, checker
         else:
             assert judged.verdict is not Verdict.ERROR, (checker, judged.why)
