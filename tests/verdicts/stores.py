@@ -103,14 +103,22 @@ class Store(Node):
     async def _perform(self, body: Body, steps: list[Step]) -> Body:
         if self.name == self.nodes[0]:
             return _apply(self._values, body)
+        if self._beginning == "cut-off" and self._is_within(steps) and await self._is_cut_off():
+            return await self._misbehave(body)
         try:
             return await self.rpc(self.nodes[0], dict(body), _FORWARDING_S)
         except TimeoutError:
             if self._beginning in ("fault", "last-fault"):
                 self._began_s = self._age_s()
-            if self._beginning == "cut-off" and self._is_within(steps):
-                return await self._misbehave(body)
             raise RpcError(0, "no response") from None
+
+    async def _is_cut_off(self) -> bool:
+        """Asks before it forwards, because a forwarded request may take effect even if its reply is lost."""
+        try:
+            await self.rpc(self.nodes[0], {"type": "read", "key": "ready"}, _FORWARDING_S)
+        except TimeoutError:
+            return True
+        return False
 
     on_write = on_cas = on_txn = on_read
 
