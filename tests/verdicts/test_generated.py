@@ -222,6 +222,9 @@ def test_a_node_without_a_client_must_converge(tmp_path: Path, effect: str, last
     assert claim.verdict is verdict, claim.why
 
 
+BUSY_RACE = {"arrivals": "racing", "options": {"rate": 200}}
+
+
 @pytest.mark.parametrize(
     ("workload", "store", "fields"),
     [
@@ -234,11 +237,19 @@ def test_a_node_without_a_client_must_converge(tmp_path: Path, effect: str, last
             {"arrivals": "fixed"},
             id="an unserved last request",
         ),
+        pytest.param("register", {"roles": "moved-shards"}, BUSY_RACE, id="a compare-and-set on own keys only"),
+        pytest.param("txn", {"roles": "moved-shards"}, BUSY_RACE, id="a transaction that reads another shard"),
     ],
 )
 def test_a_correct_store_works_again_despite(tmp_path: Path, workload: str, store: dict, fields: dict) -> None:
     for claim in judged(tmp_path, workload, store, expect=expectations(workload, True), **fields):
         assert claim.verdict is Verdict.PASS, claim.why
+
+
+def test_one_lucky_read_at_the_end_of_the_load_proves_nothing(tmp_path: Path) -> None:
+    store = {"effect": "refuses", "extent": "busy-reads", "beginning": "always"}
+    for claim in judged(tmp_path, "catalog", store, arrivals="racing", expect=expectations("catalog", True)):
+        assert claim.verdict is not Verdict.PASS, claim.id
 
 
 def test_early_errors_do_not_make_a_node_a_shard(tmp_path: Path) -> None:

@@ -85,6 +85,8 @@ class Attempt(NamedTuple):
     is_ok: bool = False
     is_definite: bool = True
     error: Any = None
+    reads_other_keys: bool = False
+    """Whether a writing transaction also reads keys that it does not write. `keys` omits those."""
 
     @property
     def effect(self) -> DataEffect:
@@ -133,7 +135,11 @@ def subject_in(history: History, row: int) -> tuple[str, list[str]]:
     f, key, effect = answers.fs[answers.f[row]], answers.key[row], answers.effect[row]
     if f != TXN and effect is usual_effect(f):
         return f, [answers.keys[key]] if key >= 0 else []
-    return subject_of(history[bisect_left(history.column("index"), answers.index[row])], effect)
+    return subject_of(_invocation(history, row), effect)
+
+
+def _invocation(history: History, row: int) -> Operation:
+    return history[bisect_left(history.column("index"), client_answers(history).index[row])]
 
 
 def function_of(kind: str) -> str:
@@ -176,7 +182,13 @@ def of_rows(history: History, rows: Iterable[int]) -> Iterator[Attempt]:
             reply = _reply_with_current_value(kind)
         node = answers.nodes[answers.node[row]]
         times_ns = answers.invoked_ns[row], answers.completed_ns[row]
-        yield Attempt(kind, node, keys, reply, *times_ns, outcome == Type.OK, outcome != Type.INFO, error)
+        is_ok, is_definite = outcome == Type.OK, outcome != Type.INFO
+        reads_other_keys = kind == WRITING_TXN and _has_other_keys(_invocation(history, row), keys)
+        yield Attempt(kind, node, keys, reply, *times_ns, is_ok, is_definite, error, reads_other_keys)
+
+
+def _has_other_keys(op: Operation, keys: Sequence[str]) -> bool:
+    return op.key is None and are_steps(op.value) and any(str(key) not in keys for _, key, _ in op.value)
 
 
 def of_probe(marker: Operation) -> Attempt:

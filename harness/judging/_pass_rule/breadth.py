@@ -65,8 +65,8 @@ class Place:
     failures: int = 0
     failed_probes: tuple[Operation, ...] = ()
     reply: Reply | None = None
-    needs_load: bool = False
-    """Reads were failing when the load ended, so only a read that follows an update shows that they work."""
+    reads_owed: int = 0
+    """The reads that the load must still see succeed, because earlier ones have failed."""
 
     def add(self, reply: Reply, invoked_ns: int) -> None:
         self.reply = reply
@@ -74,9 +74,23 @@ class Place:
             self.answered_ns = invoked_ns
             self.failures = 0
             self.failed_probes = ()
-            self.needs_load = False
+            self.reads_owed = 0
         else:
             self.failures += 1
+
+    def add_read_under_load(self, reply: Reply, invoked_ns: int) -> None:
+        """After many failures, one success proves little, because it may have met a pause between the updates."""
+        owed = self.reads_owed
+        self.add(reply, invoked_ns)
+        if reply in ANSWERS:
+            self.reads_owed = max(owed - 1, 0)
+        else:
+            self.reads_owed = PROBES_MIN if self.failures >= TRIED else max(owed, 1)
+
+    @property
+    def needs_load(self) -> bool:
+        """Whether reads were failing when the load ended, so that only one that follows an update shows they work."""
+        return self.reads_owed > 0
 
     @property
     def hangs(self) -> bool:
@@ -161,12 +175,15 @@ class Breadth:
         for key in (None, *attempt.keys):
             place = self.places[Scope(attempt.kind, key)][attempt.node]
             reply = self._compared(attempt, key)
-            if attempt.invoked_ns < self._load_end_ns:
+            concerns_node = key is None or reply is Reply.DISPUTED
+            if attempt.invoked_ns >= self._load_end_ns:
+                if not place.needs_load:
+                    place.add(reply, attempt.invoked_ns)
+            elif concerns_node and attempt.effect is READ:
+                place.add_read_under_load(reply, attempt.invoked_ns)
+            else:
                 place.add(reply, attempt.invoked_ns)
-                concerns_node = key is None or reply is Reply.DISPUTED
-                place.needs_load = concerns_node and attempt.effect is READ and place.failures > 0
-            elif not place.needs_load:
-                place.add(reply, attempt.invoked_ns)
+                place.reads_owed = 0
 
     def add_probe(self, marker: Operation) -> None:
         """Takes in a probe. Its failure counts only against the scopes for which it was sent."""
@@ -257,7 +274,7 @@ class Breadth:
     def serves(self, scope: Scope, node: str) -> bool:
         """Returns whether the node has answered the last attempt, and that followed the faults."""
         place = self.place(scope, node)
-        return place.answered_ns >= self._healed_ns and not place.failures
+        return place.answered_ns >= self._healed_ns and not place.failures and not place.needs_load
 
     def doubted(self, scope: Scope) -> list[str]:
         """Returns the nodes whose answers could supply the evidence that a scope lacks.
@@ -296,5 +313,5 @@ class Breadth:
 
     def _width(self, scope: Scope) -> int:
         """Returns the number of nodes that must serve a scope."""
-        side_by_side = self.trials[scope].width(self._before.shards) if scope in self.trials else 0
+        side_by_side = self.trials[scope].width(self._before.refusing_shards(scope)) if scope in self.trials else 0
         return max(max(self._before.of(scope), side_by_side) - len(self._removed), 1)

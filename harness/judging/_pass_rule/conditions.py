@@ -13,7 +13,6 @@ from dataclasses import dataclass, field
 
 from splitbrain.harness.judging._pass_rule.attempts import Attempt, Reply
 from splitbrain.harness.judging._pass_rule.rule import TRIED
-from splitbrain.harness.judging._pass_rule.widths import STEADY_SHARE
 
 COMPARED = ("transfer", "order", "cas")
 """The functions whose chance is the same for every client. That of a lock depends on what the client holds."""
@@ -34,19 +33,11 @@ class Trials:
     lost: Counter[str] = field(default_factory=Counter)
     pending: set[str] = field(default_factory=set)
     turns: Counter[str] = field(default_factory=Counter)
-    asked: Counter[str] = field(default_factory=Counter)
-    answered: Counter[str] = field(default_factory=Counter)
-    is_steady: dict[str, bool] = field(default_factory=dict)
-    """Whether a node had answered most requests by its last success before the faults."""
 
     def add(self, attempt: Attempt, *, is_before_faults: bool) -> None:
         node = attempt.node
-        self.asked[node] += 1
         if attempt.reply not in (Reply.SERVED, Reply.DECLINED):
             return
-        self.answered[node] += 1
-        if attempt.is_ok and is_before_faults:
-            self.is_steady[node] = self.answered[node] >= STEADY_SHARE * self.asked[node]
         if node == self.last_server:
             self.lost.update(self.pending if attempt.is_ok else ())
             self.pending.clear()
@@ -70,10 +61,10 @@ class Trials:
     def width(self, shards: set[str]) -> int:
         """Returns the number of nodes that served side by side before the faults.
 
-        `shards` served only some keys, which may all move away. One that merely declined the other keys still counts.
+        `shards` served only some keys, which may all move away.
         """
         side_by_side = {node for node, turns in self.turns.items() if turns >= _TURNS_MIN}
-        return sum(self.is_steady[node] or node not in shards for node in side_by_side)
+        return len(side_by_side - shards)
 
     def is_refuted(self, node: str) -> bool:
         return self.lost[node] >= _TRIALS

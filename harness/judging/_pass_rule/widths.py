@@ -9,7 +9,7 @@ from collections import Counter, defaultdict
 from dataclasses import dataclass
 from functools import cached_property
 
-from splitbrain.harness.judging._pass_rule.attempts import Attempt, Reply, Scope
+from splitbrain.harness.judging._pass_rule.attempts import ANSWERS, Attempt, Reply, Scope
 
 STEADY_SHARE = 0.8
 """A node that serves a smaller share of its requests may take turns with other nodes."""
@@ -48,18 +48,31 @@ class Widths:
         self._stretches: defaultdict[Scope, dict[str, _Stretch]] = defaultdict(dict)
         self._refused: set[str] = set()
         self._until_refused: defaultdict[str, Counter[str]] = defaultdict(Counter)
+        self._asked = Counter[str]()
+        self._answered = Counter[str]()
+        self._answered_most: dict[tuple[str, str], bool] = {}
+        """For a kind and a node, whether the node had answered most requests of all kinds by its last success."""
 
     def add(self, attempt: Attempt) -> None:
+        self._count_answers(attempt)
         if attempt.reply is not Reply.SERVED:
             self._refused.add(attempt.kind)
         elif attempt.kind not in self._refused:
             self._until_refused[attempt.kind][attempt.node] += 1
-        keys = attempt.keys if len(attempt.keys) == 1 else ()  # any one of several keys may have decided the reply
+        has_one_key = len(attempt.keys) == 1 and not attempt.reads_other_keys
+        keys = attempt.keys if has_one_key else ()  # any one of several keys may have decided the reply
         for key in (None, *keys):
             stretches = self._stretches[Scope(attempt.kind, key)]
             if attempt.node not in stretches:
                 stretches[attempt.node] = _Stretch(attempt.invoked_ns)
             stretches[attempt.node].add(attempt)
+
+    def _count_answers(self, attempt: Attempt) -> None:
+        node = attempt.node
+        self._asked[node] += 1
+        self._answered[node] += attempt.reply in ANSWERS
+        if attempt.is_ok:
+            self._answered_most[attempt.kind, node] = self._answered[node] >= STEADY_SHARE * self._asked[node]
 
     def of(self, scope: Scope) -> int:
         successes = self._until_refused[scope.kind]
@@ -80,6 +93,13 @@ class Widths:
         steady = [stretch for node, stretch in stretches if stretch.is_steady and node not in left_out]
         starts_ns = [stretch.start_ns for stretch in steady]
         return max((sum(other.start_ns <= at_ns <= other.end_ns for other in steady) for at_ns in starts_ns), default=0)
+
+    def refusing_shards(self, scope: Scope) -> set[str]:
+        """Returns the `shards`, without those that merely declined the other keys, as the data may have demanded.
+
+        Requests of all kinds count, because a client may aim a compare-and-set only at keys that its node has served.
+        """
+        return {node for node in self.shards if not self._answered_most.get((scope.kind, node))}
 
     @cached_property
     def shards(self) -> set[str]:
