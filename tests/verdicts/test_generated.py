@@ -298,3 +298,29 @@ def test_a_node_that_first_refuses_a_probe_must_serve_again(
     store = {"effect": "refuses", "extent": "node-writes", "began_s": LOAD_S + 0.5, "lasts_s": lasts_s}
     for claim in judged(tmp_path, workload, store, expect=expectations(workload, True, 30), **faults):
         assert claim.verdict is verdict, claim.why
+
+
+def judged_after_a_slow_start(folder: Path, workload: str, store: dict, fault_s: int, **fields: Any) -> ClaimVerdict:
+    defect = {"effect": "refuses", "beginning": "fault"}
+    script = [{"at": fault_s, "lasts": 1, "partition": {"targets": ["n1"]}}]
+    [claim] = judged(folder, workload, defect | store, script=script, time=fault_s + 3, seed=3, **fields)
+    return claim
+
+
+@pytest.mark.parametrize(
+    ("store", "fault_s"),
+    [
+        pytest.param({"extent": "node-writes", "loading_s": [0, 1]}, 4, id="all keys"),
+        pytest.param({"extent": "node-key-writes", "read_only_s": [0, 0.5]}, 10, id="some keys"),
+    ],
+)
+def test_a_slow_start_does_not_excuse_refused_transactions(tmp_path: Path, store: dict, fault_s: int) -> None:
+    options = {"keys": 20, "length": 4, "rate": 100}
+    claim = judged_after_a_slow_start(tmp_path, "txn", store, fault_s, options=options, concurrency=10)
+    assert claim.is_outage, claim.why
+
+
+def test_a_slow_start_does_not_excuse_a_refused_compare_and_set(tmp_path: Path) -> None:
+    store = {"extent": "node-cas", "loading_s": [0, 3], "terse": ["n1", "n2", "n3"]}
+    claim = judged_after_a_slow_start(tmp_path, "register", store, 5, options={"keys": 20, "rate": 200})
+    assert claim.is_outage, claim.why

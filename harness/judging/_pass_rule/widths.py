@@ -22,14 +22,20 @@ _ALIKE_AFTER = 20
 class _Stretch:
     """The time from the first to the last success of one scope on one node. `tried` counts from the first success."""
 
-    first_tried_ns: int
+    first_tried_ns: int = -1
+    last_tried_ns: int = -1
     start_ns: int = -1
     end_ns: int = -1
     served: int = 0
     tried: int = 0
     is_steady: bool = False
+    has_answered: bool = False
 
     def add(self, attempt: Attempt) -> None:
+        if self.first_tried_ns < 0:
+            self.first_tried_ns = attempt.invoked_ns
+        self.last_tried_ns = attempt.invoked_ns
+        self.has_answered |= attempt.reply in ANSWERS
         if attempt.reply is Reply.SERVED:
             if not self.served:
                 self.start_ns = attempt.invoked_ns
@@ -40,12 +46,17 @@ class _Stretch:
         elif self.served:
             self.tried += 1
 
+    def was_tried_during(self, other: _Stretch) -> bool:
+        return self.first_tried_ns < other.end_ns and self.last_tried_ns > other.start_ns
+
 
 class Widths:
     """Takes in all attempts before the first fault, in order, and then tells the width of each scope."""
 
     def __init__(self) -> None:
         self._stretches: defaultdict[Scope, dict[str, _Stretch]] = defaultdict(dict)
+        self._unmixed: defaultdict[Scope, dict[str, _Stretch]] = defaultdict(dict)
+        """The stretches of each key without the transactions that also read another, which may be on another shard."""
         self._refused: set[str] = set()
         self._until_refused: defaultdict[str, Counter[str]] = defaultdict(Counter)
         self._asked = Counter[str]()
@@ -59,13 +70,12 @@ class Widths:
             self._refused.add(attempt.kind)
         elif attempt.kind not in self._refused:
             self._until_refused[attempt.kind][attempt.node] += 1
-        has_one_key = len(attempt.keys) == 1 and not attempt.reads_other_keys
-        keys = attempt.keys if has_one_key else ()  # any one of several keys may have decided the reply
-        for key in (None, *keys):
-            stretches = self._stretches[Scope(attempt.kind, key)]
-            if attempt.node not in stretches:
-                stretches[attempt.node] = _Stretch(attempt.invoked_ns)
-            stretches[attempt.node].add(attempt)
+        _extend(self._stretches[Scope(attempt.kind)], attempt)
+        if len(attempt.keys) == 1:  # any one of several keys may have decided the reply
+            scope = Scope(attempt.kind, attempt.keys[0])
+            _extend(self._stretches[scope], attempt)
+            if not attempt.reads_other_keys:
+                _extend(self._unmixed[scope], attempt)
 
     def _count_answers(self, attempt: Attempt) -> None:
         node = attempt.node
@@ -88,9 +98,13 @@ class Widths:
 
     def _most_at_once(self, scope: Scope) -> int:
         """Returns the largest number of nodes that served at the same time. A leader and its successor count as one."""
-        left_out = self.shards if scope.key is None else ()
-        stretches = self._stretches[scope].items()
-        steady = [stretch for node, stretch in stretches if stretch.is_steady and node not in left_out]
+        if scope.key is None:
+            stretches = [stretch for node, stretch in self._stretches[scope].items() if node not in self.shards]
+        elif self.shards:
+            stretches = list(self._unmixed[scope].values())
+        else:
+            stretches = list(self._stretches[scope].values())
+        steady = [stretch for stretch in stretches if stretch.is_steady]
         starts_ns = [stretch.start_ns for stretch in steady]
         return max((sum(other.start_ns <= at_ns <= other.end_ns for other in steady) for at_ns in starts_ns), default=0)
 
@@ -99,14 +113,29 @@ class Widths:
 
         Requests of all kinds count, because a client may aim a compare-and-set only at keys that its node has served.
         """
-        return {node for node in self.shards if not self._answered_most.get((scope.kind, node))}
+        refusing = {node for node, stretch in self._foreign_keys if not stretch.has_answered}
+        return {node for node in refusing if not self._answered_most.get((scope.kind, node))}
 
     @cached_property
     def shards(self) -> set[str]:
         """The nodes that went on serving some keys after refusing another for good. All their keys may move away."""
-        return {
-            node
-            for scope, stretches in self._stretches.items()
+        return {node for node, _ in self._foreign_keys}
+
+    @cached_property
+    def _foreign_keys(self) -> list[tuple[str, _Stretch]]:
+        """Each node's stretches of the keys that it never served, although it served other keys at the time.
+
+        A refusal before the node's first success does not count, because the node may still have been starting.
+        """
+        return [
+            (node, stretch)
+            for scope, stretches in self._unmixed.items()
             for node, stretch in stretches.items()
-            if not stretch.served and stretch.first_tried_ns < self._stretches[Scope(scope.kind)][node].end_ns
-        }
+            if not stretch.served and stretch.was_tried_during(self._stretches[Scope(scope.kind)][node])
+        ]
+
+
+def _extend(stretches: dict[str, _Stretch], attempt: Attempt) -> None:
+    if attempt.node not in stretches:
+        stretches[attempt.node] = _Stretch()
+    stretches[attempt.node].add(attempt)
