@@ -128,8 +128,8 @@ def history_of(run: JudgedRun) -> list[object]:
     """Returns what the node has seen, the history, and the hash of all system calls."""
     assert run.result.verdict is Verdict.PASS, run.result.why
     folder = RunFolder(Path(run.folder))
-    seen = (folder.logs / "n1/command-look.log").read_text()
-    assert seen.count("saw [") == LOOKS_PER_ROUND
+    seen = (folder.logs / "n1/command-look.log").read_bytes()  # the shell prints names that are not UTF-8
+    assert seen.count(b"saw [") == LOOKS_PER_ROUND
     return [seen, folder.history.read_bytes(), json.loads(folder.simulation.read_text())["hash"]]
 
 
