@@ -151,7 +151,9 @@ def test_a_store_that_recovers_slowly_passes(
     tmp_path: Path, effect: str, extent: str, beginning: str, workload: str, arrivals: str, has_bound: bool
 ) -> None:
     store = {"effect": effect, "extent": extent, "beginning": beginning, "lasts_s": 4}
-    for claim in judged(tmp_path, workload, store, arrivals=arrivals, expect=expectations(workload, has_bound)):
+    options = {"keys": 3} if workload == "lock" else {}  # or the two clients that are cut off may hold every lock
+    expect = expectations(workload, has_bound)
+    for claim in judged(tmp_path, workload, store, arrivals=arrivals, expect=expect, options=options):
         assert claim.verdict is Verdict.PASS, claim.why
 
 
@@ -239,6 +241,12 @@ BUSY_RACE = {"arrivals": "racing", "options": {"rate": 200}}
         ),
         pytest.param("register", {"roles": "moved-shards"}, BUSY_RACE, id="a compare-and-set on own keys only"),
         pytest.param("txn", {"roles": "moved-shards"}, BUSY_RACE, id="a transaction that reads another shard"),
+        pytest.param(
+            "lock",
+            {"roles": "moved-shards"},
+            {"arrivals": "sustained", "options": {"rate": 200}, "seed": 4},
+            id="a release of own locks only",
+        ),
     ],
 )
 def test_a_correct_store_works_again_despite(tmp_path: Path, workload: str, store: dict, fields: dict) -> None:
@@ -250,6 +258,16 @@ def test_one_lucky_read_at_the_end_of_the_load_proves_nothing(tmp_path: Path) ->
     store = {"effect": "refuses", "extent": "busy-reads", "beginning": "always"}
     for claim in judged(tmp_path, "catalog", store, arrivals="racing", expect=expectations("catalog", True)):
         assert claim.verdict is not Verdict.PASS, claim.id
+
+
+@pytest.mark.parametrize(
+    ("keys", "seed"), [pytest.param(3, 1, id="in the first round"), pytest.param(2, 5, id="in a later round")]
+)
+def test_a_key_that_first_fails_in_a_probe_is_probed_again(tmp_path: Path, keys: int, seed: int) -> None:
+    store = {"effect": "refuses", "extent": "node-key", "beginning": "last-fault"}
+    fields = {"arrivals": "racing", "options": {"rate": 100, "keys": keys}, "seed": seed}
+    _, claim = judged(tmp_path, "lock", store, expect=expectations("lock", True), **fields)
+    assert claim.verdict is Verdict.FAIL, claim.why
 
 
 def test_early_errors_do_not_make_a_node_a_shard(tmp_path: Path) -> None:
