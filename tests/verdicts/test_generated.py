@@ -241,12 +241,6 @@ BUSY_RACE = {"arrivals": "racing", "options": {"rate": 200}}
         ),
         pytest.param("register", {"roles": "moved-shards"}, BUSY_RACE, id="a compare-and-set on own keys only"),
         pytest.param("txn", {"roles": "moved-shards"}, BUSY_RACE, id="a transaction that reads another shard"),
-        pytest.param(
-            "lock",
-            {"roles": "moved-shards"},
-            {"arrivals": "sustained", "options": {"rate": 200}, "seed": 4},
-            id="a release of own locks only",
-        ),
     ],
 )
 def test_a_correct_store_works_again_despite(tmp_path: Path, workload: str, store: dict, fields: dict) -> None:

@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from dataclasses import dataclass
 from functools import cached_property
-from typing import NamedTuple
 
 from splitbrain.harness.judging._pass_rule.attempts import ANSWERS, Attempt, Reply, Scope
 
@@ -51,14 +50,6 @@ class _Stretch:
         return self.first_tried_ns < other.end_ns and self.last_tried_ns > other.start_ns
 
 
-class _ForeignKey(NamedTuple):
-    """A key that a node did not serve. Unless it `is_refused`, the node declined it, as the data may have demanded."""
-
-    node: str
-    key: str | None
-    is_refused: bool
-
-
 class Widths:
     """Takes in all attempts before the first fault, in order, and then tells the width of each scope."""
 
@@ -67,7 +58,6 @@ class Widths:
         self._unmixed: defaultdict[Scope, dict[str, _Stretch]] = defaultdict(dict)
         """The stretches of each key without the transactions that also read another, which may be on another shard."""
         self._refused: set[str] = set()
-        self._without_single_key: set[str] = set()
         self._until_refused: defaultdict[str, Counter[str]] = defaultdict(Counter)
         self._asked = Counter[str]()
         self._answered = Counter[str]()
@@ -86,8 +76,6 @@ class Widths:
             _extend(self._stretches[scope], attempt)
             if not attempt.reads_other_keys:
                 _extend(self._unmixed[scope], attempt)
-        else:
-            self._without_single_key.add(attempt.kind)
 
     def _count_answers(self, attempt: Attempt) -> None:
         node = attempt.node
@@ -98,7 +86,7 @@ class Widths:
 
     def of(self, scope: Scope) -> int:
         successes = self._until_refused[scope.kind]
-        if successes.total() >= _ALIKE_AFTER and scope.kind not in self._kinds_for_own_keys:
+        if successes.total() >= _ALIKE_AFTER:
             return len(successes)
         if scope.kind not in self._refused and not self.shards:
             return len(successes)
@@ -125,37 +113,22 @@ class Widths:
 
         Requests of all kinds count, because a client may aim a compare-and-set only at keys that its node has served.
         """
-        refusing = {foreign.node for foreign in self._foreign_keys if foreign.is_refused}
+        refusing = {node for node, stretch in self._foreign_keys if not stretch.has_answered}
         return {node for node in refusing if not self._answered_most.get((scope.kind, node))}
 
     @cached_property
     def shards(self) -> set[str]:
         """The nodes that went on serving some keys after refusing another for good. All their keys may move away."""
-        return {foreign.node for foreign in self._foreign_keys}
+        return {node for node, _ in self._foreign_keys}
 
     @cached_property
-    def _kinds_for_own_keys(self) -> set[str]:
-        """The kinds that the shards were never sent for a key that they refuse, such as the release of a lock.
-
-        Their successes on several nodes do not show that the nodes are alike.
-        """
-        kinds = self._until_refused.keys() - self._without_single_key
-        return {kind for kind in kinds if self._avoids_foreign_keys(kind)}
-
-    def _avoids_foreign_keys(self, kind: str) -> bool:
-        shards = self.refusing_shards(Scope(kind))
-        refused = [foreign for foreign in self._foreign_keys if foreign.is_refused and foreign.node in shards]
-        was_tried = any(foreign.node in self._stretches[Scope(kind, foreign.key)] for foreign in refused)
-        return bool(refused) and not was_tried
-
-    @cached_property
-    def _foreign_keys(self) -> list[_ForeignKey]:
-        """The keys that a node never served, although it served other keys at the time.
+    def _foreign_keys(self) -> list[tuple[str, _Stretch]]:
+        """Each node's stretches of the keys that it never served, although it served other keys at the time.
 
         A refusal before the node's first success does not count, because the node may still have been starting.
         """
         return [
-            _ForeignKey(node, scope.key, is_refused=not stretch.has_answered)
+            (node, stretch)
             for scope, stretches in self._unmixed.items()
             for node, stretch in stretches.items()
             if not stretch.served and stretch.was_tried_during(self._stretches[Scope(scope.kind)][node])
