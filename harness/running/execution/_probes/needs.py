@@ -80,7 +80,7 @@ class Needs(Agenda):
         value = marker_value(invoked, event, kind, goal.key if goal else None, is_unjustified=is_unjustified)
         probe = of_probe(event._replace(value=value))
         if probe.reply is Reply.FAILED and keys and not probe.keys:
-            value["keys"] = keys  # so that the next round returns to them
+            value |= {"kind": kind, "keys": keys}  # so that the next round returns to them
         self._journal.mark(PROBE, value, at)
         pair, is_served = (at, event.f), value["served"]
         if goal:
