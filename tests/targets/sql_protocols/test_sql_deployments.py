@@ -8,11 +8,11 @@ import shutil
 import subprocess
 from itertools import product
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import pytest
 
-from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running._launch.run import launch, prepare, record_and_judge
 from splitbrain.harness.running.planning._resolving.experiment import resolve
@@ -56,10 +56,19 @@ def routing(outcome: Outcome) -> Any:
     return outcome.experiment.plan.target.options["program"]["client"]["mysql"]["accepted"]["routing"]
 
 
-def commits(outcome: Outcome, from_s: float, to_s: float) -> list[Operation]:
-    """Returns the transactions with writes that were acknowledged in a period."""
-    done = (op for op in outcome.history if op.type is Type.OK and op.f == "txn" and from_s < op.time / 1e9 < to_s)
-    return [op for op in done if any(step[0] == "append" for step in op.value)]
+class Commit(NamedTuple):
+    client: str
+    server: str
+
+
+def commits(outcome: Outcome, from_s: float, to_s: float) -> list[Commit]:
+    """Returns the client's node and the server of each transaction with writes that was acknowledged in a period."""
+    return [
+        Commit(client=invoked.node, server=done.node)
+        for invoked, done in outcome.history.pairs()
+        if done and done.type is Type.OK and done.f == "txn" and from_s < done.time / 1e9 < to_s
+        if any(step[0] == "append" for step in done.value)
+    ]
 
 
 @needs("pgbouncer", "psql")
@@ -95,7 +104,9 @@ def test_clients_follow_a_failover_of_group_replication(tmp_path: Path, group: P
     assert (routing(outcome)["to"], routing(outcome)["writers"]) == ("primary", ["n1"])
     log = (outcome.folder.logs / "n2" / "program.log").read_text()
     assert re.search(r"A new primary with address 10\.0\.0\.[23]:3306 was elected", log)
-    assert {op.node for op in commits(outcome, 10, 13)} == {"n1", "n2", "n3"}, "also the clients of the former primary"
+    after_failover = commits(outcome, 10, 13)
+    assert {commit.client for commit in after_failover} == {"n1", "n2", "n3"}, "also the clients of the former primary"
+    assert {commit.server for commit in after_failover} in ({"n2"}, {"n3"})
 
 
 @needs(ONLY_IN_MYSQL)
@@ -106,4 +117,4 @@ def test_all_primaries_of_a_group_serve_their_clients(
     outcome = run(tmp_path, str(group), workload={"name": "append", "rate": 100}, concurrency=6, time=2)
     assert_passes(outcome)
     assert routing(outcome)["to"] == "own"
-    assert {op.node for op in commits(outcome, 0, 2)} == {"n1", "n2", "n3"}
+    assert {commit.server for commit in commits(outcome, 0, 2)} == {"n1", "n2", "n3"}
