@@ -254,16 +254,6 @@ def test_one_lucky_read_at_the_end_of_the_load_proves_nothing(tmp_path: Path) ->
         assert claim.verdict is not Verdict.PASS, claim.id
 
 
-@pytest.mark.parametrize(
-    ("keys", "seed"), [pytest.param(3, 1, id="in the first round"), pytest.param(2, 5, id="in a later round")]
-)
-def test_a_key_that_first_fails_in_a_probe_is_probed_again(tmp_path: Path, keys: int, seed: int) -> None:
-    store = {"effect": "refuses", "extent": "node-key", "beginning": "last-fault"}
-    fields = {"arrivals": "racing", "options": {"rate": 100, "keys": keys}, "seed": seed}
-    _, claim = judged(tmp_path, "lock", store, expect=expectations("lock", True), **fields)
-    assert claim.verdict is Verdict.FAIL, claim.why
-
-
 def test_early_errors_do_not_make_a_node_a_shard(tmp_path: Path) -> None:
     defect = {"effect": "refuses", "extent": "node-cas", "beginning": "fault"}
     store = defect | {"terse": ["n1", "n2", "n3"], "read_only_s": [3, 4]}

@@ -10,7 +10,6 @@ from splitbrain.harness.contracts.observations import PROBE
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging._pass_rule.attempts import (
     Attempt,
-    Reply,
     Scope,
     effect_of_kind,
     function_of,
@@ -52,7 +51,6 @@ class Doubts(Agenda):
         keyed = [scope for scope in reversed(scopes) if scope.key is not None and breadth.doubted(scope)]
         self._kinds = [scope for scope in scopes if scope.key is None]
         self._keyed = sorted(keyed, key=self._failures, reverse=True)[:_KEYS_MAX]
-        self._late_keys: set[Scope] = set()
         self._detours = Counter[tuple[Scope, str]]()
         self._vain_searches = Counter[str]()
         self._first_refusal_ns: int | None = None
@@ -93,9 +91,7 @@ class Doubts(Agenda):
         self._journal.mark(PROBE, value, at)
         marker = event._replace(f=PROBE, value=value)
         self._breadth.add_probe(marker)
-        probe = of_probe(marker)
-        self._take_up_failed_keys(probe)
-        self._limit_waiting(probe)
+        self._limit_waiting(of_probe(marker))
         self.preparations.pop(at, None)
         if not goals:
             self.preparations[at] = invoked
@@ -110,17 +106,6 @@ class Doubts(Agenda):
             if failed and not self._breadth.is_on_trial(scope, at):
                 self._pause(at, event.time, len(failed) - 1)
         self._choose_goals()
-
-    def _take_up_failed_keys(self, probe: Attempt) -> None:
-        """Adds the keys that have come into doubt during this round, each only once, so that the round ends."""
-        if probe.reply is not Reply.FAILED or self._follows_relapse:
-            return
-        for key in probe.keys:
-            scope = Scope(probe.kind, key)
-            is_new = scope in self._breadth.places and scope not in self._keyed and scope not in self._late_keys
-            if is_new and len(self._late_keys) < _KEYS_MAX:
-                self._late_keys.add(scope)
-                self._keyed.append(scope)
 
     def _limit_waiting(self, probe: Attempt) -> None:
         """Gives up the keys that have not failed yet, if a rate limit lets too few probes through."""

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from splitbrain.harness.contracts._data_effects import EffectOf
 from splitbrain.harness.contracts.observations import PROBE, is_silence
 from splitbrain.harness.contracts.operation import Operation, Type
-from splitbrain.harness.judging._pass_rule.attempts import Attempt, Reply, of_probe
+from splitbrain.harness.judging._pass_rule.attempts import Attempt, of_probe
 from splitbrain.harness.running.execution._probes.agenda import DETOURS_MAX, Agenda, Worth, marker_value
 from splitbrain.harness.running.execution.journal import Journal
 
@@ -76,15 +76,12 @@ class Needs(Agenda):
 
     def _complete(self, at: str, invoked: Operation, event: Operation, *, is_unjustified: bool) -> None:
         goal = next((one for one in self._goals() if one.is_tried_by(at, invoked)), None)
-        kind, keys = self._subject_of(invoked)
+        kind, _ = self._subject_of(invoked)
         value = marker_value(invoked, event, kind, goal.key if goal else None, is_unjustified=is_unjustified)
-        probe = of_probe(event._replace(value=value))
-        if probe.reply is Reply.FAILED and keys and not probe.keys:
-            value |= {"kind": kind, "keys": keys}  # so that the next round returns to them
         self._journal.mark(PROBE, value, at)
         pair, is_served = (at, event.f), value["served"]
         if goal:
-            self._tries[goal].append(probe)
+            self._tries[goal].append(of_probe(event._replace(value=value)))
         self._note_progress(at, invoked, event, is_goal=goal is not None, is_served=is_served)
         if is_served:
             self._working.add(event.f)
