@@ -222,6 +222,7 @@ fn jumps(drafts: &[Draft], effects: &[Effects]) -> [usize; 4] {
     counts
 }
 
+/// By definition, for histories in which every message has one place.
 fn internal_sends(drafts: &[Draft], effects: &[Effects]) -> usize {
     let of = |i: usize| {
         let placed: Vec<At> =
@@ -257,11 +258,11 @@ fn agrees_with_the_definitions() {
         assert_eq!(kinds.map(|kind| found(&report, kind)), jumps, "case {case}: {drafts:?}");
         let reordered = reordered(&drafts, &effects);
         let reported = found(&report, "reordered") + found(&report, "nonmonotonic-send");
+        let internal = internal_sends(&drafts, &effects);
         if !expected.at_two_offsets {
             assert_eq!(reported, reordered.len(), "case {case}: {drafts:?}");
+            assert_eq!(found(&report, "int-nonmonotonic-send"), internal, "case {case}: {drafts:?}");
         }
-        let internal = internal_sends(&drafts, &effects);
-        assert_eq!(found(&report, "int-nonmonotonic-send"), internal, "case {case}: {drafts:?}");
         let caught_up = checked(&table, CaughtUp::Acknowledged);
         assert!(caught_up.unconfirmed.is_empty(), "case {case}: {:?} {drafts:?}", caught_up.unconfirmed);
         assert_eq!(found(&caught_up, "lost"), expected.lost.len() + expected.unseen, "case {case}: {drafts:?}");
