@@ -40,7 +40,10 @@ def scaled_tests(file: str) -> list[str]:
 
 @pytest.mark.parametrize("file", RANDOMIZED)
 def test_python_tests_pass_with_all_random_cases(file: str) -> None:
-    assert_succeeds(sys.executable, "-m", "pytest", "-q", "--tier=all", *scaled_tests(file), SPLITBRAIN_TEST_LONG="1")
+    # Sessions that share pytest's default folder race to remove the folders of earlier sessions.
+    with TemporaryDirectory() as folder:
+        command = (sys.executable, "-m", "pytest", "-q", "--tier=all", f"--basetemp={folder}")
+        assert_succeeds(*command, *scaled_tests(file), SPLITBRAIN_TEST_LONG="1")
 
 
 def test_only_the_long_tier_repeats_randomized_tests(pytestconfig: pytest.Config) -> None:
