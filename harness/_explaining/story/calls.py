@@ -135,8 +135,8 @@ class Call:
         return max(self.time_ns, self.entry.arrived_ns or 0, self.entry.answered_ns or 0, resumed_ns)
 
 
-def calls_of(entries: Iterable[Entry], faults: Iterable[FaultSpan]) -> list[Call]:
-    """Returns the calls since the start of the load, in order. Older runs have no plain texts."""
+def calls_of(entries: Iterable[Entry], faults: Iterable[FaultSpan], load_start_ns: int) -> list[Call]:
+    """Returns the calls since the start of the run, in order. Older runs have no plain texts."""
     calls = [
         Call(one.time_ns, one, one.plain_text or words_of(one.text), one.plain_reply or words_of(one.reply))
         for one in entries
@@ -144,7 +144,7 @@ def calls_of(entries: Iterable[Entry], faults: Iterable[FaultSpan]) -> list[Call
     ]
     calls.sort(key=_TIME)
     for fault in faults:
-        if call := _hit_by(fault, calls):
+        if call := _hit_by(fault, calls, load_start_ns):
             call.hit = fault
     return calls
 
@@ -164,11 +164,11 @@ def nested_in(outer: Call, calls: Sequence[Call]) -> list[Call]:
     return [call for call in during if call.entry.node == outer.entry.peer]
 
 
-def _hit_by(fault: FaultSpan, calls: Sequence[Call]) -> Call | None:
-    """Returns the call that a fault was aimed at. Only a sweep records the time of the request."""
+def _hit_by(fault: FaultSpan, calls: Sequence[Call], load_start_ns: int) -> Call | None:
+    """Returns the call that a fault was aimed at. Only a sweep records the request's time, from the load's start."""
     if "request" not in fault.resolved:
         return None
-    at_ns = round(fault.draw["at_s"] * 1e9) if "at_s" in fault.draw else fault.injected_at_ns
+    at_ns = load_start_ns + round(fault.draw["at_s"] * 1e9) if "at_s" in fault.draw else fault.injected_at_ns
     caller, callee = fault.resolved.get("caller"), fault.resolved.get("callee")
     link = CLIENT if caller == CLIENTS else caller, callee
     near = between(calls, at_ns - _HIT_NS, at_ns + 1)

@@ -11,7 +11,7 @@ from operator import attrgetter
 
 from splitbrain.harness._explaining.diagnosis.disk_losses import DiskLoss, disk_losses
 from splitbrain.harness._explaining.story.calls import LATE_NS, RECORDING_NS, TASK_NS, Call, calls_of
-from splitbrain.harness.contracts.faults import Effect, FaultSpan, spans
+from splitbrain.harness.contracts.faults import Effect, FaultSpan, phases, spans
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.running._timeline import disk_calls, exchanges
 from splitbrain.harness.running._timeline.affected_nodes import affected
@@ -42,7 +42,8 @@ class Records:
 
     @cached_property
     def calls(self) -> list[Call]:
-        return calls_of(self._recording[0], self.faults)
+        load = phases(self.history).get("load")
+        return calls_of(self._recording[0], self.faults, load_start_ns=load.time if load else 0)
 
     @property
     def has_gaps(self) -> bool:

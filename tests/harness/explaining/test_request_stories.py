@@ -207,6 +207,18 @@ def test_a_failure_without_an_id_has_the_last_request_if_that_went_wrong(tmp_pat
     assert story(tmp_path, "the sum is wrong", [message(1, "tests web", "GET /")]) is None
 
 
+def test_a_sweep_is_blamed_for_its_own_request_if_the_load_starts_late(tmp_path: Path) -> None:
+    hit = {"request": "LREM jobs order", "caller": "job", "callee": "queue", "behaviour": "lose-reply"}
+    fault: dict[str, Any] = {"fault": "sweep-1", "draw": {"at_s": 1}, "resolved": hit, "nodes": {"queue": applied()}}
+    script = Script().phase("load", 0.002).nemesis(1.005, "start-sweep", fault, done=1.005)
+    calls = [
+        message(0.997, "job queue", "LINDEX jobs 0", "order-17"),
+        message(1.002, "job queue", "LREM jobs 1 order-17", **LOST),
+    ]
+    hit_steps = [step for step in story(tmp_path, "lost order-17", calls, script).steps if step.fault == "sweep-1"]
+    assert ["LREM" in step.sentence for step in hit_steps] == [True]
+
+
 def test_a_test_without_an_id_has_the_story_of_the_request_that_it_intercepted(tmp_path: Path) -> None:
     hit = {"request": "POST charges HTTP", "caller": "shop", "callee": "bank", "behaviour": "lose-reply"}
     fault: dict[str, Any] = {
