@@ -19,6 +19,9 @@ _TESTED_CAUSE = re.compile("Confirmed cause|No fault is needed")
 _ORDINARY_STEP = re.compile(r"\d+\.\d{3} s (?!✗)")
 """A step of a story that is not marked. The history of real programs, and so these steps, depend on the machine."""
 
+_OLDER_VALUE = re.compile(r"the older \d+\.$")
+"""The end of a line about a lost write. Whether its key has an older value, or none, depends on the machine too."""
+
 _WITHOUT_TIME_LIMIT = {
     r"splitbrain test(?!.*(budget|--seeds))": r"\g<0> --seeds 10 --jobs 1",
     r"splitbrain (shrink|verify)(?!.*budget)": r"\g<0> --budget 1h",
@@ -39,7 +42,7 @@ def holds(command: pages.Command, folder: Path, **variables: str) -> str:
         f"exit {done.returncode}: mark the block if it should, or is not run\n{printed}"
     )
     lines = list(map(pages.spaced, printed.splitlines()))
-    quoted = [told for told in command.told if not _ORDINARY_STEP.match(told)]
+    quoted = [_OLDER_VALUE.sub("…", told) for told in command.told if not _ORDINARY_STEP.match(told)]
     missing = [told for told in quoted if not any(map(pages.pattern(told).search, lines))]
     assert not missing, f"{command.file.name}:{command.line} quotes {missing}, which is not in\n{printed}"
     if command.told and command.file == _ROOT / "README.md":
