@@ -13,7 +13,7 @@ import pytest
 from splitbrain._compat.imports import today
 
 RELEASED = Path(__file__).parent / "released"
-COMMITS = ("c25e20b", "6371a7f", "aecc8a2", "a717559", "a377c7f", "bc1f9d4", "9cfaa24", "095b729")
+COMMITS = ("c25e20b", "6371a7f", "aecc8a2", "a717559", "a377c7f", "bc1f9d4", "9cfaa24", "095b729", "2d51a57")
 RUNS_WHEN_IMPORTED = {"harness.cli.__main__"}
 PROGRAMS = {"splitbrain.harness.clusters.process.agent.Nodes.__init__"}
 """Made only by the program that its module is, never by one that imports it."""

@@ -5,10 +5,12 @@
 
 from __future__ import annotations
 
+import html
 import json
 import re
 import shutil
 import sys
+from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -31,8 +33,11 @@ from splitbrain.harness.running._timeline import disk_calls
 from splitbrain.harness.running.execution._clients import sent_statements
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.reports.serve import gates, pair
+from splitbrain.reports.serve.campaigns import Campaigns
+from splitbrain.reports.serve.index import Index
 from splitbrain.reports.serve.store import Store
 from tests import images
+from tests.cli.conftest import TIMEOUT_S
 from tests.supervised import needs_namespaces
 
 STORED = Path(__file__).parents[1] / "stored" / "format1"
@@ -42,6 +47,7 @@ FOURTH = STORED.with_name("a377c7f")
 FIFTH = STORED.with_name("bc1f9d4")
 SIXTH = STORED.with_name("9cfaa24")
 SEVENTH = STORED.with_name("095b729")
+EIGHTH = STORED.with_name("2d51a57")
 EVENTS = 1_322
 
 
@@ -391,3 +397,116 @@ def test_a_comparison_keeps_its_failovers_and_its_outages() -> None:
     table = cap_table.markdown(targets, "")
     assert "| 1 | at least 1.36 s |" in table
     assert "| not measured | at least 570 ms |" in table
+
+
+of_the_eighth = pytest.mark.parametrize("folder", [EIGHTH], indirect=True, ids=lambda path: path.name)
+
+
+def stored_finding(target: str) -> Any:
+    return json.loads(only_run(EIGHTH, f"runs/{target}/*").verdict.read_text())["finding"]
+
+
+@of_the_eighth
+@pytest.mark.parametrize(
+    ("target", "standing", "faults", "trials"),
+    [
+        ("multi-leader", "confirmed", ["partition-1"], 10),
+        ("quorum", "confirmed", ["clock-1"], 24),
+        ("async-replica", "suspected", ["partition-1"], 0),
+        ("crdt", "no-fault", [], 0),
+    ],
+    ids=["confirmed", "explained", "suspected", "no-fault"],
+)
+def test_a_run_that_is_judged_again_keeps_its_cause(
+    splitbrain: Any, folder: Path, *, target: str, standing: str, faults: list[str], trials: int
+) -> None:
+    before = stored_finding(target)
+    after = splitbrain.json("check", str(only_run(folder, f"runs/{target}/*").path))["finding"]
+    assert (after["claim"], after["anomaly"]) == (before["claim"], before["anomaly"])
+    cause = after["cause"]
+    assert (cause["standing"], cause["faults"], len(cause["trials"])) == (standing, faults, trials)
+    assert cause["trials"] == before["cause"]["trials"]
+
+
+@of_the_eighth
+def test_a_report_has_the_stored_finding_and_the_doubts_about_its_replays(splitbrain: Any, folder: Path) -> None:
+    """The module of the run's target is absent, which a report must not need."""
+    finding = stored_finding("two_bug_store_make")
+    [doubt] = {trial["doubt"] for trial in finding["cause"]["trials"] if "doubt" in trial}
+    run = only_run(folder, "runs/two_bug_store_make/*").path
+    assert splitbrain("report", str(run)).returncode == 0
+    page = html.unescape((run / "report.html").read_text(encoding="utf-8"))
+    assert finding["headline"] in page
+    assert doubt in page
+
+
+def test_the_index_has_the_finding_and_the_command_of_each_run() -> None:
+    with closing(Index(Store(EIGHTH / "runs"))) as index:
+        runs = {run.name.target: run for run in index.look(TIMEOUT_S).runs}
+    assert {target: run.command.removeprefix("splitbrain ") for target, run in runs.items()} == {
+        "async-replica": "run",
+        "crdt": "test",
+        "multi-leader": "gate",
+        "quorum": "run",
+        "raft": "gate",
+        "two_bug_store_make": "run",
+    }
+    assert runs.pop("raft").verdict == "pass"
+    for target, run in runs.items():
+        assert run.finding[:60] == stored_finding(target)["headline"][:60], "the index shortens a long headline"
+
+
+@of_the_eighth
+def test_a_small_budget_does_not_undo_a_stored_explanation(splitbrain: Any, folder: Path) -> None:
+    run = only_run(folder, "runs/quorum/*")
+    splitbrain.json("explain", str(run.path), "--cpu-budget", "1ms", "--jobs", "1")
+    cause = json.loads(run.verdict.read_text())["finding"]["cause"]
+    assert (cause["standing"], cause["faults"]) == ("confirmed", ["clock-1"])
+
+
+@of_the_eighth
+def test_a_fix_is_verified_against_the_stored_rate(splitbrain: Any, folder: Path) -> None:
+    answer = splitbrain.json("verify", str(only_run(folder, "runs/quorum/*").path), "quorum", "--jobs", "1")
+    assert (answer["conclusion"], answer["exit_code"]) == ("fixed", 0)
+    assert (answer["old"]["failed"], answer["old"]["runs"]) == (12, 15)
+
+
+@of_the_eighth
+def test_a_shrunk_plan_runs_with_its_only_fault(splitbrain: Any, folder: Path) -> None:
+    plan = only_run(folder, "runs/quorum/*").path / "shrunk.yaml"
+    answer = splitbrain.json("run", "--plan", str(plan))
+    assert [fault["id"] for fault in answer["faults"]] == ["clock-1"]
+    assert [claim["id"] for claim in answer["claims"]] == ["linearizable"]
+
+
+def test_the_record_of_a_test_leads_to_the_run_of_its_failures() -> None:
+    campaigns = Campaigns(Store(EIGHTH / "runs"))
+    failures = campaigns.failures(campaigns.one("adds-again"))
+    assert {each.failure["anomaly"] for each in failures} == {"above-bounds", "divergent"}
+    assert {str(run) for each in failures for run in each.kept} == {"crdt/20270104T154052-1"}
+
+
+@of_the_eighth
+def test_a_test_goes_on_from_its_record_and_knows_its_failure(splitbrain: Any, folder: Path) -> None:
+    """The bug needs no fault, so the result does not depend on an exact replay."""
+    record = folder / "runs" / "campaigns" / "adds-again" / "campaign.jsonl"
+    before = record.read_text()
+    words = ("--bug", "adds-again", "--nemesis", "partition", "--nodes", "3", "--seeds", "1", "--jobs", "1")
+    answer = splitbrain.json("test", "crdt", "--name", "adds-again", *words)
+    [failure] = [failure for failure in answer["failures"] if failure["anomaly"] == "above-bounds"]
+    assert (answer["verdict"], failure["new"]) == ("fail", False)
+    assert failure["here"] > 0
+    assert record.read_text().startswith(before)
+
+
+def test_the_record_of_a_gate_keeps_its_finding() -> None:
+    gate = gates.one(Store(EIGHTH / "runs"), "claims")
+    assert gate.document, gate.problem
+    assert (gate.count("pass"), gate.count("fail")) == (1, 1)
+    assert gate.document["cases"][1]["shown"]["finding"] == stored_finding("multi-leader")
+
+
+@of_the_eighth
+def test_a_gate_tries_the_failure_that_it_remembers(splitbrain: Any, folder: Path) -> None:
+    answer = splitbrain.json("gate", "claims.yaml", "--only", "lww-linearizable", "--seed", "500", "--jobs", "1")
+    assert [(failure["seed"], failure["state"]) for failure in answer["earlier_failures"]] == [(0, "recurred")]

@@ -33,7 +33,7 @@ def memory_of(claims):
     return Memory(claims.parent, claims, claims_file.load(claims))
 
 
-@pytest.mark.parametrize("file", sorted(STORED.glob("*/gates/*.json")), ids=lambda file: str(file.relative_to(STORED)))
+@pytest.mark.parametrize("file", sorted(STORED.rglob("gates/*.json")), ids=lambda file: str(file.relative_to(STORED)))
 def test_a_stored_gate_is_read_unchanged_and_rendered(file):
     gate = reading.read(GateDocument, file)
     assert json.dumps(gate) == json.dumps(json.loads(file.read_text()))

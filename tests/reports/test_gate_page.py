@@ -47,7 +47,7 @@ def test_links_lead_only_to_reports_that_exist_in_the_runs_folder(tmp_path: Path
 
 
 def test_the_results_of_earlier_releases_get_a_row_for_each_case(tmp_path: Path) -> None:
-    gates = [json.loads(file.read_text()) for file in STORED.glob("*/gates/*.json")]
+    gates = [json.loads(file.read_text()) for file in STORED.rglob("gates/*.json")]
     assert gates
     for gate in gates:
         assert len(parse(gate_page(gate, tmp_path)).one("tbody").all("tr")) == len(gate["cases"])
