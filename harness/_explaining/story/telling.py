@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 
 from splitbrain.harness._explaining.story.absence_facts import absence_facts
@@ -49,7 +49,7 @@ class Stories:
         self._unconnected = Unconnected.read(run)
         self._told: dict[tuple[object, ...], Story | None] = {}
 
-    def of(self, anomaly: Anomaly) -> Story | None:
+    def of(self, anomaly: Anomaly, needed: Collection[str] = ()) -> Story | None:
         """Returns the story of a violation, or None if the run has recorded nothing that adds to its proof."""
         identity = anomaly.type, anomaly.message, *anomaly.ops
         if identity not in self._told:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
 GROUPS_MAX = 12
@@ -23,8 +23,7 @@ def describe(resolved: Mapping[str, Any], hit: Sequence[str]) -> str:
     if not isinstance(drops, Mapping) or not all(isinstance(sources, list | tuple) for sources in drops.values()):
         return _names(hit) or "no node"
     blocked = {str(node): frozenset(map(str, sources)) for node, sources in drops.items() if sources}
-    sides = _sides(blocked)
-    if sides:
+    if sides := sides_of(blocked):
         return " | ".join(_names(side) for side in sides[:GROUPS_MAX])
     groups: dict[frozenset[str], list[str]] = {}
     for node, sources in sorted(blocked.items()):
@@ -35,12 +34,12 @@ def describe(resolved: Mapping[str, Any], hit: Sequence[str]) -> str:
     )
 
 
-def _sides(blocked: Mapping[str, frozenset[str]]) -> list[list[str]]:
+def sides_of(blocked: Mapping[str, Collection[str]]) -> list[list[str]]:
     """Returns the sides of a partition, smallest first, or an empty list if the nodes do not form disjoint groups."""
     nodes = sorted(set(blocked).union(*blocked.values()))
     sides: dict[frozenset[str], list[str]] = {}
     for node in nodes:
-        sides.setdefault(frozenset(nodes) - blocked.get(node, frozenset()), []).append(node)
+        sides.setdefault(frozenset(nodes).difference(blocked.get(node, ())), []).append(node)
     whole = all(peers == frozenset(side) for peers, side in sides.items())
     return sorted(sides.values(), key=lambda side: (len(side), side)) if whole and len(sides) > 1 else []
 

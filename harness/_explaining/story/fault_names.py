@@ -1,0 +1,195 @@
+"""Plain words for faults: what splitbrain does, and a noun phrase for the result.
+
+Both are derived from the action in a fault's description, so the faults of any nemesis have them.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from itertools import groupby
+from operator import attrgetter
+from typing import NamedTuple
+
+from splitbrain.harness._explaining.story.words import joined
+from splitbrain.harness.contracts._draws.requests import is_at_request
+from splitbrain.harness.contracts.faults import FaultSpan
+from splitbrain.harness.running._timeline.affected_nodes import affected, sides_of
+
+_FIELD = re.compile(r"\{(\w+)\}")
+_VERB = re.compile(r"^\w+|(?<= and )[a-z]+(?= (?:the|it|them) )")
+
+_DISK_ACTION = "Impair the disk of {nodes}"
+_DISK_ACTIONS = {
+    "full": "Fill the disk of {nodes}",
+    "filling": "Fill the disk of {nodes}",
+    "read-only": "Make the disk of {nodes} read-only",
+    "hang": "Block the disk of {nodes}",
+    "slow": "Slow down the disk of {nodes}",
+    "error": "Fail the syncs of {nodes}",
+}
+
+_PACKET_ACTION = "Disturb the packets that {nodes} sends"
+_PACKET_ACTIONS = {
+    "loss": "Drop some packets from {nodes}",
+    "duplicate": "Duplicate some packets from {nodes}",
+    "reorder": "Reorder some packets from {nodes}",
+    "rate_kbit": "Limit the bandwidth of {nodes}",
+    "delay_ms": "Delay the packets from {nodes} by {delay_ms} ms",
+}
+"""The first field that a shape has names it. A reordering also has a delay."""
+
+_PARTITION_ACTION = "Partition the network ({nodes})"
+
+_NOUNS = {
+    "Kill": "kill of",
+    "Stop": "stop of",
+    "Pause": "pause of",
+    "Stall": "stall of",
+    "Delay": "delay of",
+    "Reset the": "reset of the",
+    "Cut the power of": "power loss on",
+    "Change the clock of": "clock change on",
+    "Fill the disk of": "full disk on",
+    "Block the disk of": "hanging disk on",
+    "Slow down the disk of": "slow disk on",
+    "Fail the syncs of": "sync failure on",
+    "Fail one disk call of": "failed disk call on",
+}
+"""The nouns for the first words of actions. Any other action is told as `a fault that …`."""
+
+
+class _Hit(NamedTuple):
+    action: str
+    noun: str
+
+
+_HITS = {
+    "lose-request": _Hit(
+        "Drop {caller}'s `{request}` to {callee}", "lost request `{request}` from {caller} to {callee}"
+    ),
+    "lose-reply": _Hit(
+        "Drop the reply from {callee} to {caller}'s `{request}`", "lost reply from {callee} to {caller}'s `{request}`"
+    ),
+    "hold-request": _Hit(
+        "Delay {caller}'s `{request}` to {callee}", "late request `{request}` from {caller} to {callee}"
+    ),
+    "hold-reply": _Hit(
+        "Delay the reply from {callee} to {caller}'s `{request}`", "late reply from {callee} to {caller}'s `{request}`"
+    ),
+    "stall-thread": _Hit(
+        "Stall a thread of {caller} that has sent {callee} `{request}`",
+        "stall of a thread of {caller} after its `{request}` to {callee}",
+    ),
+    "kill-caller": _Hit(
+        "Kill {caller} before it gets the reply from {callee} to `{request}`",
+        "kill of {caller} before it got the reply from {callee} to `{request}`",
+    ),
+    "kill-callee": _Hit(
+        "Kill {callee} just after its reply to {caller}'s `{request}`",
+        "kill of {callee} just after its reply to {caller}'s `{request}`",
+    ),
+}
+"""The words for a fault that has hit one request, by its behaviour."""
+
+_HEAD_NOUN = re.compile(r"^.*?(?= (?:of|on|from|that|between|`))")
+
+
+def faults_in_words(faults: Sequence[FaultSpan]) -> str:
+    """Returns a noun phrase such as `a full disk on n1, then 3 kills of n1`, in order of time."""
+    phrases = []
+    for noun, group in groupby(sorted(faults, key=attrgetter("injected_at_ns")), key=_noun):
+        first, *others = group
+        phrases.append(f"{1 + len(others)} {_plural(noun)}" if others else f"a {noun}{_moment(first)}")
+    return ", then ".join(phrases)
+
+
+def action_in_words(fault: FaultSpan) -> str:
+    """Returns what splitbrain does, as in `cuts the power of n1`."""
+    return _third_person(_filled(_action(fault), fault)) + _moment(fault)
+
+
+def nodes_of(fault: FaultSpan) -> list[str]:
+    return affected(fault.resolved, fault.nodes)
+
+
+def _noun(fault: FaultSpan) -> str:
+    """Names a fault, without an article and without the moment at which it was aimed."""
+    if hit := _hit(fault):
+        return _filled(hit.noun, fault)
+    action = _filled(_action(fault), fault)
+    if fault.description.action.startswith(_PARTITION_ACTION):
+        return f"partition that {action[0].lower()}{action[1:]}"
+    for words, noun in _NOUNS.items():
+        if action.startswith(f"{words} ") and len(_VERB.findall(action)) == 1:
+            return noun + action.removeprefix(words)
+    return f"fault that {_third_person(action)}"
+
+
+def _action(fault: FaultSpan) -> str:
+    """Returns the action of a fault. A vague one is replaced with what the fault's parameters say."""
+    if hit := _hit(fault):
+        return hit.action
+    action = fault.description.action.removesuffix(" {moment}") or f"Inject {fault.family} into {{nodes}}"
+    if action == _DISK_ACTION:
+        return _DISK_ACTIONS.get(str(fault.resolved.get("kind")), action)
+    if action == _PARTITION_ACTION:
+        return _cut(fault.resolved.get("drops"))
+    plainer = next((words for field, words in _PACKET_ACTIONS.items() if field in _shape(fault)), _PACKET_ACTION)
+    return action.replace(_PACKET_ACTION, plainer)
+
+
+def _hit(fault: FaultSpan) -> _Hit | None:
+    return _HITS.get(str(fault.resolved.get("behaviour"))) if is_at_request(fault.resolved) else None
+
+
+def _cut(drops: object) -> str:
+    """Describes a partition. `drops` maps each node to the senders that cannot reach it."""
+    if not isinstance(drops, Mapping) or not any(drops.values()):
+        return "Cut the network"
+    if sides := sides_of(drops):
+        smallest, *others = sides
+        rest = joined(node for side in others for node in side)
+        return f"Cut {joined(smallest)} off from {rest}" + (" (which are split too)" if others[1:] else "")
+    links = (f"from {joined(sorted(senders), 'or')} to {node}" for node, senders in sorted(drops.items()) if senders)
+    return f"Cut the way {joined(links)}"
+
+
+def _moment(fault: FaultSpan) -> str:
+    """Returns the event for which a fault has waited. What the disk kept has its own step."""
+    moment = str(fault.resolved.get("moment") or fault.resolved.get("aimed") or "")
+    if not moment or moment.startswith("after waiting in vain"):
+        return ""
+    first_event = re.split(r", soon after | \(the disk kept | and (?=just |while )", moment)[0]
+    place = re.search(r" \(on \S+\)$", moment)
+    return f" {first_event}{place[0] if place and place[0] not in first_event else ''}"
+
+
+def _filled(template: str, fault: FaultSpan) -> str:
+    fields = {**_shape(fault), **fault.resolved, "nodes": nodes_of(fault) or ["no node"]}
+    return _FIELD.sub(lambda field: _plain(fields.get(field[1], field[0])), template)
+
+
+def _shape(fault: FaultSpan) -> Mapping[str, object]:
+    shape = fault.resolved.get("shape")
+    return shape if isinstance(shape, Mapping) else {}
+
+
+def _plain(value: object) -> str:
+    if isinstance(value, list | tuple) and value:
+        return joined(map(str, value))
+    return f"{value:g}" if isinstance(value, float) else str(value)
+
+
+def _third_person(action: str) -> str:
+    return _VERB.sub(lambda verb: _with_s(verb[0].lower()), action)
+
+
+def _plural(noun: str) -> str:
+    return _HEAD_NOUN.sub(lambda head: _with_s(head[0]), noun, count=1)
+
+
+def _with_s(word: str) -> str:
+    if word.endswith("y") and word[-2:-1] not in "aeiou":
+        return f"{word[:-1]}ies"
+    return f"{word}es" if word.endswith(("s", "sh", "ch", "x")) else f"{word}s"
