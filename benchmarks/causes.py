@@ -1,8 +1,8 @@
 """Adds innocent faults to failing plans whose cause is known, and counts how often splitbrain sees through them.
 
 Each seed takes a planted bug of a bundled store, with the faults that the bug needs at a random time. It adds three to
-eight faults of kinds that cannot trigger that bug. If the run fails, its cause is tested as after `splitbrain run`, but
-without a limit on time, and the run is shrunk with ten tries. The exit code is 1 if an innocent fault is confirmed.
+eight faults of kinds that cannot trigger that bug. If the run fails, it is reduced as after `splitbrain run`, but
+without a limit on time. The exit code is 1 if an innocent fault is confirmed.
 """
 
 from __future__ import annotations
@@ -10,26 +10,23 @@ from __future__ import annotations
 import json
 import sys
 import tempfile
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from random import Random
 from typing import Any
 
 from benchmarks.common import Parser, positive
-from splitbrain.harness._explaining.cause import QUICK
 from splitbrain.harness._explaining.runs import execute
-from splitbrain.harness.batch._causes import cause_test, lead_of
-from splitbrain.harness.batch._known_failures.attempts import Attempt, try_plan
+from splitbrain.harness.batch._known_failures.attempts import attempts, try_plan
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
-from splitbrain.harness.batch._shrink import TryLimit, aim, shrink
+from splitbrain.harness.batch._reducing.stored_reduction import StoredReduction
 from splitbrain.harness.contracts.faults import family_of
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.planning.variations import with_faults
 
-TRIES = 10
 TIME_S = 4.0
 
 Fault = Mapping[str, Any]
@@ -108,7 +105,7 @@ BUGS = (
 
 @dataclass(frozen=True)
 class Result:
-    """What became of one failing plan. `blamed` and `left` are the innocent faults in its cause and its shrunk plan.
+    """What became of one failing plan. `blamed` and `left` are the innocent faults in its cause and its smallest run.
 
     Unless it `fails_alone`, which means with only its guilty faults, the failure also needed a lucky timing.
     """
@@ -147,33 +144,22 @@ def measured(seed: int, runs_root: Path) -> Result | None:
         return None
     folder, failure = outcome.folder, KnownFailure.of(outcome.folder, None, "explain")
 
-    def replays(plans: Iterable[Plan]) -> Iterator[Attempt]:
-        return (try_plan(plan, failure) for plan in plans)
-
     def innocent(ids: Iterable[str]) -> list[str]:
         return [id for id in ids if any(family_of(id) in fault for fault in bug.innocent)]
 
-    test = cause_test(folder, failure, QUICK)
-    left = test.needed
-    test.run(replays)
-
-    def failing(plans: Iterable[Plan]) -> tuple[Plan, Sequence[str]] | None:
-        nonlocal left
-        if attempt := next((attempt for attempt in replays(plans) if attempt.failed), None):
-            left = attempt.injected
-            return attempt.plan, attempt.injected
-        return None
-
-    shrink(aim(folder, None), failing, TryLimit(TRIES), lead=lead_of(folder, failure))
+    reduction = StoredReduction(folder, failure)
+    with attempts(1, failure) as pool:
+        reduction.run(pool, lambda _share: True)
+    cause = reduction.cause
     guilty = [id for id in plan.timed_faults if id not in innocent(plan.timed_faults)]
     return Result(
         seed,
         bug.name,
         fails_alone=try_plan(with_faults(plan, guilty), failure).failed,
-        standing=test.cause["standing"],
-        replays=len(test.cause["trials"]),
-        blamed=innocent(test.cause["faults"]),
-        left=innocent(left),
+        standing=cause["standing"],
+        replays=len(cause["trials"]),
+        blamed=innocent(cause["faults"]),
+        left=innocent(reduction.smallest.ids),
     )
 
 
@@ -197,7 +183,7 @@ def main() -> None:
     for fails_alone, words in ((True, "also fail without them"), (False, "need their timing")):
         plans = [result for result in results if result.fails_alone is fails_alone]
         cleared = sum(not result.left for result in plans)
-        print(f"{TRIES} tries removed the innocent faults from {cleared} of {len(plans)} plans that {words}")
+        print(f"the replays removed the innocent faults from {cleared} of {len(plans)} plans that {words}")
     sys.exit(1 if confirmed else 0)
 
 

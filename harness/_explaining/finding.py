@@ -8,7 +8,15 @@ from collections.abc import Callable, Sequence
 from functools import cached_property
 from typing import NamedTuple, Protocol
 
-from splitbrain.harness._explaining.cause import is_settled, replays_in_words, untested_cause
+from splitbrain.harness._explaining.cause import (
+    FEW_FAULTS,
+    conclusion,
+    is_ready_for_a_fix,
+    is_settled,
+    replays_in_words,
+    tested_faults,
+    without_replays,
+)
 from splitbrain.harness._explaining.diagnosis.selection import PRINTED_MAX, Diagnosis
 from splitbrain.harness._explaining.headline import headline, in_seconds
 from splitbrain.harness._explaining.story.steps import Step, Story
@@ -17,21 +25,19 @@ from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts._checker_names import printed
 from splitbrain.harness.contracts._documents import reading
 from splitbrain.harness.contracts._documents.anomalies import anomaly_of, is_about
-from splitbrain.harness.contracts._documents.cause import Cause, Standing
+from splitbrain.harness.contracts._documents.cause import Cause
 from splitbrain.harness.contracts._documents.finding import Finding, StoryStep
 from splitbrain.harness.contracts._documents.run import RunDocument
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.faults import FaultSpan, Status, spans
 from splitbrain.harness.contracts.history import History
-from splitbrain.harness.contracts.suggestions import listed
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._failures.causes import causes_of, subject_in
 from splitbrain.harness.judging._impact import wording
 from splitbrain.harness.judging._impact.impact import Impact
 from splitbrain.harness.judging.judge import Judged
 from splitbrain.harness.judging.witness import quoted_log
-from splitbrain.harness.running._timeline.entries import seconds
-from splitbrain.harness.running._timeline.history_entries import fault_words, period_ns
+from splitbrain.harness.running._timeline.history_entries import period_ns
 from splitbrain.harness.running._timeline.missed import IS_LOST
 from splitbrain.harness.running._unconnected import HEADLINE
 from splitbrain.harness.running.results.outcome import Outcome
@@ -47,6 +53,17 @@ class JudgedClaim(Judged, Protocol):
 
     @property
     def why(self) -> str: ...
+
+
+class Reduced(NamedTuple):
+    """What replays have shown about a violation.
+
+    The recorded run is told where its `smallest` failing run is. That run gets the `next` command of the recorded one.
+    """
+
+    cause: Cause
+    smallest: RunFolder | None = None
+    next: str = ""
 
 
 class _StoredClaim(NamedTuple):
@@ -95,16 +112,27 @@ class Findings:
     def of(self, claim: str, anomaly: Anomaly) -> Finding:
         """Returns the finding of one violation."""
         if (stored := self._stored) and is_about(stored, anomaly):
-            return stored if stored["claim"] == claim else self._built(claim, anomaly, stored["cause"])
-        return self._built(claim, anomaly, self._implied_cause(claim, anomaly))
+            return stored if stored["claim"] == claim else self._rebuilt(claim, anomaly, stored)
+        return self._built(claim, anomaly, Reduced(self._untested_cause(claim, anomaly)))
 
-    def revised(self, cause: Cause | None, claim: str | None = None, wanted: Wanted = bool) -> Finding | None:
-        """Builds the `leading` finding again, with a new cause. Without one, a cause that was tested stays."""
+    def revised(self, reduced: Reduced | None, claim: str | None = None, wanted: Wanted = bool) -> Finding | None:
+        """Builds the `leading` finding again, with new results of replays. Without any, the earlier ones stay."""
         if (chosen := self._chosen(claim, wanted)) is None:
             return None
-        if cause is None and self._stored and self._stored["cause"]["trials"]:
-            cause = self.of(*chosen)["cause"]
-        return self._built(*chosen, cause)
+        if reduced:
+            return self._built(*chosen, reduced)
+        if (stored := self._stored) and stored["cause"]["trials"] and is_about(stored, chosen[1]):
+            return self._rebuilt(*chosen, stored)
+        return self._built(*chosen, Reduced(self._untested_cause(*chosen)))
+
+    def _rebuilt(self, claim: str, anomaly: Anomaly, stored: Finding) -> Finding:
+        """Builds a finding with what another one says about its cause."""
+        finding = self._built(claim, anomaly, Reduced(stored["cause"]))
+        if "fewest" in stored["cause"]:
+            finding["conclusion"], finding["next"] = stored["conclusion"], stored["next"]
+        if "smallest" in stored:
+            finding["smallest"] = stored["smallest"]
+        return finding
 
     def _chosen(self, claim: str | None, wanted: Wanted) -> tuple[str, Anomaly] | None:
         """Returns the stored finding's violation if it is wanted, or else the most telling one of the first claim."""
@@ -122,30 +150,30 @@ class Findings:
             return id, self._stories.most_telling(anomalies) or anomalies[0]
         return None
 
-    def _implied_cause(self, claim: str, anomaly: Anomaly) -> Cause | None:
-        """Once a run has failed without faults, no untested violation of that run blames one.
+    def _untested_cause(self, claim: str, anomaly: Anomaly) -> Cause:
+        """Returns the cause of a violation that no replay has looked for.
 
-        Only a violation of the same kind is known to need none. Another test, for example, may show another bug.
+        Once a run has failed without faults, its violations of the same kind are known to need none.
         """
         stored = self._stored
-        if stored is None or stored["cause"]["standing"] != "no-fault" or not stored["cause"]["trials"]:
-            return None
-        of_claim = (other for judged in self._claims if judged.id == claim for other in _violations(judged))
-        if any(is_about(stored, tested) and _kind(tested) == _kind(anomaly) for tested in of_claim):
-            return stored["cause"]
-        return _without_blame("unknown")
+        if stored and stored["cause"]["standing"] == "no-fault":
+            of_claim = (other for judged in self._claims if judged.id == claim for other in _violations(judged))
+            if any(is_about(stored, tested) and _kind(tested) == _kind(anomaly) for tested in of_claim):
+                return stored["cause"]
+        return without_replays("unknown" if self._faults else "no-fault")
 
-    def _built(self, claim: str, anomaly: Anomaly, cause: Cause | None) -> Finding:
-        history = self._history
-        story = (self._stories.of(anomaly) if anomaly.type else None) or Story("", ())
-        cause = cause or (untested_cause(story) if self._faults else _without_blame("no-fault"))
-        suspects = self._faults if cause["standing"] == "no-fault" else story.suspects
-        steps = [step for step in story.steps if step.fault in cause["faults"] or step.fault not in suspects]
+    def _built(self, claim: str, anomaly: Anomaly, reduced: Reduced) -> Finding:
+        history, cause = self._history, reduced.cause
+        fewest = [self._faults[id] for id in tested_faults(cause) if id in self._faults]
+        # If a smaller run tells the story, this violation may have come from another fault of the same type.
+        needed = [fault.id for fault in fewest] if len(fewest) <= FEW_FAULTS and not reduced.smallest else []
+        story = (self._stories.of(anomaly, needed) if anomaly.type else None) or Story("", ())
+        steps = story.steps
         if "requests" in anomaly.details:  # they show the same operations in the user's terms
             steps = [step for step in steps if step.fault]
         quoted = quoted_log(anomaly)
         ends_in_violation = steps and steps[-1].is_trouble and not steps[-1].fault
-        return {
+        finding: Finding = {
             "claim": claim,
             "extent": self._extent(claim, anomaly),
             "anomaly": anomaly.type,
@@ -160,44 +188,30 @@ class Findings:
             "waits": self._diagnosis.of_violation(anomaly, PRINTED_MAX) if anomaly.type else [],
             "loss": self._loss,
             "cause": cause,
-            "conclusion": self._conclusion(story, cause) if anomaly.type else "",
+            "conclusion": self._conclusion(story, cause, fewest) if anomaly.type else "",
             "tested": replays_in_words(cause),
-            "next": self._next_command(claim, cause),
+            "next": reduced.next or self._next_command(claim, cause),
         }
+        if reduced.smallest:
+            finding["smallest"] = reduced.smallest.path.name
+        return finding
 
     def _extent(self, claim: str, anomaly: Anomaly) -> str:
         """Returns what the reason of a claim adds to the violation and the loss."""
         summary = _summary(next(judged for judged in self._claims if judged.id == claim))
         return "" if summary in anomaly.message or summary in self._loss else in_seconds(summary)
 
-    def _conclusion(self, story: Story, cause: Cause) -> str:
-        """States the cause. The story's suspicion is repeated only if its fault is still blamed."""
-        blamed, standing = cause["faults"], cause["standing"]
+    def _conclusion(self, story: Story, cause: Cause, fewest: Sequence[FaultSpan]) -> str:
         if story.remedy:
             return f"No fault is blamed, because {HEADLINE}. {story.remedy}"
-        if standing == "no-fault" and story.suspects:
-            return "No fault is needed. This run had faults, but the failure also recurs without them."
-        if not blamed:
-            return "No fault is needed." if standing == "no-fault" else "The cause is unknown."
-        if story.suspects and story.suspects[0] in blamed:
-            first, deed = story.suspects[0], story.suspicion
-        else:
-            first, deed = blamed[0], self._described(blamed[0])
-        others = [id for id in blamed if id != first]
-        also = f" It {'also needs' if standing == 'confirmed' else 'may also need'} {listed(others)}." if others else ""
-        return f"{standing.capitalize()} cause: {deed}{also}"
-
-    def _described(self, id: str) -> str:
-        if (fault := self._faults.get(id)) is None:
-            return f"{id}."
-        words = fault_words(fault.resolved, fault.nodes, fault.family, fault.description.action)
-        return f"{id} at {seconds(fault.start_ns)}: {words}."
+        return conclusion(cause, fewest, list(self._faults.values()))
 
     def _next_command(self, claim: str, cause: Cause) -> str:
         violated = [judged.id for judged in self._claims if judged.verdict is Verdict.FAIL]
         if self._run is None or claim not in violated:
             return ""
-        words = ["splitbrain", "shrink" if is_settled(cause) else "explain", str(self._run.path)]
+        verb = "verify" if is_ready_for_a_fix(cause) else "shrink" if is_settled(cause) else "explain"
+        words = ["splitbrain", verb, str(self._run.path)]
         return shlex.join(words if claim == violated[0] else [*words, "--claim", printed(claim)])
 
     @cached_property
@@ -214,19 +228,24 @@ class Findings:
 
 
 def update(
-    run: RunFolder, cause: Cause | None = None, claim: str | None = None, wanted: Wanted = bool
+    run: RunFolder, reduced: Reduced | None = None, claim: str | None = None, wanted: Wanted = bool
 ) -> Finding | None:
     """Stores the finding of a run anew, after its cause was tested or its exchanges were recorded, and returns it.
 
     The arguments are those of `Findings.revised`. The page is written again, and so is finding.md if the run has one.
     """
-    finding = Findings.read(run).revised(cause, claim, wanted)
+    finding = Findings.read(run).revised(reduced, claim, wanted)
     if finding:
         store(run, finding)
         plugins.load("reports", "html")(run.path)
         if (run.path / "finding.md").exists():
             plugins.load("reports", "markdown")(run.path)
     return finding
+
+
+def stored_finding(run: RunFolder) -> Finding | None:
+    """Raises `UsageError` if the run has no valid verdict."""
+    return reading.read(RunDocument, run.verdict).get("finding")
 
 
 def store(run: RunFolder, finding: Finding) -> None:
@@ -252,10 +271,6 @@ def _summary(claim: JudgedClaim) -> str:
         tally, separator, _ = claim.why.partition("; ")
         return tally if separator else ""
     return claim.why
-
-
-def _without_blame(standing: Standing) -> Cause:
-    return {"standing": standing, "faults": [], "trials": []}
 
 
 def _document(step: Step) -> StoryStep:

@@ -59,8 +59,7 @@ def explain(outcome: Outcome, progress: Progress | None = None) -> Outcome:
     The finding is stored, and the report is written again. The replay takes at least as long as the run. If it fails,
     the error is logged, and the finding does without the messages.
     """
-    with _logging_errors(outcome, "the report has no message diagram"):
-        _record_messages(outcome, progress)
+    record_messages(outcome, progress)
     outcome = with_finding(outcome)
     if outcome.finding and needs_replay(outcome):
         with _logging_errors(outcome, "the report has no message diagram"):
@@ -81,18 +80,20 @@ def with_finding(outcome: Outcome) -> Outcome:
     return outcome
 
 
-def _record_messages(outcome: Outcome, progress: Progress | None) -> None:
+def record_messages(outcome: Outcome, progress: Progress | None = None) -> None:
+    """Replays a failed simulated run, and stores its messages and disk calls. Errors are only logged."""
     if outcome.history is None or not needs_replay(outcome):
         return
     if progress:
         progress.phase("replaying for the messages")
     folder = outcome.folder
     limit_s = max(REPEATING_S_MIN, REPEATING_SHARE * outcome.stats.get("wall_s", 0.0))
-    lines = violation_messages.retrace(
-        outcome.experiment, outcome.history, outcome.claims, folder.path.name, limit_s=limit_s, folder=folder
-    )
-    if lines:
-        folder.write(folder.messages, "".join(lines))
+    with _logging_errors(outcome, "the report has no message diagram"):
+        lines = violation_messages.retrace(
+            outcome.experiment, outcome.history, outcome.claims, folder.path.name, limit_s=limit_s, folder=folder
+        )
+        if lines:
+            folder.write(folder.messages, "".join(lines))
 
 
 def _logging_errors(outcome: Outcome, consequence: str) -> AbstractContextManager[None]:

@@ -6,25 +6,29 @@ from __future__ import annotations
 import json
 import shutil
 import signal
+from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
 from splitbrain.harness._explaining.runs import execute, needs_replay, with_finding
-from splitbrain.harness.batch._causes import lead_of
 from splitbrain.harness.batch._known_failures.attempts import attempts, jobs_for
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+from splitbrain.harness.batch._reducing import automatic
+from splitbrain.harness.batch._reducing.findings import pass_on, publish
+from splitbrain.harness.batch._reducing.stored_reduction import SHRUNK, StoredReduction
 from splitbrain.harness.batch._shrink import TryLimit, aim, final_runs, shrink
 from splitbrain.harness.batch._shrink.scripting import listed_faults, scripted
-from splitbrain.harness.batch._shrink.tries import SHRUNK, first_failing, keep_shrunk
+from splitbrain.harness.batch._shrink.tries import first_failing, keep_shrunk, remove_faults, starting_plan
 from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.cli import show
 from splitbrain.harness.cli._failed_runs import show_run
 from splitbrain.harness.cli._linux.stored_runs import announce_needs
 from splitbrain.harness.cli._other_versions import note_other_version
-from splitbrain.harness.cli._tested_causes import with_tested_cause
 from splitbrain.harness.cli.live import Live, replay_for_messages
 from splitbrain.harness.cli.output import echo
 from splitbrain.harness.cli.shrink_progress import ShrinkProgress
+from splitbrain.harness.clusters.linux.interruption import termination_as_interrupt
 from splitbrain.harness.contracts._checker_names import printed_expectation
 from splitbrain.harness.contracts._documents import reading
 from splitbrain.harness.contracts._documents.failures import PlanSize, ShrinkDocument, Shrinking
@@ -45,6 +49,7 @@ class Shrinker:
         self.limit = TryLimit(tries, budget.within)
         self._folder = folder
         self._failure = KnownFailure.of(folder, claim, "shrink")
+        self._reduction = StoredReduction(folder, self._failure)
         self._budget = budget
         self._smallest = self.original
         self._has_recurred = False
@@ -63,12 +68,22 @@ class Shrinker:
         ):
             pool.budget = self._budget
             failing = partial(first_failing, pool, errors=self._errors)
-            lead = lead_of(self._folder, self._failure)
-            smallest = shrink(self.original, failing, self.limit, clients, self._keep, lead)
+            try:
+                remove_faults(self._reduction, pool, self.limit)
+            finally:
+                if self._reduction.is_reduced and not self._reduction.changed:
+                    self._keep(starting_plan(self._reduction))
+
+            def keep(plan: Plan) -> None:
+                if pool.last_failure:
+                    self._reduction.note(pool.last_failure)
+                self._keep(plan)
+
+            smallest = shrink(self._smallest, failing, self.limit, clients, keep)
             self._is_stopped = self.limit.reached
             self.limit.made -= pool.unfinished
             if self._has_recurred:
-                self._keep(scripted(pool, smallest))
+                keep(scripted(pool, smallest))
         self._budget.release()
 
     def _keep(self, plan: Plan) -> None:
@@ -119,9 +134,9 @@ class Shrinker:
         )
 
     def show_run(self, outcome: Outcome, as_json: bool) -> None:
-        """Prints the smallest run, and replays it for its messages and its cause if the budget allows."""
+        """Prints the smallest run with its cause, and replays it for its messages if the budget allows."""
         if self._budget.affords(final_runs.of_replay(self._smallest, self._budget)):
-            outcome = with_tested_cause(replay_for_messages(outcome), self._budget, self._jobs)
+            outcome = self._with_cause(replay_for_messages(outcome))
         else:
             outcome = with_finding(outcome)
             if needs_replay(outcome):
@@ -133,6 +148,17 @@ class Shrinker:
         else:
             show_run(outcome)
             self._show_lines()
+
+    def _with_cause(self, outcome: Outcome) -> Outcome:
+        """Finishes the reduction in what the budget has left. The saved run gets a copy of its record."""
+        reduction = self._reduction
+        if automatic.is_enabled(self.original):
+            with suppress(KeyboardInterrupt), termination_as_interrupt():
+                automatic.replay(reduction, self._jobs, self._budget)
+        if reduction.changed or outcome.finding is None:
+            return outcome
+        publish(reduction)
+        return replace(outcome, finding=pass_on(reduction, outcome.folder) or outcome.finding)
 
     def show_plan(self, as_json: bool, *, is_interrupted: bool = False) -> None:
         """Prints the smallest plan so far, of which no run is saved."""

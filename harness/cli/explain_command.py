@@ -34,9 +34,9 @@ def command(
 ) -> int:
     """Find out why RUN failed, by repeating it with other faults and seeds. RUN defaults to the latest failed run.
 
-    Reports which faults are necessary, from which moment the failure was likely, and which log lines occur only in
-    failing runs. The run's finding, its report.html and its finding.md are updated, also after an interrupt. The exit
-    code is 1, because the run fails.
+    Finishes the reduction of the failure, and tells the story of the smallest failing run. Also reports from which
+    moment the failure was likely, and which log lines occur only in failing runs. The run's finding, its report.html
+    and its finding.md are updated, also after an interrupt. The exit code is 1, because the run fails.
 
     \b
     Examples:
@@ -62,8 +62,8 @@ def command(
 
 def _show(found: Explanation, folder: RunFolder, failure: KnownFailure, as_json: bool, exit_code: int) -> None:
     """Writes the Markdown report, and prints the explanation."""
+    from splitbrain.harness.cli._failed_runs import show_explanation
     from splitbrain.harness.contracts import plugins
-    from splitbrain.harness.contracts.foreign_text import printable
 
     finding = plugins.load("reports", "markdown")(folder.path, wanted=failure.matches)
     if as_json:
@@ -76,8 +76,7 @@ def _show(found: Explanation, folder: RunFolder, failure: KnownFailure, as_json:
         }
         echo(json.dumps(document))
     else:
-        lines = (f"  {line.source}: {line.text}" for line in found.lines)
-        echo("\n".join(map(printable, (*found.sentences, *lines, str(folder.report)))))
+        show_explanation(found, folder, failure)
 
 
 def explained(
@@ -90,8 +89,8 @@ def explained(
     cpu_budget_s: float = math.inf,
 ) -> Explanation:
     """Runs the experiments with a progress line, and updates the finding and its report, also after an interrupt."""
-    from splitbrain.harness._explaining.finding import update
     from splitbrain.harness.batch._known_failures.attempts import attempts, jobs_for
+    from splitbrain.harness.batch._reducing.findings import publish, save_smallest
     from splitbrain.harness.batch.explain.experiments import Experiments
     from splitbrain.harness.cli._other_versions import note_other_version
     from splitbrain.harness.cli.attempts_progress import AttemptsProgress
@@ -102,13 +101,16 @@ def explained(
     jobs = jobs_for(plan_file.read(folder), jobs)
     with as_recorded(folder):
         experiments = Experiments(folder, failure, budget_s, runs_max, jobs, cpu_budget_s)
+        others = failure.others_in(experiments.reduction.recorded.plan)
         try:
             with (
                 AttemptsProgress("explaining", lambda: experiments.stage, budget_s, cpu_budget_s) as progress,
-                attempts(jobs, failure, progress.tell, with_patterns=True) as pool,
+                attempts(jobs, failure, progress.tell, with_patterns=True, others=others) as pool,
             ):
                 experiments.run(pool)
+                if experiments.reduction.replays:
+                    save_smallest(experiments.reduction)
         finally:
             experiments.store()
-            update(folder, experiments.found.cause, failure.claim, failure.matches)
+            publish(experiments.reduction)
     return experiments.found

@@ -150,8 +150,9 @@ def _report(
     from splitbrain.harness.batch import _shrink as shrink
     from splitbrain.harness.batch._known_failures.attempts import attempts, jobs_for
     from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+    from splitbrain.harness.batch._reducing.stored_reduction import StoredReduction
     from splitbrain.harness.batch._shrink.scripting import scripted
-    from splitbrain.harness.batch._shrink.tries import first_failing
+    from splitbrain.harness.batch._shrink.tries import first_failing, remove_faults
     from splitbrain.harness.batch._workers.budget import Budget
     from splitbrain.harness.batch.campaign import write_up
     from splitbrain.harness.cli._linux.stored_runs import announce_needs
@@ -188,6 +189,7 @@ def _report(
                     attempts(jobs_for(plan, jobs), known, progress.tell) as pool,
                 ):
                     pool.budget = budget
+                    remove_faults(StoredReduction(folder, known), pool, limit)
                     failing = partial(first_failing, pool)
                     folder = write_up.shrunk(
                         finding, folder, runs_root, failing, limit, partial(scripted, pool), budget

@@ -138,7 +138,7 @@ def _run(cases: list[Case], settings: gate_scheduler.Settings) -> tuple[list[Cas
     """Returns the status of each case, and whether the gate was interrupted."""
     try:
         with GateProgress(settings.budget_s, settings.cpu_budget_s) as progress:
-            return gate_scheduler.run_cases(cases, settings, progress.watch), False
+            return gate_scheduler.run_cases(cases, settings, progress.watch, progress.reducing.follow), False
     except gate_scheduler.Interrupted as interrupt:
         echo("splitbrain: interrupted: the claims that were not decided are inconclusive", err=True)
         return interrupt.standings, True

@@ -10,8 +10,10 @@ from collections.abc import Sequence
 from splitbrain.harness.batch._gate.case_status import CaseStatus
 from splitbrain.harness.batch._gate.progress import run_count, share_done
 from splitbrain.harness.batch._gate.runs import Purpose
+from splitbrain.harness.batch._reducing import automatic
 from splitbrain.harness.batch._workers import cpu_time
 from splitbrain.harness.cli._progress.time_left import share_and_time_left
+from splitbrain.harness.cli._reducing import Reducing
 from splitbrain.harness.cli.ticker import Ticker
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning.plan import Plan
@@ -31,8 +33,13 @@ class GateProgress(Ticker):
         self._share = 0.0
         self._is_typical = False
         self._status = "starting"
+        self.reducing = Reducing()
 
     def watch(self, standings: Sequence[CaseStatus], plans: Sequence[Plan]) -> None:
+        examples = (example for standing in standings for example in standing.acceptance.new.values())
+        for example in examples if automatic.budget_cpu_s() else ():
+            if example.sighting.finding:
+                self.reducing.announce(example.sighting.finding)
         count = Counter(standing.verdict for standing in standings if not standing.wants)
         settled = ", ".join(f"{count[verdict]} {verdict.value}" for verdict in reversed(Verdict) if count[verdict])
         runs = run_count(standings)
@@ -44,6 +51,8 @@ class GateProgress(Ticker):
         self._status = f"{settled or 'no claim decided yet'} · {runs} {'run' if runs == 1 else 'runs'} done · {running}"
 
     def line(self) -> str:
+        if reducing := self.reducing.line():
+            return f"gate: {reducing}"
         elapsed_s = time.monotonic() - self._began
         estimate = share_and_time_left(self._share, elapsed_s, self._budget_s, is_typical=self._is_typical)
         return f"gate: {elapsed_s:.0f} s, {estimate} · {self._status}"

@@ -15,8 +15,8 @@ from splitbrain.harness.batch._known_failures.run_results import JudgedRun
 from splitbrain.harness.batch._workers.parallel import Lost, Task, perform, processors
 from splitbrain.harness.cli import show
 from splitbrain.harness.cli._failed_runs import show_run
-from splitbrain.harness.cli._tested_causes import with_tested_cause
-from splitbrain.harness.cli.live import Live, replay_for_messages
+from splitbrain.harness.cli._reducing import explained
+from splitbrain.harness.cli.live import Live
 from splitbrain.harness.cli.output import echo, saving
 from splitbrain.harness.clusters.maelstrom.exchange import FOLDER, RECORD
 from splitbrain.harness.contracts._documents.run_commands import SeriesDocument, SeriesRun
@@ -80,7 +80,7 @@ def one(plan: Plan, root: Path, logs: Logs, as_json: bool, store: Store | None =
     experiment = resolve(plan)
     with Live(plan) as live:
         outcome = execute(experiment, root, live, with_replay=False)
-    outcome = with_tested_cause(replay_for_messages(outcome))
+    outcome = explained(outcome)
     _link(store, _save(store, outcome))
     with saving():
         for line in _logged(outcome.folder.logs, logs):

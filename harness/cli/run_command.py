@@ -57,8 +57,8 @@ def command(
     from splitbrain.harness.cli._failed_runs import show_run
     from splitbrain.harness.cli._options.plan_from_options import _planned, plan_from
     from splitbrain.harness.cli._preparing import probed_plan
-    from splitbrain.harness.cli._tested_causes import with_tested_cause
-    from splitbrain.harness.cli.live import Live, replay_for_messages
+    from splitbrain.harness.cli._reducing import explained
+    from splitbrain.harness.cli.live import Live
     from splitbrain.harness.running import advice
     from splitbrain.harness.running.planning._nemeses.unused_options import refuse_unused_options
     from splitbrain.harness.running.planning._resolving.experiment import resolve
@@ -77,7 +77,7 @@ def command(
         echo(f"note: {note}", err=True)
     with Live(experiment.plan) as live:
         outcome = execute(experiment, runs_root, live, with_replay=False)
-    outcome = with_tested_cause(replay_for_messages(outcome))
+    outcome = explained(outcome)
     without_faults = _without_faults(outcome, target)
     if as_json:
         if without_faults:

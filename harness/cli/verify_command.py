@@ -58,9 +58,9 @@ def command(
 ) -> int:
     """Tell whether TARGET has fixed the failure of RUN, by default the latest failed run.
 
-    Measures how often variations of the shrunk plan fail on the old build, and stores that rate with the run. Then runs
-    the new build often enough to conclude. TARGET defaults to the run's target as it is now, but an edited target file
-    must be named. If a change replaces the old build, run this command or `explain` once before the change.
+    Runs variations of the reduced plan often enough to compare them with the failure rate of the old build. That rate
+    is stored with the run, or else measured first. TARGET defaults to the run's target as it is now, but an edited
+    target file must be named.
 
     The exit code is 0 for "fixed", 1 for "still failing" or "failing in another way", 3 for "not enough evidence",
     and 4 if a run ends in an error.
@@ -86,7 +86,7 @@ def command(
     folder = RunFolder.find(run)
     failure, plan = KnownFailure.of(folder, claim, "verify"), plan_file.to_repeat(folder)
     budget_s, cpu_budget_s = limit_s(budget), limit_s(cpu_budget)
-    others = [expect for expect in plan.expect if expect != failure.expect]
+    others = failure.others_in(plan)
     named = new_build.target_to_test(plan, target, is_portable=claims is not None)
     with new_build.recorded_variables(plan, named) as unset:
         build = new_build.build_of(failure.checked_by(plan), named)
@@ -145,6 +145,7 @@ def _text(document: VerifyDocument) -> str:
 
 def _add(claims: Path, verification: Verification, target: Json, others: list[Json]) -> str:
     """Adds the regression test, and returns where it is. Without a plan that is known to fail, adds only a note."""
+    from splitbrain.harness.batch._reducing import reliable_plans
     from splitbrain.harness.batch._verify import new_build, regression
     from splitbrain.harness.running.planning._targets.stand_ins import StandIns
 
@@ -153,6 +154,8 @@ def _add(claims: Path, verification: Verification, target: Json, others: list[Js
         verification.notes.append(f"no regression test was added to {claims}")
         return ""
     plan = rate.plan_of(verification.build).model_copy(update={"expect": others})
+    if reliable_plans.awaited_faults(plan):  # otherwise, a program that no longer gets there could never pass
+        plan = reliable_plans.with_substitutes(plan)
     described = verification.build.target.options
     stand_ins = StandIns([described])
     target = new_build.requiring_variables(stand_ins.in_target(target, described), verification.build)

@@ -12,7 +12,7 @@ import pytest
 import yaml
 
 from splitbrain.harness.batch._gate import claims_file
-from splitbrain.harness.batch._verify.failure_rate import FailureRate
+from splitbrain.harness.batch._reducing.failure_rate import FailureRate
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning._resolving import earlier_runs
 from splitbrain.harness.running.planning.plan import Plan

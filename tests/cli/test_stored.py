@@ -23,7 +23,7 @@ from splitbrain.harness.batch._gate.memory import Memory
 from splitbrain.harness.batch._gate.recheck import Recheck
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._known_failures.rates import Rate
-from splitbrain.harness.batch._verify.failure_rate import FailureRate
+from splitbrain.harness.batch._reducing.failure_rate import FailureRate
 from splitbrain.harness.batch.campaign._recording.record import Record
 from splitbrain.harness.batch.campaign._results.findings import document
 from splitbrain.harness.cli._comparing import cap_table
@@ -412,12 +412,12 @@ def stored_finding(target: str) -> Any:
     [
         ("multi-leader", "confirmed", ["partition-1"], 10),
         ("quorum", "confirmed", ["clock-1"], 24),
-        ("async-replica", "suspected", ["partition-1"], 0),
+        ("async-replica", "unknown", [], 0),
         ("crdt", "no-fault", [], 0),
     ],
     ids=["confirmed", "explained", "suspected", "no-fault"],
 )
-def test_a_run_that_is_judged_again_keeps_its_cause(
+def test_a_run_that_is_judged_again_keeps_what_replays_have_shown(
     splitbrain: Any, folder: Path, *, target: str, standing: str, faults: list[str], trials: int
 ) -> None:
     before = stored_finding(target)

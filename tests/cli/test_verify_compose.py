@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
-from splitbrain.harness.batch._verify import failure_rate
+from splitbrain.harness.batch._reducing import failure_rate
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning.variations import timed
 from splitbrain.harness.running.run_directory import RunFolder

@@ -11,7 +11,7 @@ from pydantic import TypeAdapter
 
 from splitbrain.harness import reference
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
-from splitbrain.harness.batch._verify.failure_rate import FailureRate
+from splitbrain.harness.batch._reducing.failure_rate import FailureRate
 from splitbrain.harness.batch.published import catalog
 from splitbrain.harness.batch.published.reproduce import Reproduction, SeedResult
 from splitbrain.harness.cli import clean_command

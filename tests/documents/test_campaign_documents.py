@@ -129,7 +129,7 @@ def test_unknown_fields_and_unprintable_text_do_not_cost_a_run() -> None:
 
 def test_optional_keys_are_spelled_as_declared() -> None:
     """mypy accepts any key in `get` and before `in`."""
-    modules = campaign, campaign_record, experiments, listings
+    modules = campaign, campaign_record, experiments, finding, listings
     kinds = [kind for module in modules for kind in vars(module).values() if is_typeddict(kind)]
     declared = {key for kind in kinds for key in kind.__annotations__}
     readers = (

@@ -21,9 +21,9 @@ from splitbrain.harness.batch._judged_runs.judged_run import Keep, _judged, run_
 from splitbrain.harness.batch._known_failures.attempts import Attempt, try_plan
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._known_failures.run_results import JudgedRun
+from splitbrain.harness.batch._reducing.failure_rate import FailureRate
 from splitbrain.harness.batch._selftest import selftest
 from splitbrain.harness.batch._selftest.scorecard import Scorecard
-from splitbrain.harness.batch._verify.failure_rate import FailureRate
 from splitbrain.harness.batch._verify.verification import Verification
 from splitbrain.harness.batch._workers.worker_processes import Done
 from splitbrain.harness.batch.campaign._recording.record import Record, Run

@@ -63,6 +63,7 @@ STORED: Mapping[str, Any] = {
     "explanation": failures.ExplanationDocument,
     "export-manifest": run_files.ExportManifest,
     "failure-rate": failures.FailureRateDocument,
+    "failures": failures.FailureRecords,
     "faults-line": run.FaultDocument,
     "gate-failure": gate.RememberedFailure,
     "inputs": Inputs,

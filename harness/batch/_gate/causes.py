@@ -1,5 +1,5 @@
 # mypy: disallow-any-explicit
-"""Tests the causes of the failures that a gate shows, with the budget that its verdicts have left."""
+"""Reduces the failures that a gate shows."""
 
 from __future__ import annotations
 
@@ -7,27 +7,35 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from splitbrain.harness.batch._causes import tested_findings
 from splitbrain.harness.batch._gate.acceptance import Counterexample
 from splitbrain.harness.batch._gate.case_status import CaseStatus
-from splitbrain.harness.batch._workers.budget import Budget
+from splitbrain.harness.batch._reducing import automatic
+from splitbrain.harness.batch._reducing.findings import presented
 from splitbrain.harness.contracts._documents.finding import Finding
+from splitbrain.harness.running.run_directory import RunFolder
 
 
-def decide_causes(standings: Sequence[CaseStatus], budget: Budget, jobs: int) -> None:
-    """Tests the first run of each failure that is neither expected nor in the baseline."""
-    shown: dict[Path, Finding] = {}
-    for standing in standings:
-        for example in standing.acceptance.new.values():
-            if example.folder and example.sighting.finding:
-                shown.setdefault(Path(example.folder), example.sighting.finding)
-    tested = tested_findings(shown, budget, jobs)
+def reduce_failures(standings: Sequence[CaseStatus], jobs: int, follow: automatic.Follow | None) -> None:
+    """Reduces the first run of each failure that is neither expected nor in the baseline, and shows the result."""
+    examples = [example for standing in standings for example in standing.acceptance.new.values()]
+    done: list[tuple[str, Finding]] = []
+    for example in examples:
+        finding = example.sighting.finding
+        if not (example.folder and finding) or (example.folder, finding) in done:
+            continue
+        done.append((example.folder, finding))
+        folder = RunFolder(Path(example.folder))
+        try:
+            automatic.reduce(folder, finding, jobs, follow)
+        finally:
+            _replace_finding(standings, example, presented(folder, finding))
 
+
+def _replace_finding(standings: Sequence[CaseStatus], reduced: Counterexample, finding: Finding) -> None:
     def updated(example: Counterexample) -> Counterexample:
-        path = Path(example.folder)
-        if path not in tested or example.sighting.finding != shown[path]:
+        if (example.folder, example.sighting.finding) != (reduced.folder, reduced.sighting.finding):
             return example
-        return replace(example, sighting=replace(example.sighting, finding=tested[path]))
+        return replace(example, sighting=replace(example.sighting, finding=finding))
 
     for standing in standings:
         new = standing.acceptance.new

@@ -22,7 +22,7 @@ from splitbrain.harness.batch._gate import demand, remembered, stopping
 from splitbrain.harness.batch._gate.baseline import Accepted
 from splitbrain.harness.batch._gate.budget import Charges
 from splitbrain.harness.batch._gate.case_status import CaseStatus
-from splitbrain.harness.batch._gate.causes import decide_causes
+from splitbrain.harness.batch._gate.causes import reduce_failures
 from splitbrain.harness.batch._gate.claims_file import Case
 from splitbrain.harness.batch._gate.memory import Memory
 from splitbrain.harness.batch._gate.recheck import Recheck
@@ -33,6 +33,7 @@ from splitbrain.harness.batch._judged_runs import judged_run
 from splitbrain.harness.batch._judged_runs.judged_run import Keep, Observe
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun
+from splitbrain.harness.batch._reducing.automatic import Follow
 from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.batch._workers.parallel import processors
 from splitbrain.harness.batch._workers.worker_processes import Pool, WorkerPool
@@ -94,9 +95,12 @@ class Interrupted(KeyboardInterrupt):
         self.standings = standings
 
 
-def run_cases(cases: Sequence[Case], settings: Settings, watch: Watch | None = None) -> list[CaseStatus]:
+def run_cases(
+    cases: Sequence[Case], settings: Settings, watch: Watch | None = None, follow: Follow | None = None
+) -> list[CaseStatus]:
     """Executes runs until every case has a verdict or the budget is spent, and returns each case's status in order.
 
+    Each new failure is then reduced, of which `follow` is told.
     An interrupt stops the runs in progress, and is re-raised as `Interrupted`.
     """
     standings = [status_of(case, settings) for case in cases]
@@ -115,9 +119,8 @@ def run_cases(cases: Sequence[Case], settings: Settings, watch: Watch | None = N
         _conclude(standings, settings, "the gate was interrupted")
         raise Interrupted(standings) from None
     _conclude(standings, settings, charges.ending)
-    budget.release()
     try:
-        decide_causes(standings, budget, min(settings.workers, processors()))
+        reduce_failures(standings, min(settings.workers, processors()), follow)
     except KeyboardInterrupt:
         raise Interrupted(standings) from None
     return standings

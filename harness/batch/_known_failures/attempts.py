@@ -4,15 +4,16 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field, replace
-from itertools import count, takewhile
+from itertools import count
 
 from splitbrain.harness.batch._known_failures import doubts, log_patterns, objections
 from splitbrain.harness.batch._known_failures.evidence import Shown, evidence
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun
+from splitbrain.harness.batch._known_failures.run_times import RunTimes
 from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.batch._workers.parallel import processors
 from splitbrain.harness.batch._workers.worker_processes import Done, WorkerPool
@@ -26,6 +27,7 @@ from splitbrain.harness.contracts.faults import Status
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running._launch.run import Outcome, launch, record_and_judge
 from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.planning.inputs import Inputs
 from splitbrain.harness.running.planning.plan import Plan
 
 _log = logging.getLogger("splitbrain")
@@ -60,14 +62,21 @@ class Attempt:
     """The CPU time of the worker and its child processes, which include the nodes only in a simulation."""
     assumptions: Sequence[str] = ()
     """What the verdicts on the claims rest on, such as a check that the plan has turned off."""
-    beginning: int = 0
-    """A hash of the times of the events before the plan's `branch`."""
+    times: RunTimes = field(default_factory=RunTimes)
+    """When the load ran, and when the known failure became visible."""
+    files: Mapping[str, str] = field(default_factory=dict)
+    """The hashes of the files that simulated programs have read, if the run may count towards a fix."""
     doubt: str = ""
     """Why the run says nothing about the cause of the known failure, if so (`doubts`)."""
 
     @property
     def passed(self) -> bool:
         return self.verdict is Verdict.PASS
+
+    @property
+    def shows_failure(self) -> bool:
+        """Whether the run has failed, and nothing suggests that this is another defect than the known one."""
+        return self.failed and not self.doubt
 
     @property
     def injected(self) -> list[str]:
@@ -93,6 +102,8 @@ def try_plan(
         attempt = _attempt(plan, outcome)
         if failure:
             attempt = _with_evidence(attempt, outcome, failure, others)
+        if others is not None and outcome.folder.simulation.exists() and (inputs := Inputs.read(outcome.folder)):
+            attempt = replace(attempt, files=inputs.hashes)
         violated = None if attempt.failed else attempt.violated
         return replace(attempt, violated=violated, patterns=patterns, cpu_s=process_cpu_s() - began_cpu_s)
 
@@ -108,23 +119,21 @@ def _attempt(plan: Plan, outcome: Outcome) -> Attempt:
         violated=next((claim.expect for claim in outcome.claims if claim.verdict is Verdict.FAIL), None),
         is_outage=outcome.result.is_outage,
         assumptions=[sentence for claim in outcome.claims for sentence in claim.coverage.get("assumptions", ())],
-        beginning=_beginning(plan, outcome),
     )
-
-
-def _beginning(plan: Plan, outcome: Outcome) -> int:
-    if not (plan.branch and outcome.history):
-        return 0
-    branch_ns = round(plan.branch.at * 1e9)
-    return hash(tuple(takewhile(lambda time_ns: time_ns < branch_ns, outcome.history.column("time"))))
 
 
 def _with_evidence(attempt: Attempt, outcome: Outcome, failure: KnownFailure, others: Sequence[Json] | None) -> Attempt:
     run = JudgedRun.of(outcome, tuple(map(Judged.of, outcome.claims)))
     own = list(filter(failure.is_about, run.judged))
     attempt = replace(attempt, failed=any(evidence(failure, run, judged).shown is Shown.RECURRED for judged in own))
+    if outcome.history:
+        claims = (claim for claim in outcome.claims if failure.is_about(Judged.of(claim)))
+        violations = (anomaly for claim in claims for anomaly in claim.anomalies if failure.matches(anomaly))
+        attempt = replace(attempt, times=RunTimes.of(outcome.history, violations))
     if not attempt.failed:
         attempt = replace(attempt, doubt=doubts.about_absence(failure, outcome))
+    elif doubts.has_other_text(failure, outcome):
+        attempt = replace(attempt, doubt=doubts.OTHER_WAY)
     elif not attempt.injected:
         attempt = replace(attempt, doubt=doubts.about_recurrence(failure, outcome))
     if others is None or attempt.verdict is Verdict.FAIL or not run.judged:
@@ -235,7 +244,7 @@ class Attempts:
 def attempts(
     jobs: int,
     failure: KnownFailure | None,
-    begun: Callable[[Plan], object],
+    begun: Callable[[Plan], object] = lambda plan: None,
     *,
     with_patterns: bool = False,
     others: Sequence[Json] | None = None,

@@ -8,9 +8,11 @@ innocent one.
 
 from __future__ import annotations
 
+from difflib import SequenceMatcher
+
 from splitbrain.harness.batch._known_failures.harm import harm_of
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
-from splitbrain.harness.batch._known_failures.run_results import Judged
+from splitbrain.harness.batch._known_failures.run_results import Judged, Violation
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.observations import ASSERTIONS
 from splitbrain.harness.contracts.verdict import Verdict
@@ -23,8 +25,28 @@ from splitbrain.harness.running.results.outcome import Outcome
 OTHER_WAY, LESS_HARM = "failed in another way", "failed, but did far less harm"
 OUTAGE, UNDECIDED = "ended in an outage", "could not be judged"
 
+_SIMILARITY_MIN = 0.5
+"""The texts of one assertion may differ in the names and values that they quote, but share most of their words."""
+
 _HARM_FACTOR = 3
 """The harm of one bug can double between seeds."""
+
+
+def has_other_text(failure: KnownFailure, outcome: Outcome) -> bool:
+    """Returns whether a test command has failed with another text than in the stored run.
+
+    A shorter load may fail another assertion of the same command, such as one that demands enough work.
+    """
+    claim = _claim(failure, outcome)
+    violations = [Violation.of(anomaly) for anomaly in claim.anomalies if failure.matches(anomaly)] if claim else []
+    texts = [text for violation in violations for text in violation.patterns]
+    if not (failure.texts and texts):
+        return False
+    return all(_similarity(known, text) < _SIMILARITY_MIN for known in failure.texts for text in texts)
+
+
+def _similarity(first: str, second: str) -> float:
+    return SequenceMatcher(a=first.split(), b=second.split(), autojunk=False).ratio()
 
 
 def about_recurrence(failure: KnownFailure, outcome: Outcome) -> str:

@@ -17,7 +17,7 @@ from itertools import chain, product
 
 from splitbrain.harness.batch._known_failures.failed_tests import Identification
 from splitbrain.harness.batch._known_failures.harm import harm_of
-from splitbrain.harness.batch._known_failures.identity import DUPLICATES, OUTAGES, is_general_outage
+from splitbrain.harness.batch._known_failures.identity import COMMAND_FAILED, DUPLICATES, OUTAGES, is_general_outage
 from splitbrain.harness.batch._known_failures.messages import describes
 from splitbrain.harness.batch._known_failures.run_results import Judged, Violation
 from splitbrain.harness.contracts._checker_names import printed
@@ -46,7 +46,8 @@ class KnownFailure:
     Without any of the three, every violation of the claim counts. `events` are those of the stored run that prove the
     violation. `must_be_reached` is true if the subject is an `always` assertion, and `is_test` if the cause is the
     name of a test. `message` is the pattern of that test's whole text, or of a program's fatal error (`messages`). It
-    is compared if it is known, as it is for a gate's failures. `harm` has the failure's extent in the stored run.
+    is compared if it is known, as it is for a gate's failures. `harm` has the failure's extent in the stored run, and
+    `texts` the patterns with which its test command failed there.
     """
 
     claim: str
@@ -60,6 +61,7 @@ class KnownFailure:
     message: str = ""
     identification: Identification | None = field(default=None, compare=False)
     harm: Mapping[str, float] = field(default_factory=dict, compare=False)
+    texts: tuple[str, ...] = field(default=(), compare=False)
 
     @classmethod
     def named(cls, claim: str, anomaly: str, subject: str = "", cause: str = "") -> KnownFailure:
@@ -123,6 +125,7 @@ class KnownFailure:
             anomaly=anomaly["type"],
             is_test="test" in details,
             harm=harm_of(claim["stats"], impact if details.get(IS_LOST) else None),
+            texts=Violation.of(anomaly_of(anomaly)).patterns if anomaly["type"] == COMMAND_FAILED else (),
         )
 
     def in_run(self, folder: RunFolder) -> KnownFailure:
@@ -171,6 +174,10 @@ class KnownFailure:
 
     def occurs_in(self, claims: Iterable[ClaimVerdict]) -> bool:
         return any(self.is_about(judged) and self.violation_in(judged) for judged in map(Judged.of, claims))
+
+    def others_in(self, plan: Plan) -> list[Json]:
+        """Returns the other expectations of a plan, which a fix must keep."""
+        return [expect for expect in plan.expect if expect != self.expect]
 
     def checked_by(self, plan: Plan) -> Plan:
         """Returns a copy of a plan that checks this claim, whichever faults it injects."""

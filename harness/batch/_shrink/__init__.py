@@ -4,7 +4,7 @@ The result shows which faults, statements, duration, nodes and clients the failu
 (`harness.running.execution._faults.schedule`), so removing a fault does not change the parameters of the other faults.
 Later faults move only by the time that was spent injecting the removed fault.
 
-The first tries follow the story of the failure (`harness._explaining.trials`). Removing single operations would give a
+The search continues from the smallest run of a reduction (`batch._reducing`). Removing single operations would give a
 different run, because a client's next operation depends on earlier responses; the checkers already report the few
 conflicting operations.
 

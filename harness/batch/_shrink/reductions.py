@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import islice, takewhile, tee
+from typing import Protocol
 
 from splitbrain.harness._explaining.ddmin import fewest_of
-from splitbrain.harness._explaining.trials import Failing as Failing
-from splitbrain.harness._explaining.trials import Lead
+from splitbrain.harness.batch._reducing.smaller_runs import with_keys
 from splitbrain.harness.contracts._statements import Form
 from splitbrain.harness.running.planning._script.single_hits import grouped
 from splitbrain.harness.running.planning._script.trimming import within_load
@@ -37,6 +37,15 @@ CLIENTS = (1, 2, 3, 5)
 KEYS = (1, 2, 5)
 
 
+class Failing(Protocol):
+    """A function that runs plans in order, and stops at the first plan that violates the claim.
+
+    The function returns that plan and the ids of the injected faults, or None if no plan violates the claim.
+    """
+
+    def __call__(self, plans: Iterable[Plan]) -> tuple[Plan, Sequence[str]] | None: ...
+
+
 @dataclass(slots=True)
 class TryLimit:
     """The limit on shrinking: at most `tries` runs, and only for as long as `has_time` returns true.
@@ -60,15 +69,13 @@ def shrink(
     limits: TryLimit,
     clients: int | None = None,
     keep: Callable[[Plan], object] = lambda plan: None,
-    lead: Lead | None = None,
 ) -> Plan:
     """Returns the smallest failing plan found within `limits`, or `plan` if none is found.
 
     If `clients` is given, the search first looks for a failure with that many clients. `keep` receives each plan
-    that becomes the smallest so far. With a `lead`, the search begins with the run cut off after its violation, and
-    with the suspects alone.
+    that becomes the smallest so far.
     """
-    return _Shrinking(plan, failing, limits, keep).smallest(clients or plan.concurrency, lead)
+    return _Shrinking(plan, failing, limits, keep).smallest(clients or plan.concurrency)
 
 
 class _Shrinking:
@@ -84,11 +91,9 @@ class _Shrinking:
         # Even checking fewer claims can change a run of real programs, so the first plan may need another load seed.
         self._loads = LOADS[-1]
 
-    def smallest(self, clients: int, lead: Lead | None) -> Plan:
+    def smallest(self, clients: int) -> Plan:
         fewer = self._plan.model_copy(update={"concurrency": clients})
         found = clients < self._plan.concurrency and self._try(fewer, LOADS_OF_FEW)
-        if lead and not found:
-            found = self._follow(lead)
         if not found and not self._try(self._plan):
             return self._plan
         for self._loads in LOADS:
@@ -101,17 +106,6 @@ class _Shrinking:
             for smaller in (_with_fewer_nodes, _with_fewer_clients, _with_fewer_keys):
                 self._first(smaller(self._plan))
         return self._plan
-
-    def _follow(self, lead: Lead) -> bool:
-        """Returns whether one of the trials of `lead` fails. They are short, so the faults are removed first."""
-
-        def failing(plans: Iterable[Plan]) -> tuple[Plan, Sequence[str]] | None:
-            return (self._plan, self._injected) if self._first(plans, loads=1) else None
-
-        if not failing(lead.plans(self._plan)):
-            return False
-        lead.remove_faults(self._plan, self._injected, failing)
-        return True
 
     def _try(self, plan: Plan, loads: int | None = None) -> bool:
         """Runs `plan` and returns whether it violates the claim. If so, keeps it as the smallest plan so far."""
@@ -224,7 +218,4 @@ def _with_fewer_clients(plan: Plan) -> Iterator[Plan]:
 
 def _with_fewer_keys(plan: Plan) -> Iterator[Plan]:
     keys = plan.workload.options.get("keys")
-    for fewer in KEYS:
-        if isinstance(keys, int) and fewer < keys:
-            options = {**plan.workload.options, "keys": fewer}
-            yield plan.model_copy(update={"workload": plan.workload.model_copy(update={"options": options})})
+    return (with_keys(plan, fewer) for fewer in KEYS if isinstance(keys, int) and fewer < keys)

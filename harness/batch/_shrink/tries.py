@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
 
-from splitbrain.harness.batch._known_failures.attempts import Attempts, attempts
+from splitbrain.harness.batch._known_failures.attempts import Attempt, Attempts, attempts
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
-from splitbrain.harness.batch._shrink.reductions import Failing
+from splitbrain.harness.batch._reducing.smaller_runs import with_keys
+from splitbrain.harness.batch._reducing.stored_reduction import SHRUNK, StoredReduction
+from splitbrain.harness.batch._shrink.reductions import Failing, TryLimit
 from splitbrain.harness.contracts._load import own_faults
 from splitbrain.harness.contracts.faults import Status, spans
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning import plan as plans
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning._loads.statements import forms_of
 from splitbrain.harness.running.planning._resolving.experiment import resolve
@@ -21,9 +23,6 @@ from splitbrain.harness.running.planning._script.single_hits import with_single_
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.planning.variations import with_faults
 from splitbrain.harness.running.run_directory import RunFolder
-
-SHRUNK = "shrunk.yaml"
-"""The file in a run directory that holds the smallest failing plan so far."""
 
 
 def aim(folder: RunFolder, claim: str | None) -> Plan:
@@ -33,15 +32,23 @@ def aim(folder: RunFolder, claim: str | None) -> Plan:
     """
     plan = plan_file.to_repeat(folder)
     plan = KnownFailure.of(folder, claim, "shrink").checked_by(plan)
-    plan = _with_listed_hits(plan, folder)
+    return _with_stated_sizes(_with_listed_hits(plan, folder))
+
+
+def starting_plan(reduction: StoredReduction) -> Plan:
+    """Returns the smallest plan of a reduction, changed to check only its claim."""
+    if not reduction.is_reduced:
+        return aim(reduction.folder, reduction.failure.claim)
+    return _with_stated_sizes(reduction.failure.checked_by(reduction.smallest.plan))
+
+
+def _with_stated_sizes(plan: Plan) -> Plan:
+    """States the keys and the forms of statements that the plan leaves to its defaults, so that they can be reduced."""
     experiment = resolve(plan)
     if forms := forms_of(plan, experiment.target):
         plan = plan.model_copy(update={"statements": forms})
     keys = getattr(experiment.workload, "keys", None)
-    if isinstance(keys, int):
-        options = {**plan.workload.options, "keys": keys}
-        plan = plan.model_copy(update={"workload": plan.workload.model_copy(update={"options": options})})
-    return plan
+    return with_keys(plan, keys) if isinstance(keys, int) else plan
 
 
 def _with_listed_hits(plan: Plan, folder: RunFolder) -> Plan:
@@ -59,10 +66,15 @@ def keep_shrunk(folder: RunFolder, plan: Plan) -> None:
     folder.write(folder.path / SHRUNK, plan.to_yaml())
 
 
-def kept_shrunk(folder: RunFolder, failure: KnownFailure) -> Plan | None:
-    """Returns the smallest plan that was found for a failure of a run, if any. Raises `PlanError`."""
-    plan = plans.load(folder.path / SHRUNK) if (folder.path / SHRUNK).is_file() else None
-    return plan if plan and plan.expect == [failure.expect] else None
+def remove_faults(reduction: StoredReduction, pool: Attempts, limit: TryLimit) -> None:
+    """Finishes the reduction's search for the necessary faults, within a limit."""
+    reduction.replays_max = limit.tries - limit.made
+
+    def count(_attempt: Attempt) -> None:
+        limit.made += 1
+
+    reduction.run(pool, lambda _share: limit.has_time(), ["faults"], count)
+    reduction.replays_max = math.inf
 
 
 @contextmanager

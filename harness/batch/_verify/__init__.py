@@ -1,6 +1,6 @@
 """Verification of a fix: how often variations of a failing plan fail before and after a change.
 
-failure_rate.py the stored rate of the old build
+fix_runs.py     the stored runs of the new build
 new_build.py    the target to test, with the options of the failed run
 older_rates.py  what a rate of an earlier release lacks
 verification.py the runs of both builds, and the conclusion

@@ -12,9 +12,9 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+from splitbrain.harness.batch._reducing.builds import changed_files, compose_files
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.running.execution._loads.clients import load_class
-from splitbrain.harness.running.planning import file_records
 from splitbrain.harness.running.planning._loads.scenario import collecting
 from splitbrain.harness.running.planning._loads.scenario.description import SCENARIO
 from splitbrain.harness.running.planning._reading import documents, spellings
@@ -158,7 +158,7 @@ def unrecorded_options(folder: RunFolder, plan: Plan, target: Any, build: Plan) 
     if (files := compose_files(plan)) and files == compose_files(build):
         if _settings(plan) == _settings(build):
             return ""
-        if inputs and not changed_files(inputs, files) and not _is_rebuilt(plan, build):
+        if inputs and not _have_changed(inputs, files) and not _is_rebuilt(plan, build):
             raise UsageError(f"{earlier}, and the unchanged {name} describes other services: name them, as in {advice}")
     return f"{earlier}; if it had any, name them: {advice}"
 
@@ -166,7 +166,7 @@ def unrecorded_options(folder: RunFolder, plan: Plan, target: Any, build: Plan) 
 def changed_test(folder: RunFolder, plan: Plan) -> str:
     """Returns a note if the file of the run's scenario has changed. A weaker test would look like a fix."""
     inputs, scenario = Inputs.read(folder), plan.target.options.get(SCENARIO)
-    if inputs is None or scenario is None or not changed_files(inputs, [scenario["file"]]):
+    if inputs is None or scenario is None or not _have_changed(inputs, [scenario["file"]]):
         return ""
     return f"{Path(scenario['file']).name} has changed since the run: check that the test still asserts the same"
 
@@ -189,13 +189,5 @@ def _is_rebuilt(plan: Plan, build: Plan) -> bool:
     return any(new.get(source, image) != image for source, image in old.items())
 
 
-def compose_files(plan: Plan) -> list[str]:
-    """Returns the files from which the target of a plan was read, if it is a compose file."""
-    return list(plan.target.options.get(COMPOSE, {}).get("files", ()))
-
-
-def changed_files(inputs: Inputs, paths: Collection[str]) -> list[str]:
-    """Returns those of the paths whose contents differ from the ones that a run recorded."""
-    recorded = {path: file for path in paths if (file := inputs.files.get(path)) and file.origin != "image"}
-    present = {path: file_records.describe(path, ()) for path, file in recorded.items() if file.sha256}
-    return [path for path, file in present.items() if file is None or file.sha256 != recorded[path].sha256]
+def _have_changed(inputs: Inputs, paths: Collection[str]) -> bool:
+    return bool(changed_files({path: digest for path, digest in inputs.hashes.items() if path in paths}))

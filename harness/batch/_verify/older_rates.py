@@ -6,13 +6,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from splitbrain.harness.batch._known_failures.attempts import Attempts
-from splitbrain.harness.batch._verify.failure_rate import FailureRate
-from splitbrain.harness.batch._verify.new_build import changed_files, compose_files
+from splitbrain.harness.batch._reducing.failure_rate import FailureRate
 from splitbrain.harness.contracts._documents.run import FaultDocument
 from splitbrain.harness.contracts.faults import Status, spans
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.running.planning import plan_file
-from splitbrain.harness.running.planning.inputs import Inputs
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.planning.variations import timed
 from splitbrain.harness.running.run_directory import RunFolder
@@ -44,10 +42,3 @@ def with_named_nodes(rate: FailureRate, folder: RunFolder, build: Plan, pool: At
 
 def _injected(faults: Sequence[FaultDocument], ids: Sequence[str]) -> list[FaultDocument]:
     return [span for span in faults if span["id"] in ids and span["status"] != Status.SKIPPED.value]
-
-
-def is_old_build_intact(folder: RunFolder) -> bool:
-    """Returns whether the plan of a run still runs the recorded build, as far as the run has recorded its files."""
-    inputs = Inputs.read(folder)
-    unread = compose_files(plan_file.to_repeat(folder))  # the plan holds their contents
-    return inputs is not None and not changed_files(inputs, [path for path in inputs.files if path not in unread])

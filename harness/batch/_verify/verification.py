@@ -4,26 +4,24 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Generator, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import partial
-from itertools import islice, takewhile
+from itertools import count, islice, takewhile
 
-from splitbrain.harness.batch import _shrink as shrink
-from splitbrain.harness.batch._causes import lead_of
 from splitbrain.harness.batch._known_failures.attempts import Attempt, Attempts
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._known_failures.rates import RARER, runs_needed
-from splitbrain.harness.batch._shrink.tries import first_failing, keep_shrunk, kept_shrunk
-from splitbrain.harness.batch._verify import older_rates
-from splitbrain.harness.batch._verify.failure_rate import FAILURES_ENOUGH, FailureRate, is_futile
+from splitbrain.harness.batch._reducing import builds, reliable_plans
+from splitbrain.harness.batch._reducing.failing_run import BUILD
+from splitbrain.harness.batch._reducing.failure_rate import FAILURES_ENOUGH, FailureRate, is_futile
+from splitbrain.harness.batch._reducing.stored_reduction import StoredReduction
+from splitbrain.harness.batch._verify import fix_runs, older_rates
 from splitbrain.harness.batch._verify.new_build import identity
 from splitbrain.harness.batch._workers.budget import Budget
-from splitbrain.harness.contracts._documents.failures import VerifyDocument
-from splitbrain.harness.contracts._load import own_faults
+from splitbrain.harness.contracts._documents.failures import FixRuns, VerifyDocument
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.contracts.faults import spans
-from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.faults import Status
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule.tally import Tally
 from splitbrain.harness.running.execution._starting.admission import check_nodes
@@ -32,16 +30,21 @@ from splitbrain.harness.running.planning._resolving import earlier_runs
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.inputs import REVISION
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.planning.variations import timed, variation
+from splitbrain.harness.running.planning.variations import variation
 from splitbrain.harness.running.run_directory import RunFolder
 
-_SHRINKING_SHARE, _PILOT_SHARE, _OLD_BUILD_SHARE = 0.2, 0.3, 0.5
-"""The shares of the budget after which shrinking, the trial of its result, and the old build's measurement end."""
+_OLD_BUILD_SHARE = 0.5
+"""The share of the budget after which the measurement of the old build ends."""
 
-_TRIES, _PILOT = 100, 6
+_AS_RECORDED, _AS_RECORDED_IF_UNREACHED = 2, 6
+"""The passes with all faults of the recorded run that must follow those of the reduced plan.
 
-_FULL_LENGTH_TRIES = 3
-"""A correct build may lack the coverage for a pass in one run, but rarely in all of these."""
+They reach the defect on other paths, which half a fix leaves open. If the new build no longer does what the reduced
+plan waits for, only they can find the defect in its new place.
+"""
+
+_UNDECIDED_AS_RECORDED_MAX = 3
+"""A correct build may lack the coverage for a pass in one run, but rarely in this many."""
 
 _RECURRENCE = 0.99
 """The probability with which an old build should show its failure when its rate is measured again."""
@@ -55,7 +58,8 @@ class Verification:
 
     `failing` is a plan with which the new build fails. If it violates another claim, `violation` describes how.
     `obstacle` is the reason why no number of passes would show a fix, and `notes` qualify the conclusion.
-    `assumptions` are those of the first passing run that has any.
+    `assumptions` are those of the first passing run that has any. The build `has_changed` if its settings differ from
+    those of the recorded run, or if there are `changed_files`.
     """
 
     folder: RunFolder
@@ -74,51 +78,136 @@ class Verification:
     notes: list[str] = field(default_factory=list)
     assumptions: Sequence[str] = ()
     new: Tally[Attempt] = field(default_factory=Tally, init=False)
+    changed_files: Sequence[str] = field(default=(), init=False)
+    has_changed: bool = field(default=False, init=False)
+    _runs: FixRuns | None = field(default=None, init=False)
 
     def run(self, pool: Attempts, budget_s: float, cpu_budget_s: float = math.inf) -> None:
         """Measures until there is a conclusion or a budget is spent. The state stays valid after an interrupt."""
         pool.budget = Budget(budget_s, cpu_budget_s)
-        is_unchanged = identity(self.build) == identity(plan_file.to_repeat(self.folder))
+        self._compare_builds()
         for attempt in self._old_runs(pool):
             if not attempt.failed and not attempt.passed:
                 self.why_undecided = attempt.why
-            if attempt.failed and is_unchanged:
+            if attempt.failed and not self.has_changed:
                 self.failing = self.failing or attempt.plan
-        if self.failing or self.obstacle or self.old is None or not self.old.failed:
+        if self.failing or self.obstacle:
             return
-        try:
-            check_nodes(resolve(self.old.plan_of(self.build)))
-        except UsageError as problem:
-            self.obstacle = f"the faults of the failure do not fit the new build: {problem}"
+        if self.old and self.old.failed:
+            self.test_new_build(pool)
+        elif self.changed_files:  # no number of passes could show a fix, but one failure refutes it
+            self.stage = "new build"
+            self._run_as_recorded(pool, self._recorded_plan(), _AS_RECORDED, counts_passes=True)
+
+    def _compare_builds(self) -> None:
+        self.changed_files = builds.changed_since(self.folder)
+        self.has_changed = bool(self.changed_files) or identity(self.build) != identity(self._recorded)
+
+    @property
+    def _recorded(self) -> Plan:
+        return plan_file.to_repeat(self.folder)
+
+    def test_new_build(self, pool: Attempts) -> None:
+        """Runs the new build against the rate in `old`, beginning where an earlier command has stopped."""
+        assert self.old is not None, "the rate of the old build is known"
+        self._compare_builds()
+        plan = self.old.plan_of(self.build)
+        if why := _misfit(plan):
+            self.obstacle = f"the faults of the failure do not fit the new build: {why}"
             return
         self.stage = "new build"
-        for attempt in pool.of(takewhile(lambda _: pool.budget.within(), self.old.variations(self.build))):
-            self._note_new(attempt)
-            is_hopeless = is_futile(self.passed, self.tried) or self._doubtful >= FAILURES_ENOUGH
-            if self.verdict is Verdict.PASS or self.new.veto or is_hopeless:
-                break
+        self._runs = runs = fix_runs.earlier(self.folder, self.failure, self.build, self.old)
+        for number in range(runs["tried"]):
+            verdict = Verdict.PASS if number < runs["passed"] else Verdict.INCONCLUSIVE
+            self._note_new(Attempt(plan, verdict, why="it was undecided in an earlier command"))
+        if not runs["has_substitutes"]:
+            self._run_variations(pool, self.old, plan, runs)
+        if runs["has_substitutes"]:
+            self._run_variations(pool, self.old, reliable_plans.with_substitutes(plan), runs)
         if self.verdict is Verdict.PASS:
-            self._try_full_length(pool, self.old.plan_of(self.build))
+            self._confirm_as_recorded(pool, plan, runs)
+        if self.new.veto:
+            fix_runs.discard(self.folder, self.failure)
 
-    def _try_full_length(self, pool: Attempts, plan: Plan) -> None:
-        """Requires a pass that lasts as long as the recorded run, since a shrunk plan may end before a new crash."""
-        recorded_s = plan_file.to_repeat(self.folder).time
-        if recorded_s <= plan.time:
+    def _run_variations(self, pool: Attempts, old: FailureRate, plan: Plan, runs: FixRuns) -> None:
+        """Runs variations until there is a conclusion, or until one has waited for something that never happened."""
+        awaited = [] if runs["has_substitutes"] else reliable_plans.awaited_faults(plan)
+        variations = (variation(plan, number) for number in count(old.next_variation + self.tried))
+        while missing := self._missing_passes:
+            tried = self.tried
+            for attempt in _within_budget(pool, islice(variations, missing)):
+                if _lacks_awaited_fault(attempt, awaited):
+                    runs["has_substitutes"] = True
+                    return
+                self._note_new(attempt)
+                runs["tried"], runs["passed"] = self.tried, self.passed
+                self._store(runs, attempt)
+                if not self._missing_passes:
+                    return
+            if self.tried == tried:
+                return
+
+    @property
+    def _missing_passes(self) -> int:
+        """The passes that a fix still needs, or 0 if there is a conclusion or no hope of one."""
+        is_hopeless = is_futile(self.passed, self.tried) or self._doubtful >= FAILURES_ENOUGH
+        return 0 if self.new.veto or is_hopeless else max((self.needed or 0) - self.passed, 0)
+
+    def _store(self, runs: FixRuns, attempt: Attempt) -> None:
+        runs["files"] |= attempt.files
+        if not self.new.veto:
+            fix_runs.store(self.folder, self.failure, runs)
+
+    def _confirm_as_recorded(self, pool: Attempts, reduced: Plan, runs: FixRuns) -> None:
+        """Requires passes with all faults of the recorded run, unless the reduced plan is no smaller."""
+        recorded = self._recorded_plan()
+        if _misfit(recorded):  # one of its needless faults names a node that is gone
+            recorded = reduced.model_copy(update={"time": max(reduced.time, recorded.time)})
+        is_larger = recorded.time > reduced.time or set(recorded.families) > set(reduced.families)
+        if not (is_larger or recorded.nemeses != reduced.nemeses):
             return
-        self.obstacle = "no variation that lasts as long as the recorded run has passed"
-        lengthened = plan.model_copy(update={"time": recorded_s})
-        for number in range(_FULL_LENGTH_TRIES):
-            ended = list(pool.of([variation(lengthened, number)]))
-            if not ended:
-                self.obstacle += ": give it a larger budget"
-                return
-            [attempt] = ended
-            if attempt.passed:
-                self.obstacle = ""
-                return
-            if Tally.of([attempt]).veto:
-                break
-        self._note_new(attempt)
+        wanted = _AS_RECORDED_IF_UNREACHED if runs["has_substitutes"] else _AS_RECORDED
+        self.obstacle = f"{wanted} variations with all faults of the recorded run must pass too"
+        if self._run_as_recorded(pool, recorded, wanted - runs["passed_as_recorded"]) or self.failing:
+            self.obstacle = ""
+        elif not pool.budget.within():
+            self.obstacle += ": give it a larger budget"
+
+    def _recorded_plan(self) -> Plan:
+        """Returns the plan of the recorded run for the new build, with substitutes for the faults that wait."""
+        recorded = self.failure.checked_by(self._recorded)
+        fields = {name: value for name, value in self.build if name in (*BUILD, "nodes", "names")}
+        recorded = recorded.model_copy(update=fields)
+        return reliable_plans.with_substitutes(recorded) if reliable_plans.awaited_faults(recorded) else recorded
+
+    def _run_as_recorded(self, pool: Attempts, plan: Plan, wanted: int, *, counts_passes: bool = False) -> bool:
+        """Returns whether `wanted` more variations of a plan have passed."""
+        numbers, undecided = count(self.passed_as_recorded), 0
+        while wanted > 0:
+            attempts = 0
+            for attempt in _within_budget(pool, (variation(plan, number) for number in islice(numbers, wanted))):
+                attempts += 1
+                wanted -= attempt.passed
+                undecided += not attempt.passed
+                is_end = bool(Tally.of([attempt]).veto) or undecided >= _UNDECIDED_AS_RECORDED_MAX
+                if is_end or counts_passes:
+                    self._note_new(attempt)
+                if is_end:
+                    return False
+                if attempt.passed and self._runs:
+                    self._runs["passed_as_recorded"] += 1
+                    self._store(self._runs, attempt)
+            if not attempts:
+                return False
+        return True
+
+    @property
+    def passed_as_recorded(self) -> int:
+        return self._runs["passed_as_recorded"] if self._runs else 0
+
+    @property
+    def has_substitutes(self) -> bool:
+        return bool(self._runs and self._runs["has_substitutes"])
 
     def _note_new(self, attempt: Attempt) -> None:
         self.new.add(attempt, attempt)
@@ -140,35 +229,49 @@ class Verification:
 
     def _old_runs(self, pool: Attempts) -> Iterator[Attempt]:
         """Measures the old build, unless the stored rate suffices or the run's plan no longer names that build."""
-        recorded = plan_file.to_repeat(self.folder)
+        recorded = self._recorded
         goes_on = partial(pool.budget.within, _OLD_BUILD_SHARE)
         self.stage = "old build"
         stored = FailureRate.read(self.folder, self.failure)
         if stored is None:
-            self.old = FailureRate.of(self.failure, self._plan_to_vary(pool))
-            self.stage = "old build"
+            yield from self._reduced(pool)
         else:
             self.old, self.obstacle = older_rates.with_named_nodes(stored, self.folder, self.build, pool)
             has_other_simulator = stored.revision != REVISION and recorded.cluster.name == "sim"
             if has_other_simulator or earlier_runs.lacks_fields(stored.plan):
                 if not (yield from self._measured_again(self.old, pool, goes_on)):
                     return
-            elif self.old.failed >= FAILURES_ENOUGH or not pool.first_failure([recorded]):
+            elif self.changed_files or self.old.failed >= FAILURES_ENOUGH or not pool.first_failure([recorded]):
                 return
-        yield from self.old.measure(self.folder, pool, goes_on)
+        if self.old:
+            yield from self.old.measure(self.folder, pool, goes_on, self.failure)
+
+    def _reduced(self, pool: Attempts) -> Iterator[Attempt]:
+        """Finds a reliable plan, and yields the results of the replays."""
+        reduction, results = StoredReduction(self.folder, self.failure), list[Attempt]()
+
+        def has_room(share: float) -> bool:
+            return pool.budget.within(share * _OLD_BUILD_SHARE)
+
+        try:
+            reduction.run(pool, has_room, ("faults", "rate"), results.append)
+        finally:
+            self.old = reduction.rate
+        yield from results
 
     def _measured_again(
         self, stored: FailureRate, pool: Attempts, goes_on: Callable[[], bool]
     ) -> Generator[Attempt, None, bool]:
         """Replaces a rate that an earlier version measured, and returns whether the old build still fails."""
-        rate = FailureRate.of(self.failure, stored.plan_of(plan_file.to_repeat(self.folder)))
-        for attempt in islice(rate.measure(self.folder, pool, goes_on), stored.runs_to_recur(_RECURRENCE)):
+        rate = FailureRate.of(self.failure, stored.plan_of(self._recorded))
+        tries = 0 if self.changed_files else stored.runs_to_recur(_RECURRENCE)
+        for attempt in islice(rate.measure(self.folder, pool, goes_on, self.failure), tries):
             if attempt.failed:
                 self.old = rate
                 yield attempt
                 return True
         earlier = "the stored rate was measured with an earlier version of splitbrain"
-        if older_rates.is_old_build_intact(self.folder):
+        if self.folder.inputs.exists() and not self.changed_files:
             self.obstacle = (
                 f"{earlier}, and must be measured again, but none of {rate.runs} variations of the old build failed: "
                 "give it a larger budget, or find the failure again"
@@ -177,46 +280,23 @@ class Verification:
             self.notes.append(f"{earlier}; to measure it again, restore the old build and verify that")
         return False
 
-    def _plan_to_vary(self, pool: Attempts) -> Plan:
-        """Returns the shrunk plan if its variations can tell two builds apart, and otherwise the recorded plan."""
-        recorded = self.failure.checked_by(plan_file.to_repeat(self.folder))
-        faults = own_faults.of_plan(span.to_json() for span in spans(History.read(self.folder.history)))
-        can_shrink = faults or resolve(recorded).load.has_clients
-        shrunk = self._telling_shrunk(pool) if can_shrink else None
-        return shrunk or timed(recorded, faults)
-
-    def _telling_shrunk(self, pool: Attempts) -> Plan | None:
-        """Returns the shrunk plan, unless it fails only by luck, is too short to pass, or cannot be tried in time."""
-        self.stage = "shrinking"
-        shrunk = self._shrunk(pool)
-        if not pool.budget.within(_PILOT_SHARE):
-            return None
-        if (smallest := pool.first_failure([shrunk])) is None:
-            return None
-        plan = timed(smallest.plan, smallest.faults)
-        numbers = takewhile(lambda _: pool.budget.within(_PILOT_SHARE), range(_PILOT))
-        pilot = list(pool.of(variation(plan, number) for number in numbers))
-        failed, passed = sum(one.failed and one.is_covered for one in pilot), sum(one.passed for one in pilot)
-        return plan if failed >= 2 and failed + passed >= _PILOT - 1 else None
-
-    def _shrunk(self, pool: Attempts) -> Plan:
-        if plan := kept_shrunk(self.folder, self.failure):
-            return plan.model_copy(update={"target": plan_file.to_repeat(self.folder).target})
-        limits = shrink.TryLimit(_TRIES, partial(pool.budget.within, _SHRINKING_SHARE))
-        plan = shrink.aim(self.folder, self.failure.claim)
-        keep, lead = partial(keep_shrunk, self.folder), lead_of(self.folder, self.failure)
-        return shrink.shrink(plan, partial(first_failing, pool), limits, keep=keep, lead=lead)
-
     @property
     def _doubtful(self) -> int:
         """The undecided runs of the new build beyond the old build's share. Each may hide the failure."""
-        usual = self.tried * (1 - self.old.runs / self.old.tried) if self.old and self.old.tried else 0
+        old = self.old
+        usual = self.tried * (1 - old.runs / old.tried) if old and old.tried and not self.has_substitutes else 0
         return max(self.undecided - round(usual), 0)
 
     @property
     def needed(self) -> int | None:
-        """The number of runs that the new build must pass, or None if the old build was not seen to fail."""
-        return runs_needed(self.old.failed, self.old.runs, self.confidence, self._doubtful) if self.old else None
+        """The number of runs that the new build must pass, or None if the old build was not seen to fail.
+
+        With substitutes, a run passes that would have been undecided. Such runs of the old build then count too.
+        """
+        if self.old is None:
+            return None
+        runs = self.old.tried if self.has_substitutes else self.old.runs
+        return runs_needed(self.old.failed, runs, self.confidence, self._doubtful)
 
     @property
     def verdict(self) -> Verdict:
@@ -232,7 +312,7 @@ class Verification:
     def lines(self) -> Iterator[str]:
         """Yields the measurements, and what follows from them."""
         yield from self._measurements()
-        yield from self._consequences()
+        yield from self.consequences()
         yield from self.notes
 
     def _measurements(self) -> Iterator[str]:
@@ -240,6 +320,8 @@ class Verification:
         tried, undecided = self.tried, self.undecided
         if failed:
             yield f"{'old' if tried or not self.failing else 'this'} build: {failed} of {runs} variations failed"
+        elif self.changed_files:
+            yield f"{builds.change_in_words(self.changed_files)} since the run, so the rate of the old build is unknown"
         else:
             yield f"none of {runs} variations of the recorded plan failed, so the rate of the old build is unknown"
             undecided += self.old.tried - runs if self.old else 0
@@ -249,11 +331,16 @@ class Verification:
             yield f"new build: {decided - self.passed} of {decided} variations failed"
         elif self.stage == "new build" and not tried:
             yield "new build: no variation has ended"
+        if self.has_substitutes:
+            yield "the new build did not always do what a fault waits for, so that fault also came at another moment"
+        if self.passed_as_recorded:
+            yield f"new build: {self.passed_as_recorded} more passed with all faults of the recorded run"
         if undecided:
             which = f"new build: {undecided} of {tried} variations" if tried else f"{undecided} more"
             yield f"{which} neither passed nor failed; the last: {self.why_undecided}"
 
-    def _consequences(self) -> Iterator[str]:
+    def consequences(self) -> Iterator[str]:
+        """Yields what follows from the measurements, or what is missing for a conclusion."""
         confidence = f"{self.confidence * 100:g} % confidence"
         if self.verdict is Verdict.PASS:
             yield f"at {confidence}, the failure is gone, or at least {RARER} times rarer"
@@ -264,7 +351,8 @@ class Verification:
         elif self.obstacle:
             yield self.obstacle
         elif self.old is None or not self.old.failed:
-            yield "run `splitbrain verify` before you change the system, or give it a larger budget"
+            remedy = "restore the old build" if self.changed_files else "give it a larger budget"
+            yield f"to measure the old build, {remedy} and run this command again"
         elif self._doubtful:
             yield "more runs are undecided than with the old build, and they may hide the failure"
             yield f"{self.needed} variations must therefore pass for {confidence}"
@@ -283,4 +371,25 @@ class Verification:
             "old": {"failed": self.old.failed if self.old else 0, "runs": self.old.runs if self.old else 0},
             "new": {"tried": self.tried, "passed": self.passed, "needed": self.needed},
             "lines": list(self.lines()),
+            "run": str(self.folder.path),
         }
+
+
+def _misfit(plan: Plan) -> str:
+    """Returns why the faults of a plan do not fit its target, or an empty string."""
+    try:
+        check_nodes(resolve(plan))
+    except UsageError as problem:
+        return str(problem)
+    return ""
+
+
+def _within_budget(pool: Attempts, plans: Iterable[Plan]) -> Iterator[Attempt]:
+    return pool.of(takewhile(lambda _: pool.budget.within(), plans))
+
+
+def _lacks_awaited_fault(attempt: Attempt, awaited: Sequence[str]) -> bool:
+    """Returns whether a run is undecided, and a fault that waits for the program has not happened."""
+    happened = {fault["id"] for fault in attempt.faults if fault["status"] != Status.SKIPPED.value}
+    is_undecided = attempt.verdict is Verdict.INCONCLUSIVE and not attempt.is_outage
+    return is_undecided and not happened.issuperset(awaited)

@@ -14,6 +14,7 @@ from typing import Protocol, TypeVar, cast
 
 from splitbrain.harness.batch._judged_runs import judged_run
 from splitbrain.harness.batch._judged_runs.judged_run import Keep, Observe
+from splitbrain.harness.batch._reducing import automatic
 from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.batch._workers.parallel import processors
 from splitbrain.harness.batch._workers.worker_processes import Done, Pool, WorkerPool
@@ -38,7 +39,7 @@ from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.batch.campaign._search.stored import Attempt
 from splitbrain.harness.batch.campaign._situations import survey as situation_survey
 from splitbrain.harness.batch.campaign._situations.survey import SituationSurvey
-from splitbrain.harness.batch.campaign.replays import _decide_causes, _reserve, replay_smallest
+from splitbrain.harness.batch.campaign.replays import _reduce_failures, _reserve, replay_smallest
 from splitbrain.harness.contracts._documents.fields import Json
 from splitbrain.harness.contracts._no_claim import NO_CLAIM
 from splitbrain.harness.contracts.errors import HarnessError
@@ -154,10 +155,16 @@ def run_campaign(
 
 
 @contextmanager
-def running(menus: Sequence[SearchSpace], recorder: Recorder, settings: Settings, watch: Watch) -> Iterator[Runner]:
+def running(
+    menus: Sequence[SearchSpace],
+    recorder: Recorder,
+    settings: Settings,
+    watch: Watch,
+    follow: automatic.Follow | None = None,
+) -> Iterator[Runner]:
     """Yields the runner of one invocation. Leaving the block stops the runs in progress.
 
-    Unless the block raises an exception, one run of each failure is then replayed for its report and its cause.
+    Unless the block raises an exception, each failure is then reduced, of which `follow` is told.
     """
     with settings.pool(settings.workers if all(menu.bounds.cluster == "sim" for menu in menus) else 1) as workers:
         yield (runner := Runner(menus, recorder, settings, watch, workers))
@@ -167,8 +174,10 @@ def running(menus: Sequence[SearchSpace], recorder: Recorder, settings: Settings
         runner.budget.release()
         jobs = min(settings.workers, processors())
         record = recorder.read()
-        replay_smallest(record, failed, settings.runs_root, jobs, runner.budget)
-        _decide_causes(record, failed, settings.runs_root, jobs, runner.budget)
+        if automatic.budget_cpu_s():
+            _reduce_failures(record, settings.runs_root, jobs, follow)
+        else:
+            replay_smallest(record, failed, settings.runs_root, jobs, runner.budget)
 
 
 class Runner:
@@ -439,7 +448,8 @@ class Runner:
         self._has_violation |= bool(run.failures)
         if run.failures and run.folder and done.tag.plan.cluster.name == "sim":
             self.to_replay.append(run)
-            _reserve(self.to_replay, self.budget)
+            if not automatic.budget_cpu_s():
+                _reserve(self.to_replay, self.budget)
         is_nodes_doing = done.result is not None and done.result.has_exceeded_quota
         self._errors = self._errors + 1 if run.verdict is Verdict.ERROR and not is_nodes_doing else 0
         if self._errors >= ERRORS_MAX:

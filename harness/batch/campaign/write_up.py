@@ -8,10 +8,11 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
-from splitbrain.harness.batch._causes import lead_of
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+from splitbrain.harness.batch._reducing.stored_reduction import StoredReduction
 from splitbrain.harness.batch._shrink import TryLimit, aim, final_runs, shrink
 from splitbrain.harness.batch._shrink.reductions import Failing
+from splitbrain.harness.batch._shrink.tries import starting_plan
 from splitbrain.harness.batch._workers import fingerprint
 from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.batch.campaign._results.findings import Finding
@@ -47,10 +48,9 @@ def shrunk(
     """
     plan = aim(folder, finding.failure.claim)
     budget = budget or Budget()
-    failure = finding.failure
-    lead = lead_of(folder, KnownFailure.named(failure.claim, failure.anomaly, failure.subject, failure.cause))
+    failure = KnownFailure.of(folder, finding.failure.claim, "shrink", finding.failure.subject)
     keep = partial(final_runs.reserve, budget=budget)
-    smallest = finish(shrink(plan, failing, limits, keep=keep, lead=lead))
+    smallest = finish(shrink(starting_plan(StoredReduction(folder, failure)), failing, limits, keep=keep))
     budget.release()
     outcome = None if smallest == plan else final_runs.saved(smallest, budget, runs_root)
     if outcome is None:

@@ -5,15 +5,16 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import islice, takewhile
+from dataclasses import replace
+from itertools import takewhile
 
-from splitbrain.harness._explaining.cause import QUICK, Effort, firmer, is_settled
-from splitbrain.harness._explaining.finding import Findings
-from splitbrain.harness.batch._causes import cause_test
+from splitbrain.harness._explaining.cause import is_settled
 from splitbrain.harness.batch._known_failures import log_patterns
 from splitbrain.harness.batch._known_failures.attempts import Attempt, Attempts
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
-from splitbrain.harness.batch._verify.failure_rate import FailureRate
+from splitbrain.harness.batch._reducing.builds import change_in_words
+from splitbrain.harness.batch._reducing.findings import known_cause
+from splitbrain.harness.batch._reducing.stored_reduction import StoredReduction
 from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.batch.explain._contrast import Contrast
 from splitbrain.harness.batch.explain.sentences import sentences
@@ -29,7 +30,6 @@ from splitbrain.harness.running.planning._resolving import earlier_runs
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning._script.single_hits import with_single_hits
 from splitbrain.harness.running.planning.plan import Branch, Plan
-from splitbrain.harness.running.planning.variations import timed, variation
 from splitbrain.harness.running.results.explanation import Continuation, Explanation, Share, TellingLine
 from splitbrain.harness.running.run_directory import RunFolder
 
@@ -37,9 +37,6 @@ _SAMPLES = range(4, 17)
 """The possible numbers of runs for one measurement. The budget should suffice for `_MEASUREMENTS` of them."""
 
 _MEASUREMENTS = 16
-
-_SEARCH_SHARE = 0.6
-"""The share of the affordable runs that the search for the faults may take. It gives the main result."""
 
 _BISECTIONS, _RESOLUTION_S = 8, 0.02
 _LINES_MAX = 8
@@ -69,30 +66,36 @@ class Experiments:
         run_s = reading.read(RunDocument, folder.verdict)["stats"].get("wall_s") or budget_s
         affordable = min(runs_max, min(budget_s * jobs, cpu_budget_s) / run_s)
         self._samples = max(_SAMPLES[0], min(_SAMPLES[-1], int(affordable / _MEASUREMENTS)))
-        search = max(int(_SEARCH_SHARE * affordable), QUICK.search)
-        effort = Effort(search, rounds=max(self._samples, QUICK.rounds), without_faults=self._samples)
-        self._test = cause_test(folder, failure, effort)
-        finding = Findings.read(folder).leading(failure.claim, failure.matches)
-        self._earlier_cause = finding["cause"] if finding else self._test.cause
+        self.reduction = StoredReduction(folder, failure)
+        self.reduction.replays_max = runs_max
         self._stage = ""
-        self.found = Explanation(claim=failure.claim, subject=self._hide(failure.subject), injected=self._test.needed)
+        self.found = self._earlier_results() or Explanation(claim=failure.claim, subject=self._hide(failure.subject))
+        self.found.injected = self.reduction.recorded.ids
+        self._runs_max += self.found.runs
+
+    def _earlier_results(self) -> Explanation | None:
+        earlier = Explanation.read(self._folder)
+        is_same = earlier and (earlier.claim, earlier.subject) == (
+            self._failure.claim,
+            self._hide(self._failure.subject),
+        )
+        return earlier if is_same else None
 
     @property
     def stage(self) -> str:
-        return self._stage or self._test.stage
+        return self._stage or self.reduction.status
 
     def run(self, pool: Attempts) -> None:
+        """Makes the experiments whose results are not stored yet."""
         self._pool = pool
         pool.budget = self._budget
-        self._test.run(self._results)
-        self._stage = "with other seeds"
+        if self.reduction.changed:
+            return
+        self.reduction.run(pool, self._budget.within, watch=self._note)
         self.store()
-        rate = self._rate(self._plan_to_vary())
-        if not self.found.needed or set(self.found.needed) == set(self._test.needed):  # else it is of other faults
-            self.found.with_needed = rate
-        if self._plan.cluster.name == "sim" and self._is_repeatable():
+        if not self.found.is_complete and self._plan.cluster.name == "sim" and self._is_repeatable():
             self._moment()
-        self.found.is_complete = self._within()
+        self.found.is_complete = self.found.is_complete or self._within()
 
     def _is_repeatable(self) -> bool:
         """Returns whether the plan still fails. The continuations of a run that passes would explain nothing."""
@@ -100,34 +103,24 @@ class Experiments:
             return True
         return self._measure([self._plan]).failed > 0
 
-    def _plan_to_vary(self) -> Plan:
-        """Returns a script of the necessary faults, or of all faults if none is necessary."""
-        if self._test.faults:
-            return timed(self._test.plan, self._test.faults)
-        return timed(self._failure.checked_by(self._plan), self._spans)
-
-    def _rate(self, plan: Plan) -> Share:
-        """Measures how often the variations of a plan fail. `verify` needs this rate of the old build."""
-        if FailureRate.read(self._folder, self._failure):
-            return self._measure(variation(plan, number) for number in range(self._samples))
-        rate = FailureRate.of(self._failure, plan)
-        for one in islice(rate.measure(self._folder, self._pool, self._within), self._samples):
-            self._note(one)
-        return Share(failed=rate.failed, runs=rate.tried)
-
     def _moment(self) -> None:
         """Bisects the run for the time from which at least half of its continuations fail."""
         times = self._history.column("time")
         seen = [times[index] for index in self._failure.events if 0 <= index < len(times)]
-        plan = self._test.lead.cut_off(self._plan)
+        recorded = replace(self.reduction.recorded, plan=self._failure.checked_by(self._plan))
+        count = len(recorded.ids_before_violation)
+        plan = recorded.ending_at(recorded.with_first_faults(count), recorded.end_of_first_faults_s(count))
+        measured = {continuation.at_s: continuation for continuation in self.found.continuations}
         early_s, late_s, at_s = 0.0, max(seen, default=times[-1]) / 1e9, 0.0
         for _ in range(_BISECTIONS):
             self._stage = f"continuing from {at_s:.2f} s"
-            branches = (Branch(at=at_s, load_seed=seed) for seed in range(self._samples))
-            share = self._measure(plan.model_copy(update={"branch": branch}) for branch in branches)
-            if share.runs < _SAMPLES[0]:
-                return
-            self.found.continuations.append(Continuation(at_s=at_s, failed=share.failed, runs=share.runs))
+            share: Share | None = measured.get(at_s)
+            if share is None:
+                branches = (Branch(at=at_s, load_seed=seed) for seed in range(self._samples))
+                share = self._measure(plan.model_copy(update={"branch": branch}) for branch in branches)
+                if share.runs < _SAMPLES[0]:
+                    return
+                self.found.continuations.append(Continuation(at_s=at_s, failed=share.failed, runs=share.runs))
             early_s, late_s = (early_s, at_s) if share.is_likely else (at_s, late_s)
             if late_s - early_s < _RESOLUTION_S:
                 return
@@ -163,25 +156,23 @@ class Experiments:
             for line, count in lines
         ]
 
-    def _fewest_faults(self, cause: Cause) -> list[str]:
-        """Returns the fewest faults with which the failure was seen, also by the replays of an earlier command."""
-        if is_settled(cause):
-            return [id for id in self.found.injected if id in cause["faults"]]
-        failing = (trial["faults"] for trial in cause["trials"] if trial["failed"])
-        return min([self._test.needed, *failing], key=len)
-
     def store(self) -> None:
         """Writes what was measured so far to the run directory."""
-        found = self.found
-        found.cause = firmer(self._earlier_cause, self._test.cause)
-        found.needed = self._fewest_faults(found.cause)
-        found.without_faults = _share_with(found.cause, set())
-        omitted = {id: _share_with(found.cause, set(found.needed) - {id}) for id in found.needed}
+        found, reduction = self.found, self.reduction
+        found.cause = cause = known_cause(reduction)
+        found.needed = cause.get("fewest", cause["faults"] if is_settled(cause) else reduction.smallest.ids)
+        found.without_faults = _share_with(cause, set())
+        if "rate" in cause:
+            found.with_needed = Share(**cause["rate"])
+        omitted = {id: _share_with(cause, set(found.needed) - {id}) for id in found.needed}
         found.without = {id: share for id, share in omitted.items() if share.runs and len(omitted) > 1}
-        found.untested = [] if is_settled(found.cause) else [id for id, share in omitted.items() if not share.runs]
-        found.lines = self._telling_lines()
-        found.failing, found.passing = map(len, self._contrast.comparable())
+        found.untested = [] if is_settled(cause) else [id for id, share in omitted.items() if not share.runs]
+        failing, passing = map(len, self._contrast.comparable())
+        if failing + passing > found.failing + found.passing:  # otherwise, an earlier command has compared more runs
+            found.lines, found.failing, found.passing = self._telling_lines(), failing, passing
         found.sentences = sentences(found, {span["id"]: span for span in self._spans})
+        if reduction.changed:
+            found.sentences.insert(0, f"No further replay was made, because {change_in_words(reduction.changed)}.")
         found.write(self._folder)
 
 

@@ -6,7 +6,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from splitbrain.harness._explaining.cause import replays_in_words
-from splitbrain.harness.contracts._documents.cause import Cause
 from splitbrain.harness.contracts._documents.run import FaultDocument
 from splitbrain.harness.contracts._draws.requests import SUMMARY, cause_of
 from splitbrain.harness.contracts._load.own_faults import of_plan
@@ -35,35 +34,23 @@ def _faults(found: Explanation, spans: Spans) -> Iterator[str]:
     if found.without_faults.failed:
         yield f"No {other}fault is needed: {found.without_faults} without {other}faults failed too."
         if found.with_needed.runs:
-            yield f"With the faults and other seeds, {found.with_needed} failed."
+            yield f"With other seeds, {found.with_needed} failed."
         return
     names = [_named(spans[id]) if id in spans else id for id in found.needed[:_NAMED_MAX]]
     names += [f"{more} more"] if (more := len(found.needed) - _NAMED_MAX) > 0 else []
     if len(found.needed) < len(found.injected):
         verb = "is" if len(names) == 1 else "are"
-        yield f"Of the {len(found.injected)} faults, {_joined(names)} {verb} enough to cause the failure."
-        names = ["only that fault" if len(names) == 1 else "only those faults"]
+        yield f"Of the {len(found.injected)} faults, {_joined(names)} {verb} enough for the failure."
     yield from _hits([spans[id] for id in found.needed if id in spans])
     if found.without_faults.runs:
         yield f"Without {other}faults, {found.without_faults} failed."
-    if found.with_needed.runs:
-        yield f"With {_joined(names)} and other seeds, {found.with_needed} failed."
-    has_doubts = found.cause and any("doubt" in trial for trial in found.cause["trials"])
-    if found.cause and (found.cause["faults"] or has_doubts) and (replays := replays_in_words(found.cause)):
-        yield f"{_standing(found.cause)}: {replays}."
+    if found.cause and found.cause["trials"]:
+        is_confirmed = found.cause["standing"] == "confirmed"
+        yield f"The cause is {'confirmed' if is_confirmed else 'not confirmed'}: {replays_in_words(found.cause)}."
     if found.untested:
         number = len(found.untested)
         untested = _joined(found.untested) if number <= _NAMED_MAX else f"{number} of the faults"
         yield f"It remains to be tested whether the failure needs {untested}."
-
-
-def _standing(cause: Cause) -> str:
-    """Does not call suspects the cause if every replay with only them has passed."""
-    decided = (trial for trial in cause["trials"] if "doubt" not in trial)
-    failures = [trial["failed"] for trial in decided if set(trial["faults"]) == set(cause["faults"])]
-    if cause["faults"] and failures and not any(failures):
-        return "The replays do not support the suspected cause, so other faults may be needed"
-    return f"The cause is {cause['standing']}"
 
 
 def _hits(needed: Sequence[FaultDocument]) -> Iterator[str]:

@@ -8,13 +8,15 @@ from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
 from splitbrain.harness._explaining import finding_text
+from splitbrain.harness._explaining.cause import is_ready_for_a_fix
+from splitbrain.harness.batch._verify.verification import Verification
 from splitbrain.harness.batch.campaign._overview.sentences import missing_failovers
 from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.batch.campaign._search.account import State
 from splitbrain.harness.batch.campaign._search.schedule import AT_RANDOM
 from splitbrain.harness.batch.campaign._search.scope import TOO_HARSH
 from splitbrain.harness.cli import show
-from splitbrain.harness.cli._campaign import summary, tables, wording
+from splitbrain.harness.cli._campaign import fixes, summary, tables, wording
 from splitbrain.harness.cli._failed_runs import print_rows
 from splitbrain.harness.cli._wrapping import print_row
 from splitbrain.harness.contracts._checker_names import printed
@@ -32,8 +34,13 @@ _Row = tuple[str, str]
 """A label, and its text without markup."""
 
 
-def show_brief(found: CampaignDocument, runs_root: Path, target: str, passes: Sequence[Run]) -> None:
-    """Prints the answer of a campaign that stops at its first failure. `passes` are those of this invocation."""
+def show_brief(
+    found: CampaignDocument, runs_root: Path, target: str, passes: Sequence[Run], retests: Sequence[Verification] = ()
+) -> None:
+    """Prints the answer of a campaign that stops at its first failure.
+
+    `passes` are the passing runs of this invocation, and `retests` the tests of its earlier failures.
+    """
     out = show.console()
     failures = [failure for failure in found["failures"] if failure["here"]]
     print_row(out, f"{show.verdict(found['verdict'])}  ", _headline(found, failures, target))
@@ -45,7 +52,7 @@ def show_brief(found: CampaignDocument, runs_root: Path, target: str, passes: Se
             out.print(f"  {show.plain(line)}")
     rows = _of_failures(found, failures, runs_root) if failures else _of_search(found, runs_root, passes)
     out.print()
-    _print_rows(rows)
+    _print_rows([*fixes.rows(found, retests), *rows])
     if not failures and (table := list(tables.table_lines(found, runs_root))):
         out.print()
         for line in table:
@@ -56,7 +63,12 @@ def _print_rows(rows: Iterable[_Row]) -> None:
     """Wraps sentences between words. A path or a command stays on one line, so that it can be copied."""
     out = show.console()
     for label, text in rows:
-        print_row(out, f"  {label:8} ", show.plain(text), is_copied=label in ("report", "page", "next"))
+        print_row(
+            out,
+            f"  {label:8} ",
+            show.plain(text),
+            is_copied=label in ("report", "page", "keep") or text.startswith("splitbrain "),
+        )
 
 
 def _headline(found: CampaignDocument, failures: Sequence[CampaignFailure], target: str) -> str:
@@ -64,6 +76,8 @@ def _headline(found: CampaignDocument, failures: Sequence[CampaignFailure], targ
         return f"[bold]{show.plain(summary.first_line(wording.headline(failures[0])))}[/]"
     outcomes = {Verdict.PASS.value: "no claim was violated", Verdict.ERROR.value: "the test could not be carried out"}
     outcome = outcomes.get(found["verdict"], "too little was tested")
+    if conclusion := fixes.conclusion(found):
+        outcome = f"{conclusion}, and {outcome}" if found["verdict"] == Verdict.PASS.value else conclusion
     stopped = "; stopped early" if found.get("stopped") else ""
     return f"[bold]{show.plain(target)}[/]: {outcome} in {_effort(found)}{stopped}"
 
@@ -86,16 +100,19 @@ def _of_failures(found: CampaignDocument, failures: Sequence[CampaignFailure], r
     if not failure["run"]:
         return
     folder = runs_root / failure["run"]
-    yield "report", str(folder / "report.html")
-    if "finding" in failure:
-        yield "next", failure["finding"]["next"]
+    finding = failure.get("finding")
+    yield "report", str(folder / (finding.get("smallest", "") if finding else "") / "report.html")
+    if finding and is_ready_for_a_fix(finding["cause"]):
+        yield "next", "fix it, and repeat this command: it will say whether the failure is gone"
+    elif finding:
+        yield "next", finding["next"]
 
 
 def _of_search(found: CampaignDocument, runs_root: Path, passes: Sequence[Run]) -> Iterator[_Row]:
     if not found["problems"]:
         yield from (("because", obstacle) for obstacle in summary.obstacles(found))
         yield from _coverage(found, passes)
-    for failure in found["failures"][:1]:
+    for failure in found["failures"][:1] if "fixes" not in found else ():
         command = shlex.join(["splitbrain", "verify", str(runs_root / failure["run"])])
         advice = f"; `{command}` tells whether that is fixed" if (runs_root / failure["run"]).is_dir() else ""
         yield "earlier", f"{printed(failure['claim'])} was violated before{advice}"

@@ -18,6 +18,7 @@ from splitbrain.harness.batch._judged_runs.judged_run import Keep
 from splitbrain.harness.batch._overload.subject import Subject
 from splitbrain.harness.batch._workers import cpu_time, machines
 from splitbrain.harness.batch.campaign import runner
+from splitbrain.harness.batch.campaign._fixes import EarlierFailures
 from splitbrain.harness.batch.campaign._isolation.survey import Survey
 from splitbrain.harness.batch.campaign._phases import Agenda, run_phases
 from splitbrain.harness.batch.campaign._profiling import stored_profiles
@@ -36,6 +37,7 @@ from splitbrain.harness.batch.campaign._search.search_space import (
 )
 from splitbrain.harness.batch.campaign._situations import claims_file
 from splitbrain.harness.batch.campaign._situations.survey import Tour
+from splitbrain.harness.cli._campaign import fixes
 from splitbrain.harness.cli._campaign import table as campaign_table
 from splitbrain.harness.cli._campaign.brief import show_brief
 from splitbrain.harness.cli._campaign.known_rows import KnownRows
@@ -148,7 +150,9 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         survey = Survey(menus, before.runs)
         claims = [*required_claims(menus), *overloading.claims_of(subjects), *survey.claims()]
         claims = (is_brief and first_claims(menus)) or list(dict.fromkeys(claims))
-        failed_plans = list(last_failures.plans(menus, before, runs_root)) if is_brief else []
+        earlier = EarlierFailures()
+        if is_brief:
+            earlier, settings = fixes.retested(menus, before, settings, began)
         call: CallEntry = {
             "at_s": round(time.time(), 3),
             "targets": list(targets),
@@ -170,12 +174,12 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         known_rows = KnownRows(recorder.read())
         try:
             with (
-                CampaignProgress(name, runs_max, budget_s, known_rows, is_test=is_brief) as progress,
-                runner.running(menus, recorder, settings, progress.watch) as running,
+                CampaignProgress(name, runs_max, budget_s, known_rows, runs_root, is_test=is_brief) as progress,
+                runner.running(menus, recorder, settings, progress.watch, progress.reducing.follow) as running,
             ):
                 progress.follow(running, _measuring_runs([] if given["blind"] else menus, subjects, before))
                 agenda = Agenda(
-                    menus, subjects, tours, survey, before, from_seed, given["blind"], failed_plans, is_brief
+                    menus, subjects, tours, survey, before, from_seed, given["blind"], earlier.plans, is_brief
                 )
                 run_phases(agenda, running, recorder, progress.end_measuring)
                 progress.end_search()
@@ -204,12 +208,12 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
                 found["claims_variables"] = generated.variables
     if ending is not None:
         found = _stopped_early(found, ending)
-    found = with_page(found, runs_root)
+    found = with_page(fixes.with_results(found, earlier.verifications), runs_root)
     if as_json:
         echo(json.dumps(found))
     elif is_brief:
         with saving():
-            show_brief(found, runs_root, specs[0].name, _passes(record, found["call"]))
+            show_brief(found, runs_root, specs[0].name, _passes(record, found["call"]), earlier.verifications)
     else:
         show = campaign_table.show_answer if given.get("verbose", True) else show_summary
         with saving():

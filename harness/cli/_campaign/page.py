@@ -9,6 +9,7 @@ from pathlib import Path
 from splitbrain.harness._explaining import finding_text
 from splitbrain.harness._explaining.finding import Findings
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+from splitbrain.harness.batch._reducing.findings import presented
 from splitbrain.harness.batch.campaign._recording.record import FOLDER
 from splitbrain.harness.cli.output import saving
 from splitbrain.harness.contracts import plugins
@@ -38,6 +39,7 @@ def _with_finding(failure: CampaignFailure, runs_root: Path) -> CampaignFailure:
     with suppress(SplitbrainError, OSError, ValueError, LookupError, TypeError, AttributeError):
         is_saved = failure["run"] and folder.path.resolve().is_relative_to(runs_root.resolve())
         if is_saved and (finding := Findings.read(folder).leading(failure["claim"], known.matches)):
+            finding = presented(folder, finding)
             failure["finding"], failure["evidence"] = finding, [*finding["quoted"], *finding.get("requests", ())]
             failure["story"] = list(map(str, finding_text.rows(finding)))
     return failure

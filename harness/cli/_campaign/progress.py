@@ -6,18 +6,25 @@ import math
 import time
 from collections import Counter
 from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
 
+from splitbrain.harness._explaining.finding import stored_finding
+from splitbrain.harness.batch._reducing import automatic
 from splitbrain.harness.batch.campaign._recording.record import Run
-from splitbrain.harness.batch.campaign._results.findings import findings
+from splitbrain.harness.batch.campaign._results.findings import Finding, findings
 from splitbrain.harness.batch.campaign.runner import Runner
 from splitbrain.harness.cli._campaign import wording
 from splitbrain.harness.cli._campaign.known_rows import KnownRows
 from splitbrain.harness.cli._progress.time_left import share_and_time_left
+from splitbrain.harness.cli._reducing import Reducing
 from splitbrain.harness.cli.output import echo
 from splitbrain.harness.cli.ticker import Ticker
+from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.units import format_duration
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.run_directory import RunFolder
 
 _MEASURING_WEIGHT = 0.2
 """The cost of a measuring run, in runs of the search. Most have a load of two seconds, and no faults."""
@@ -33,10 +40,11 @@ class CampaignProgress(Ticker):
     """A context manager that shows a campaign's share done, time left, run counts, failures and current runs."""
 
     def __init__(
-        self, name: str, runs_max: float, budget_s: float, rows: KnownRows | None = None, *, is_test: bool = False
+        self, name: str, runs_max: float, budget_s: float, rows: KnownRows, runs_root: Path, *, is_test: bool = False
     ) -> None:
         super().__init__()
         self._rows = rows
+        self._runs_root = runs_root
         self._title = f"{'test' if is_test else 'campaign'} {name}"
         self._is_test = is_test
         self._runs_max = runs_max
@@ -47,6 +55,8 @@ class CampaignProgress(Ticker):
         self._share = 0.0
         self._searched = 0
         self._status = "starting"
+        self._failures_announced = 0
+        self.reducing = Reducing()
 
     def follow(self, runner: Runner, measuring_expected: int) -> None:
         """Also counts a runner's CPU budget and its measuring runs, of which about `measuring_expected` are due."""
@@ -59,7 +69,7 @@ class CampaignProgress(Ticker):
         self._share, self._status = 1, "writing the reports"
 
     def watch(self, ended: Sequence[Run], plans: Sequence[Plan]) -> None:
-        for line in self._rows.news(ended) if self._rows else ():
+        for line in self._rows.news(ended):
             echo(line, err=True)  # on a terminal, it appears above the progress line
         searched = [run for run in ended if not run.is_measuring]
         measured = len(ended) - len(searched) + (self._runner.unrecorded if self._runner else 0)
@@ -72,13 +82,23 @@ class CampaignProgress(Ticker):
             counts = f"measuring: {wording.runs(measured)} done"
         else:
             counts = self._counts(searched)
-        distinct = len(findings(ended))
+        distinct = len(self._announced_failures(ended))
         parts = [
             counts,
             f"{distinct} distinct failure{'s' * (distinct > 1)}" if distinct else "",
             ", ".join(dict.fromkeys(f"{plan.target.name} {plan.workload.name}" for plan in plans)),
         ]
         self._status = " · ".join(filter(None, parts))
+
+    def _announced_failures(self, ended: Sequence[Run]) -> list[Finding]:
+        """Returns the distinct failures, and prints those that are new. Without replays, the answer follows at once."""
+        distinct = findings(ended)
+        news, self._failures_announced = distinct[self._failures_announced :], len(distinct)
+        for run in (failure.runs[0] for failure in news if automatic.budget_cpu_s()):
+            with suppress(UsageError):  # the run may not be saved
+                if run.folder and (finding := stored_finding(RunFolder(self._runs_root / run.folder))):
+                    self.reducing.announce(finding)
+        return distinct
 
     def _counts(self, searched: Sequence[Run]) -> str:
         count = Counter(run.verdict for run in searched)
@@ -88,6 +108,8 @@ class CampaignProgress(Ticker):
         return f"{runs}: {verdicts}" if verdicts else runs
 
     def line(self) -> str:
+        if reducing := self.reducing.line():
+            return f"{self._title}: {reducing}"
         budget = self._runner.budget if self._runner and self._runner.budget.is_limited else None
         elapsed_s = budget.used.wall_s if budget else time.monotonic() - self._began
         spent = budget.used_share if budget else 0

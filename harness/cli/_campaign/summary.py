@@ -63,7 +63,8 @@ def _gravest(failures: Sequence[CampaignFailure], count: int) -> list[CampaignFa
 
 
 def _failure(failure: CampaignFailure, runs_root: Path, room: int) -> list[str]:
-    report = [f"  report:   {show.plain(runs_root / failure['run'])}/report.html"] if failure["run"] else []
+    folder = runs_root / failure["run"] / failure.get("finding", {}).get("smallest", "")
+    report = [f"  report:   {show.plain(folder)}/report.html"] if failure["run"] else []
     room -= 1 + len(report)
     message = [f"  {show.plain(first_line(wording.headline(failure)))}"]
     evidence = [f"    {show.plain(line)}" for line in failure.get("story", ())]

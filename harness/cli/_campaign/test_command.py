@@ -70,8 +70,9 @@ def command(target: str, runs_root: Path, as_json: bool, **given: Any) -> int:
     TARGET is a compose file, a target file, a pytest scenario as FILE.py::TEST, or a name from `splitbrain list
     targets`. The loads and faults follow from what the first runs show of the system.
 
-    A pass says what was tried, and what was not. The same command then goes on with the untried. After a failure, it
-    first repeats the run that failed. `splitbrain campaign` is the same search for longer jobs, with more options.
+    A pass says what was tried, and what was not. The same command then goes on with the untried. A failure is reduced
+    by replays, in further time of its own. After your fix, the same command says whether the failure is gone.
+    `splitbrain campaign` is the same search for longer jobs, with more options.
 
     The exit code is 0 if no claim was violated, 1 if one was, and 3 if too little was tested.
     """

@@ -8,6 +8,7 @@ from typing_extensions import TypedDict
 
 from splitbrain.harness.contracts._documents.comparison import HighestLoads
 from splitbrain.harness.contracts._documents.experiments import AccountDocument, ProfileDocument
+from splitbrain.harness.contracts._documents.failures import VerifyDocument
 from splitbrain.harness.contracts._documents.fields import VerdictName
 from splitbrain.harness.contracts._documents.finding import Finding
 from splitbrain.harness.contracts._documents.gate import NeverHit
@@ -228,6 +229,8 @@ class CampaignDocument(RunCounts):
     isolation: list[IsolationRow]
     situations: list[SituationRow]
     profiles: NotRequired[dict[str, ProfileDocument]]
+    fixes: NotRequired[list[VerifyDocument]]
+    """The tests of the earlier failures with which `splitbrain test` has begun, if it had any."""
     stopped: NotRequired[bool]
     """Present if an interrupt or an error ended the call early."""
     page: NotRequired[str | None]

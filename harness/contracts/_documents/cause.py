@@ -20,11 +20,26 @@ class Trial(TypedDict):
     """Why the replay counts neither as a failure nor as a pass, such as `ended in an outage`."""
 
 
+class FailingShare(TypedDict):
+    """How many of some runs showed the failure."""
+
+    failed: int
+    runs: int
+
+
 class Cause(TypedDict):
-    """The faults that a violation is blamed on, and how certain that is."""
+    """The faults that a violation is blamed on, and the replays that have tested them."""
 
     standing: Standing
-    """`confirmed` by replays, only `suspected`, `no-fault` if the violation needs none, or `unknown`."""
+    """`confirmed` by replays, `no-fault` if the violation needs none, or `unknown`. Only release 0.8.0 `suspected`."""
     faults: list[str]
-    """The IDs of the blamed faults. Empty unless the cause is confirmed or suspected."""
+    """The IDs of the blamed faults. Empty unless the cause is confirmed."""
     trials: list[Trial]
+    injected: NotRequired[int]
+    """The number of faults that the plan of the recorded run has injected."""
+    fewest: NotRequired[list[str]]
+    """The IDs of the fewest of them with which a run has failed."""
+    rate: NotRequired[FailingShare]
+    """The variations of the plan that fails most reliably with those types of fault."""
+    without: NotRequired[dict[str, FailingShare]]
+    """The variations of that plan without each type of fault."""

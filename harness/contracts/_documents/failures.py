@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from typing import Annotated, Literal, NotRequired
+from typing import Annotated, Literal, NotRequired, TypeAlias
 
 from typing_extensions import TypedDict
 
-from splitbrain.harness.contracts._documents.cause import Cause
-from splitbrain.harness.contracts._documents.fields import JsonObject, between, default
-from splitbrain.harness.contracts._documents.run import RunDocument
+from splitbrain.harness.contracts._documents.cause import Cause, FailingShare
+from splitbrain.harness.contracts._documents.fields import JsonObject, between, default, matching
+from splitbrain.harness.contracts._documents.run import FaultDocument, RunDocument
 
 VARIATIONS_MAX = 1000
 UNRECORDED_REVISION = 3
@@ -47,13 +47,6 @@ class ShrinkDocument(RunDocument):
     shrunk: Shrinking
     """`stopped` is true if a limit ended the search, and `errors` counts the tries that ended in one. `plan` is the
     file with the smallest plan, if that has no run of its own."""
-
-
-class FailingShare(TypedDict):
-    """How many of some runs showed the failure."""
-
-    failed: int
-    runs: int
 
 
 class ContinuationShare(FailingShare):
@@ -107,7 +100,7 @@ class ExplainDocument(ExplanationDocument):
 
 
 class FailureRateDocument(TypedDict):
-    """The results of the first `tried` variations of a failing plan: failure-rate.json."""
+    """The results of the first `tried` variations of a failing plan. Earlier releases wrote failure-rate.json."""
 
     format: Literal[1]
     claim: str
@@ -119,6 +112,63 @@ class FailureRateDocument(TypedDict):
     tried: Annotated[int, between(0, VARIATIONS_MAX)]
     failed: Annotated[int, between(0, VARIATIONS_MAX)]
     passed: Annotated[int, between(0, VARIATIONS_MAX)]
+
+
+class FailingRunDocument(TypedDict):
+    """A plan that has failed. Times count from the start of its load."""
+
+    plan: JsonObject
+    """It lacks the fields that select the build."""
+    faults: list[FaultDocument]
+    load_s: float
+    violated_s: float
+
+
+class FixRuns(TypedDict):
+    """The runs of a changed build that have not shown the failure."""
+
+    build: str
+    """A hash of the build's settings."""
+    files: dict[str, str]
+    """The hash of each file that the runs have used. The counts are void once one of them changes."""
+    tried: Annotated[int, between(0, 100 * VARIATIONS_MAX)]
+    passed: Annotated[int, between(0, 100 * VARIATIONS_MAX)]
+    passed_as_recorded: Annotated[int, between(0, VARIATIONS_MAX)]
+    """The further passes with all faults of the recorded run."""
+    has_substitutes: bool
+    """Whether the build no longer does what a fault of the plan waits for."""
+
+
+Stage: TypeAlias = Literal["faults", "rate", "cause", "load"]
+
+
+class FailureRecord(TypedDict):
+    """What replays have shown about one failure of a run."""
+
+    claim: str
+    subject: str
+    name: str
+    """The test or the error that tells this failure from others of its claim and subject. It may be empty."""
+    is_duplicate: bool
+    """Whether something took effect twice."""
+    finished: NotRequired[list[Stage]]
+    """The stages of the reduction that are complete."""
+    tried: NotRequired[list[str]]
+    """A hash of each smaller plan that was tried."""
+    cause: NotRequired[Cause]
+    smallest: NotRequired[FailingRunDocument]
+    run: NotRequired[Annotated[str, matching(r"^smallest(-\d+)?$")]]
+    """The directory of the smallest failing run, inside that of the recorded run."""
+    rate: NotRequired[FailureRateDocument]
+    """A plan that fails reliably, and how often."""
+    fix: NotRequired[FixRuns]
+
+
+class FailureRecords(TypedDict):
+    """The records of a run's failures: failures.json."""
+
+    format: Literal[1]
+    failures: list[FailureRecord]
 
 
 class NewBuildRuns(TypedDict):
@@ -139,6 +189,8 @@ class VerifyDocument(TypedDict):
     old: FailingShare
     new: NewBuildRuns
     lines: list[str]
+    run: NotRequired[str]
+    """The directory of the run that had failed."""
     regression: NotRequired[str]
     """The claim that `--add-to` added, and its file."""
     report: NotRequired[str]

@@ -31,6 +31,13 @@ def between(least: float, most: float) -> object:
     return Field(ge=least, le=most)
 
 
+def matching(pattern: str) -> object:
+    """Limits a string."""
+    from pydantic import Field
+
+    return Field(pattern=pattern)
+
+
 def checked_by(check: Callable[[Json], Json]) -> object:
     """Adds a check that precedes that of the type. It returns its argument, or raises ValueError with the reason."""
     from pydantic import BeforeValidator

@@ -51,5 +51,8 @@ class Finding(TypedDict):
     """The cause and its standing, in words."""
     tested: str
     """The results of the replays, in words. Empty if there were none."""
+    smallest: NotRequired[str]
+    """The directory of the smallest failing run, inside that of the recorded run. Campaigns and gates then have the
+    finding of that run."""
     next: str
     """The command to run next. Empty if the run is not stored, or if its claim expects the violation."""

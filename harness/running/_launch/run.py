@@ -77,6 +77,15 @@ def launch(experiment: Experiment, runs_root: Path | None = None, *, is_kept: bo
         yield stack.enter_context(_created(experiment, root, experiment.plan.target.name, is_kept=is_kept))
 
 
+def execute_in(experiment: Experiment, folder: RunFolder) -> Outcome:
+    """Executes a simulated run whose plan needs no preparation in a new directory, and saves its verdict."""
+    admit(experiment)
+    folder.path.mkdir()
+    _origin.store(folder.path)
+    plan_file.write(folder, experiment.plan)
+    return keep(record_and_judge(experiment, folder), with_report=False)
+
+
 def prepare(experiment: Experiment, runs_root: Path) -> Experiment:
     """Returns the experiment with what its load must know about the system. Finding that out may take a run."""
     rehearse = partial(_rehearse, runs_root)

@@ -51,6 +51,7 @@ RUN_FILES = (
     "traffic.pcapng",
     "explanation.json",
     "failure-rate.json",
+    "failures.json",
     "trace.txt",
 )
 """The files to export from a run directory, in addition to the logs.

@@ -119,6 +119,11 @@ class Inputs(_Record):
         """The name of the splitbrain that recorded these inputs."""
         return f"splitbrain {self.version} (revision {self.revision})"
 
+    @property
+    def hashes(self) -> dict[str, str]:
+        """The hash of each file of this machine that the run has read."""
+        return {path: file.sha256 for path, file in self.files.items() if file.sha256 and file.origin != "image"}
+
     @classmethod
     def read(cls, run: RunFolder) -> Inputs | None:
         """Reads a run's inputs.json. Returns None if the file does not exist. Raises `UsageError`."""

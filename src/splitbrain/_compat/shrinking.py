@@ -1,4 +1,4 @@
-"""The function with which earlier releases tried a smaller plan, and their limits on shrinking."""
+"""The functions with which earlier releases tried and read a smaller plan, and their limits on shrinking."""
 
 from __future__ import annotations
 
@@ -8,7 +8,10 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from splitbrain.harness.batch._known_failures.attempts import try_plan
-from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+from splitbrain.harness.batch._reducing.stored_reduction import SHRUNK
+from splitbrain.harness.running.planning.plan import Plan, load
+from splitbrain.harness.running.run_directory import RunFolder
 
 
 @dataclass(slots=True)
@@ -36,3 +39,9 @@ def failed_faults(plan: Plan) -> list[str] | None:
     """Runs a plan. Returns the ids of the injected faults if the run violates a claim, and None otherwise."""
     result = try_plan(plan)
     return result.injected if result.failed else None
+
+
+def kept_shrunk(folder: RunFolder, failure: KnownFailure) -> Plan | None:
+    """Returns the smallest plan that was found for a failure of a run, if any. Raises `PlanError`."""
+    plan = load(folder.path / SHRUNK) if (folder.path / SHRUNK).is_file() else None
+    return plan if plan and plan.expect == [failure.expect] else None

@@ -11,7 +11,7 @@ import yaml
 
 from splitbrain.harness.batch._known_failures.log_patterns import Line, pattern
 from splitbrain.harness.batch._known_failures.rates import RARER, lowest_rate, runs_needed
-from splitbrain.harness.batch._verify.failure_rate import FAILURES_ENOUGH
+from splitbrain.harness.batch._reducing.failure_rate import FAILURES_ENOUGH
 from splitbrain.harness.batch._verify.regression import _with_claim
 
 needed = cache(runs_needed)

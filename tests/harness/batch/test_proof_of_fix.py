@@ -14,7 +14,8 @@ from splitbrain.harness.batch._gate.memory import Memory
 from splitbrain.harness.batch._gate.recheck import State
 from splitbrain.harness.batch._known_failures.attempts import Attempts
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
-from splitbrain.harness.batch._verify import failure_rate, regression
+from splitbrain.harness.batch._reducing import failure_rate
+from splitbrain.harness.batch._verify import regression
 from splitbrain.harness.batch._verify.verification import Verification
 from splitbrain.harness.batch._workers.worker_processes import Done, Pool
 from splitbrain.harness.contracts.verdict import Verdict

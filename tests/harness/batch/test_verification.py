@@ -14,7 +14,8 @@ from splitbrain.harness.batch._gate import claims_file
 from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
 from splitbrain.harness.batch._known_failures.attempts import Attempt, try_plan
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
-from splitbrain.harness.batch._verify import failure_rate, new_build
+from splitbrain.harness.batch._reducing import failure_rate
+from splitbrain.harness.batch._verify import new_build
 from splitbrain.harness.batch._verify.verification import Verification
 from splitbrain.harness.batch._workers import cpu_time
 from splitbrain.harness.contracts.errors import PlanError
@@ -115,7 +116,7 @@ def test_a_rate_of_an_earlier_simulator_is_measured_again(tmp_path: Path) -> Non
         "this build: 12 of 12 variations failed",
         "the rate is stored; change the system, and run this command again",
     ]
-    assert json.loads((failing.folder.path / failure_rate.FILE).read_text())["revision"] > 3
+    assert failure_rate.FailureRate.read(failing.folder, FAILURE).revision > 3
     unreachable = verified(tmp_path / "unreachable", "pass", revision=3)
     assert unreachable.conclusion == "not enough evidence" and "must be measured again" in unreachable.obstacle
 

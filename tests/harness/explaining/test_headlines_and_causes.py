@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness._explaining.finding import Findings
+from splitbrain.harness._explaining.finding import Findings, Reduced
 from splitbrain.harness._explaining.finding_text import violated_claim
 from splitbrain.harness._explaining.headline import headline
 from splitbrain.harness.contracts.checker import Anomaly
@@ -47,20 +47,20 @@ def test_a_headline_has_seconds_and_names_clients_by_their_nodes(message: str, e
 @pytest.mark.parametrize(
     ("standing", "faults", "conclusion", "command"),
     [
-        ("confirmed", ["kill-1"], "Confirmed cause: kill-1 ", "shrink"),
-        ("confirmed", ["kill-2"], "Confirmed cause: kill-2 at 12.010 s", "shrink"),
-        ("suspected", ["kill-1", "kill-2"], "Suspected cause: kill-1 ", "explain"),
-        ("unknown", [], "The cause is unknown.", "explain"),
-        ("no-fault", [], "No fault is needed.", "shrink"),
+        ("confirmed", ["kill-2"], "Cause: a kill of n1.", "shrink"),
+        ("suspected", ["kill-1"], "No replay has tested the cause. This run had only 2 kills of n1.", "explain"),
+        ("unknown", [], "No replay has tested the cause. This run had only 2 kills of n1.", "explain"),
+        ("no-fault", [], "No fault is needed: the failure also occurs without any.", "shrink"),
     ],
+    ids=["confirmed", "suspected by an earlier release", "unknown", "no-fault"],
 )
-def test_a_finding_names_exactly_the_faults_of_its_cause(
+def test_a_finding_calls_only_a_confirmed_fault_the_cause(
     tmp_path: Path, standing: Any, faults: list[str], conclusion: str, command: str
 ) -> None:
-    finding = findings(tmp_path, killed_twice()).revised({"standing": standing, "faults": faults, "trials": []})
-    assert finding and finding["conclusion"].startswith(conclusion) and finding["next"].split()[1] == command
-    for text in (finding["conclusion"], str(finding["story"])):
-        assert [id for id in ("kill-1", "kill-2") if id in text] == faults
+    finding = findings(tmp_path, killed_twice()).revised(
+        Reduced({"standing": standing, "faults": faults, "trials": []})
+    )
+    assert finding and (finding["conclusion"], finding["next"].split()[1]) == (conclusion, command)
 
 
 def test_a_test_that_needs_no_fault_says_nothing_about_another_test(tmp_path: Path) -> None:
@@ -71,7 +71,7 @@ def test_a_test_that_needs_no_fault_says_nothing_about_another_test(tmp_path: Pa
     )
     claims = [ClaimRecord("tests", "exit-codes", Verdict.FAIL, "", anomalies=(tested, again, other))]
     stored = Findings(RunFolder(tmp_path), history, claims).revised(
-        {"standing": "no-fault", "faults": [], "trials": [{"faults": [], "failed": True}]},
+        Reduced({"standing": "no-fault", "faults": [], "trials": [{"faults": [], "failed": True}]}),
         wanted=lambda anomaly: anomaly is tested,
     )
     later = Findings(RunFolder(tmp_path), history, claims, stored=stored)

@@ -95,6 +95,24 @@ class Finding:
         """The saved run with the first symptom whose failure recurs most easily."""
         return self.recurrence.easiest_first(self._presentable())[0]
 
+    def shown(self, record: Record, call: int) -> Run:
+        """Returns the run that invocation number `call` presents and reduces.
+
+        `splitbrain test` is repeated after changes, so it presents a run of its own. If that has only repeated an
+        earlier run, the earlier one stands for it, because its failure has been reduced already.
+        """
+        own = [run for run in self._presentable() if run.call == call]
+        if not (own and record.is_test(call)):
+            return self.best
+        best = self.recurrence.easiest_first(own)[0]
+        return next(run for run in self._presentable() if run is best or self._is_repeat(best, run))
+
+    def _is_repeat(self, run: Run, earlier: Run) -> bool:
+        def traits(one: Run) -> tuple[object, ...]:
+            return one.seed, one.nemeses, one.ops, self._message_in(one)
+
+        return run.schedule == own_evidence.LAST_FAILURE and traits(run) == traits(earlier)
+
     def _presentable(self) -> list[Run]:
         alike = [run for run in self.runs if self._message_in(run) is not None] or self.runs
         return [run for run in alike if run.folder] or alike
@@ -112,9 +130,9 @@ class Finding:
         """Returns how many runs showed this failure during invocation number `call` of `splitbrain campaign`."""
         return sum(run.call == call for run in self.runs)
 
-    def to_json(self, call: int) -> CampaignFailure:
+    def to_json(self, call: int, shown: Run | None = None) -> CampaignFailure:
         """Returns this failure as an item of the `failures` list in the campaign's JSON document."""
-        first, best = self.runs[0], self.best
+        first, best = self.runs[0], shown or self.best
         others = [symptom.to_json(call) for symptom in self.also.values()]
         return {
             "fingerprint": self.fingerprint,
@@ -309,7 +327,7 @@ def document(
     left = unchecked_in(record, call)
     worst = verdict_of(record, call)
     distinct = findings(record.runs)
-    found = [finding.to_json(call) for finding in distinct]
+    found = [finding.to_json(call, finding.shown(record, call)) for finding in distinct]
     found.sort(key=lambda one: (not one["here"], not one["new"], -one["times"]))
     symptoms = [(finding, symptom) for finding in distinct for symptom in (finding, *finding.also.values())]
     tried = experiments(record, ((whole.fingerprint, part.failure.claim, part.runs) for whole, part in symptoms))

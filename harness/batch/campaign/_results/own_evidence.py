@@ -12,7 +12,7 @@ from splitbrain.harness.contracts.verdict import Verdict
 LAST_FAILURE = "last-failure"
 """What the record calls the schedule of a run that repeats the plan of an earlier failure."""
 
-_NOT_REPEATED = "its plan failed earlier, and has not passed since; raise --budget, or give a new --name to forget it"
+_NOT_REPEATED = "its earlier failure is not shown to be gone; repeat the command, or give a new --name to forget it"
 _NO_FAULT = "no run with a fault has passed this time; raise --budget"
 
 

@@ -1,13 +1,11 @@
 # mypy: disallow-any-explicit
-"""The plans of earlier failures, with which `splitbrain test` begins.
-
-The search goes on with new seeds. Without these runs, repeating the command could pass an unrepaired system.
-"""
+"""The plans of earlier failures, with which `splitbrain test` begins."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 
 from splitbrain.harness.batch.campaign._isolation.survey import at_level
@@ -23,19 +21,20 @@ from splitbrain.harness.running.planning.plan import Plan, PluginSpec, load
 from splitbrain.harness.running.run_directory import RunFolder
 
 
-def plans(spaces: Sequence[SearchSpace], record: Record, runs_root: Path) -> Iterator[Plan]:
-    """Yields the plan of each unresolved failure, for the target as it is now."""
+def plans(spaces: Sequence[SearchSpace], record: Record, runs_root: Path) -> Iterator[tuple[Run, Plan]]:
+    """Yields the run of each unresolved failure, and its plan for the target as it is now."""
     for space in spaces:
         for run in unresolved(space, record):
             with suppress(UsageError, OSError):  # the run was deleted, or its faults name nodes that are gone
-                yield _for_today(load(RunFolder(runs_root / run.folder).plan), run, space)
+                yield run, _for_today(load(RunFolder(runs_root / run.folder).plan), run, space)
 
 
 def unresolved(space: SearchSpace, record: Record) -> list[Run]:
-    """Returns the latest run of each failure, if the current options allow it and its plan has not passed since."""
-    latest = {finding.runs[-1].folder: finding.runs[-1] for finding in findings(record.runs)}
-    allowed = (run for run in latest.values() if run.folder and _is_within(run, space, record))
-    return [run for run in allowed if not has_passed_since(run, record.runs)]
+    """Returns the run that was shown last for each failure, if the options allow it and it has not passed since."""
+    distinct = findings(record.runs)
+    pairs = ((finding.shown(record, finding.runs[-1].call), finding.runs[-1]) for finding in distinct)
+    owed = (shown for shown, latest in pairs if not has_passed_since(replace(shown, call=latest.call), record.runs))
+    return list({run.folder: run for run in owed if run.folder and _is_within(run, space, record)}.values())
 
 
 def _is_within(run: Run, space: SearchSpace, record: Record) -> bool:

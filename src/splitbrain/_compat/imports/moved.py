@@ -15,6 +15,7 @@ MOVED = {
     "harness.batch._shrink.ddmin": "harness._explaining.ddmin",
     "harness.batch._shrink.smaller": "harness.batch._shrink.reductions",
     "harness.batch._verify.evidence": "harness.batch._known_failures.rates",
+    "harness.batch._verify.failure_rate": "harness.batch._reducing.failure_rate",
     "harness.batch.attempts": "harness.batch._known_failures.attempts",
     "harness.batch.campaign.conduct": "harness.batch.campaign.runner",
     "harness.batch.campaign.derived_schedules": "_compat.campaign.derived_schedules",

@@ -9,7 +9,10 @@ RENAMED: dict[str, dict[str, str]] = {
     },
     "harness.batch._shrink": {"Limits": "_compat.shrinking:Limits"},
     "harness.batch._shrink.reductions": {"Limits": "_compat.shrinking:Limits"},
-    "harness.batch._shrink.tries": {"failed": "_compat.shrinking:failed_faults"},
+    "harness.batch._shrink.tries": {
+        "failed": "_compat.shrinking:failed_faults",
+        "kept_shrunk": "_compat.shrinking:kept_shrunk",
+    },
     "targets.compose.fields": {
         "host_path": "targets.compose.normalizing:host_path",
         "mount": "targets.compose.normalizing:mount",

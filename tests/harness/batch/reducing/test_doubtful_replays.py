@@ -7,12 +7,11 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness._explaining.cause import QUICK
 from splitbrain.harness._explaining.runs import execute
-from splitbrain.harness.batch._causes import cause_test
 from splitbrain.harness.batch._known_failures.attempts import Attempt, try_plan
 from splitbrain.harness.batch._known_failures.doubts import LESS_HARM, OTHER_WAY, OUTAGE, about_absence
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+from splitbrain.harness.batch._reducing.stored_reduction import StoredReduction
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.results.outcome import Outcome
@@ -33,10 +32,9 @@ def failed_run(folder: Path, bugs: list[str], family: str, workload: str, expect
 
 
 def replay_without_faults(outcome: Outcome) -> Attempt:
-    """Returns the first replay of the test of a cause."""
+    """Returns the first replay of a reduction."""
     failure = KnownFailure.of(outcome.folder, None, "explain")
-    test = cause_test(outcome.folder, failure, QUICK)
-    return try_plan(next(test.lead.plans(test.plan)), failure)
+    return try_plan(StoredReduction(outcome.folder, failure).smallest.with_first_faults(0), failure)
 
 
 @pytest.mark.parametrize(

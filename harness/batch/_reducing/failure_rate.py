@@ -5,13 +5,15 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from itertools import count
-from typing import Literal
+from typing import Literal, cast
 
 from pydantic import BaseModel, ValidationError
 
 from splitbrain.harness.batch._known_failures.attempts import Attempt, Attempts
 from splitbrain.harness.batch._known_failures.confidence import runs_for
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+from splitbrain.harness.batch._reducing import record
+from splitbrain.harness.batch._reducing.failing_run import BUILD
 from splitbrain.harness.contracts._documents import reading
 from splitbrain.harness.contracts._documents.failures import UNRECORDED_REVISION, VARIATIONS_MAX, FailureRateDocument
 from splitbrain.harness.contracts._documents.fields import Json
@@ -25,15 +27,13 @@ from splitbrain.harness.running.planning.variations import variation
 from splitbrain.harness.running.run_directory import RunFolder
 
 FILE = "failure-rate.json"
+"""The file in which earlier releases stored a rate. It is read unless the record of the failure has one."""
 
 FAILURES_ENOUGH = 12
 """Further failures would narrow the bound on the rate by less than they cost."""
 
 _FIRST = 1000
 """The first variation. Shrinking selects among smaller load seeds, which are therefore no fair sample."""
-
-
-_BUILD = {"target", "packages"}
 
 
 class FailureRate(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's base class
@@ -57,25 +57,35 @@ class FailureRate(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's bas
 
     def for_plan(self, plan: Plan) -> FailureRate:
         """Returns the same counts for a plan that injects the same faults."""
-        return self.model_copy(update={"plan": plan.model_dump(mode="json", exclude=_BUILD)})
+        return self.model_copy(update={"plan": plan.model_dump(mode="json", exclude=BUILD)})
 
     @classmethod
     def read(cls, folder: RunFolder, failure: KnownFailure) -> FailureRate | None:
         """Returns the stored rate of a failure, if it was ever seen to recur. Raises `UsageError`."""
-        file = folder.path / FILE
-        if not file.exists():
+        stored, file = record.read(folder, failure).get("rate"), folder.path / record.FILE
+        if stored is None:
+            file = folder.path / FILE
+            try:
+                stored = reading.read_if_present(FailureRateDocument, file)
+            except UsageError as problem:
+                raise UsageError(f"{problem}; {record.REMEDY}") from None
+        if stored is None:
             return None
-        recorded = plan_file.to_repeat(folder)
-        remedy = "remove it to measure the old build again"
+        rate = cls.model_validate(stored)
         try:
-            rate = cls.model_validate(reading.read(FailureRateDocument, file))
-        except UsageError as problem:
-            raise UsageError(f"{problem}; {remedy}") from None
-        try:
-            rate.plan_of(recorded)
+            rate.plan_of(plan_file.to_repeat(folder))
         except ValidationError as problem:
-            raise UsageError(f"{file} has an invalid plan: {problem.errors()[0]['msg']}; {remedy}") from None
+            raise UsageError(f"{file} has an invalid plan: {problem.errors()[0]['msg']}; {record.REMEDY}") from None
         return rate if rate.failed and (rate.claim, rate.subject) == (failure.claim, failure.subject) else None
+
+    def to_json(self) -> FailureRateDocument:
+        return cast("FailureRateDocument", self.model_dump())
+
+    def count(self, attempt: Attempt) -> None:
+        """Adds the result of the next variation."""
+        self.tried += 1
+        self.failed += attempt.shows_failure
+        self.passed += attempt.passed
 
     @property
     def runs(self) -> int:
@@ -88,26 +98,34 @@ class FailureRate(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's bas
     def plan_of(self, build: Plan) -> Plan:
         """Returns the plan with the target of `build`, and with its number of nodes if the target sets that."""
         nodes = needed_nodes(build.target)
-        fields = self.plan | build.model_dump(include=_BUILD) | ({"nodes": nodes} if nodes else {})
+        fields = self.plan | build.model_dump(include=BUILD) | ({"nodes": nodes} if nodes else {})
         plan = Plan.model_validate(fields)
         return plan if self.revision == REVISION else earlier_runs.with_todays_wait(plan)
+
+    @property
+    def next_variation(self) -> int:
+        return _FIRST + self.tried
 
     def variations(self, build: Plan) -> Iterator[Plan]:
         """Yields the variations that were not tried yet, with the target of `build`."""
         plan = self.plan_of(build)
-        return (variation(plan, number) for number in count(_FIRST + self.tried))
+        return (variation(plan, number) for number in count(self.next_variation))
 
-    def measure(self, folder: RunFolder, pool: Attempts, goes_on: Callable[[], bool]) -> Iterator[Attempt]:
-        """Tries more variations while `goes_on` returns true, and yields their results. Stores the rate after each."""
+    def measure(
+        self, folder: RunFolder, pool: Attempts, goes_on: Callable[[], bool], failure: KnownFailure | None = None
+    ) -> Iterator[Attempt]:
+        """Tries more variations while `goes_on` returns true, and yields their results.
+
+        After each, the rate is stored in the record of `failure`, which defaults to that of the claim and subject.
+        """
+        failure = failure or KnownFailure.of(folder, self.claim, "verify", self.subject)
         plans = self.variations(plan_file.to_repeat(folder))
         untried = zip(range(VARIATIONS_MAX - self.tried), iter(goes_on, False), plans, strict=False)
-        for one in pool.of(plan for _, _, plan in untried) if self.failed < FAILURES_ENOUGH else ():
-            self.tried += 1
-            self.failed += one.failed
-            self.passed += one.passed
+        for attempt in pool.of(plan for _, _, plan in untried) if self.failed < FAILURES_ENOUGH else ():
+            self.count(attempt)
             if self.failed:
-                folder.write(folder.path / FILE, self.model_dump_json(indent=1) + "\n")
-            yield one
+                record.write(folder, {**record.read(folder, failure), "rate": self.to_json()})
+            yield attempt
             if self.failed >= FAILURES_ENOUGH or is_futile(self.runs, self.tried):
                 return
 

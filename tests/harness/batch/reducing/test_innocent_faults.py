@@ -10,7 +10,7 @@ from tests.tiers import examples
 SEEDS = range(3, 3 + examples(3, 30))
 
 
-def test_no_innocent_fault_is_confirmed_and_ten_tries_remove_them(tmp_path: Path) -> None:
+def test_no_innocent_fault_is_confirmed_and_the_replays_remove_them(tmp_path: Path) -> None:
     results = [result for seed in SEEDS if (result := measured(seed, tmp_path))]
     assert not [result for result in results if result.has_confirmed_innocent]
     assert sum(result.standing == "confirmed" for result in results) >= len(SEEDS) / 3

@@ -1,0 +1,148 @@
+# mypy: disallow-any-explicit
+"""A run that has shown a failure, and the plans that repeat it with fewer faults or a shorter load."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass
+
+from splitbrain.harness.batch._known_failures.run_times import RunTimes
+from splitbrain.harness.contracts._documents.failures import FailingRunDocument
+from splitbrain.harness.contracts._documents.run import FaultDocument
+from splitbrain.harness.contracts._draws.points import TRIGGER
+from splitbrain.harness.contracts.faults import Status
+from splitbrain.harness.running.planning._script import entries
+from splitbrain.harness.running.planning._script.trimming import within_load
+from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.planning.variations import timed
+
+BUILD = {"target", "packages"}
+"""The fields of a plan that select the build. A record omits them."""
+
+_MARGIN_S = 1.0
+"""A load goes on for this long after the last event that it needs, which moves once a fault is left out."""
+
+
+@dataclass(frozen=True, slots=True)
+class FailingRun:
+    """A plan, and what happened when it failed. All times count from the start of the load.
+
+    `faults` are the injected faults of the plan, in order. Those that a test injects by itself are not among them.
+    """
+
+    plan: Plan
+    faults: Sequence[FaultDocument]
+    load_s: float
+    violated_s: float
+
+    @classmethod
+    def of(cls, plan: Plan, spans: Sequence[FaultDocument], times: RunTimes) -> FailingRun:
+        """Takes the entries of faults.jsonl, whose times count from the start of the history."""
+        injected = [_earlier(span, times.load_began_ns) for span in spans if span["status"] != Status.SKIPPED.value]
+        return cls(
+            plan,
+            faults=sorted(injected, key=lambda fault: fault["injected_at_ns"]),
+            load_s=(times.load_ended_ns - times.load_began_ns) / 1e9,
+            violated_s=(times.violated_ns - times.load_began_ns) / 1e9,
+        )
+
+    @classmethod
+    def from_json(cls, stored: FailingRunDocument, recorded: Plan) -> FailingRun:
+        """Gives the stored plan the build and the inputs of the `recorded` one. Raises `ValidationError`."""
+        plan = Plan.model_validate({**stored["plan"], **recorded.model_dump(include=BUILD)})
+        fields = {name: value for name, value in plan if name not in BUILD}
+        return cls(recorded.model_copy(update=fields), stored["faults"], stored["load_s"], stored["violated_s"])
+
+    def to_json(self) -> FailingRunDocument:
+        return {
+            "plan": self.plan.model_dump(mode="json", exclude=BUILD),
+            "faults": list(self.faults),
+            "load_s": self.load_s,
+            "violated_s": self.violated_s,
+        }
+
+    @property
+    def ids(self) -> list[str]:
+        return [fault["id"] for fault in self.faults]
+
+    @property
+    def families(self) -> list[str]:
+        return list(dict.fromkeys(fault["family"] for fault in self.faults))
+
+    @property
+    def ids_before_violation(self) -> list[str]:
+        return [fault["id"] for fault in self.faults if fault["injected_at_ns"] <= self.violated_s * 1e9]
+
+    @property
+    def triggered_ids(self) -> list[str]:
+        """The faults during the load that have waited for a crash point or a log line."""
+        triggered = (fault for fault in self.faults if fault["draw"].get("when") == TRIGGER)
+        return [fault["id"] for fault in triggered if fault["start_ns"] > 0]
+
+    @property
+    def size(self) -> tuple[float, ...]:
+        """A key that sorts the run that is easier to understand first."""
+        plan, keys = self.plan, self.plan.workload.options.get("keys")
+        return (
+            len(self.faults),
+            len(self.triggered_ids),
+            plan.time + plan.extend,
+            plan.nodes,
+            plan.concurrency,
+            keys if isinstance(keys, int) else math.inf,
+            math.inf if plan.statements is None else len(plan.statements),
+        )
+
+    def with_first_faults(self, count: int) -> Plan:
+        """Returns a plan whose run is the same as this one until the first fault that it drops is due.
+
+        The other faults keep their time slots. The hits of a sweep must be single entries, which do not move.
+        """
+        return self.plan.model_copy(update={"faults": self.ids[:count]}) if count else self.with_only([])
+
+    def with_only(self, ids: Collection[str]) -> Plan:
+        """Returns a plan whose script has some of the faults, at the same times and on the same nodes."""
+        return timed(
+            self.plan.model_copy(update={"faults": []}), [fault for fault in self.faults if fault["id"] in ids]
+        )
+
+    def without_trigger(self, id: str) -> Plan:
+        """Returns a plan in which a fault hits the same node at the same time, without waiting for an event."""
+        plan = self.with_only(self.ids)
+        script = entries.by_id(plan.script)
+        if fault := next((fault for fault in self.faults if fault["id"] == id and id in script), None):
+            options = {name: value for name, value in script[id].options.items() if name != TRIGGER}
+            fields = {"at": round(fault["start_ns"] / 1e9, 3), "options": options | {"targets": list(fault["nodes"])}}
+            script[id] = script[id].model_copy(update=fields)
+        return plan.model_copy(update={"script": entries.with_ids(script)})
+
+    def end_of_first_faults_s(self, count: int) -> float:
+        """Returns the length of load that should show the violation if it needs only the first faults.
+
+        A violation that only the final reads have shown does not need the load after its faults, which might hide it.
+        """
+        if self.violated_s <= self.load_s:
+            return self.violated_s + _MARGIN_S
+        next_due_s = [fault["injected_at_ns"] / 1e9 for fault in self.faults[count : count + 1]]
+        return max([self.end_of_faults_s(self.ids[:count]), *next_due_s])
+
+    def end_of_faults_s(self, ids: Collection[str]) -> float:
+        """Returns the length of a load that ends soon after some of the faults."""
+        return max([0, *(fault["end_ns"] for fault in self.faults if fault["id"] in ids)]) / 1e9 + _MARGIN_S
+
+    def ending_at(self, plan: Plan, load_s: float) -> Plan:
+        """Returns a plan whose load ends at a time, or when the load of this run did if that is earlier."""
+        whole_s = min(max(self.load_s, self.plan.time), self.plan.time + self.plan.extend)
+        time_s = min(math.ceil(load_s * 10) / 10, round(whole_s, 3))
+        return within_load(plan.model_copy(update={"time": time_s, "extend": 0.0}))
+
+
+def _earlier(span: FaultDocument, by_ns: int) -> FaultDocument:
+    """A fault in the first start precedes the load, and gets a negative time."""
+    return {
+        **span,
+        "injected_at_ns": span["injected_at_ns"] - by_ns,
+        "start_ns": span["start_ns"] - by_ns,
+        "end_ns": span["end_ns"] - by_ns,
+    }

@@ -1,0 +1,125 @@
+# mypy: disallow-any-explicit
+"""Saves the smallest failing run of a reduction, and gives its finding and that of the recorded run their cause."""
+
+from __future__ import annotations
+
+import shutil
+from contextlib import suppress
+from dataclasses import replace
+from itertools import count
+
+from splitbrain.harness._explaining import runs
+from splitbrain.harness._explaining.cause import is_settled
+from splitbrain.harness._explaining.finding import Findings, Reduced, stored_finding, update
+from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+from splitbrain.harness.batch._reducing import record
+from splitbrain.harness.batch._reducing.stored_reduction import StoredReduction
+from splitbrain.harness.contracts._documents import reading
+from splitbrain.harness.contracts._documents.cause import Cause
+from splitbrain.harness.contracts._documents.finding import Finding
+from splitbrain.harness.contracts._documents.run import RunDocument
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.running._launch.run import assess_again, execute_in
+from splitbrain.harness.running.planning import plan_file
+from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.run_directory import RunFolder
+
+_SMALLEST = "smallest"
+"""The directory of the smallest failing run, inside that of the recorded run."""
+
+
+def save_smallest(reduction: StoredReduction) -> None:
+    """Executes the smallest failing plan again and records its messages, unless that run is saved already.
+
+    If no smaller run has failed, the messages of the recorded run are recorded instead. Only a simulation repeats.
+    """
+    folder, failure, plan = reduction.folder, reduction.failure, reduction.smallest.plan
+    if reduction.changed or plan.cluster.name != "sim":
+        return
+    if not reduction.is_reduced:
+        if not folder.exchanges.exists():
+            record_messages(folder)
+        return
+    stored = record.read(folder, failure)
+    taken = {other.get("run") for other in record.read_all(folder)}
+    names = (_SMALLEST if number == 1 else f"{_SMALLEST}-{number}" for number in count(1))
+    name = stored.get("run") or next(name for name in names if name not in taken)
+    smallest, experiment = RunFolder(folder.path / name), resolve(plan)
+    if smallest.verdict.exists() and plan_file.read(smallest).to_yaml() == experiment.plan.to_yaml():
+        return
+    shutil.rmtree(smallest.path, ignore_errors=True)
+    try:
+        outcome = execute_in(experiment, smallest)
+        if failure.occurs_in(outcome.claims):
+            runs.record_messages(outcome)
+            record.write(folder, {**stored, "run": name})
+            return
+    except BaseException:
+        shutil.rmtree(smallest.path, ignore_errors=True)
+        raise
+    shutil.rmtree(smallest.path)
+
+
+def record_messages(folder: RunFolder) -> None:
+    """Replays a stored run for its messages, and writes its finding and its report again."""
+    outcome = assess_again(resolve(plan_file.to_repeat(folder)), folder)
+    wall_s = reading.read(RunDocument, folder.verdict)["stats"].get("wall_s", 0.0)
+    runs.record_messages(replace(outcome, stats={**outcome.stats, "wall_s": wall_s}))
+    update(folder)
+
+
+def publish(reduction: StoredReduction) -> None:
+    """Writes the findings and the reports of the recorded and of the smallest run again, with what is known."""
+    folder, failure = reduction.folder, reduction.failure
+    cause = known_cause(reduction)
+    if not cause["trials"]:
+        return
+    smallest = _saved_smallest(folder, failure)
+    finding = update(folder, Reduced(cause, smallest), failure.claim, failure.matches)
+    if smallest and finding:
+        update(smallest, Reduced(cause, next=finding["next"]), failure.in_run(smallest).claim, failure.matches)
+
+
+def pass_on(reduction: StoredReduction, run: RunFolder) -> Finding | None:
+    """Gives a separate run of the smallest plan the cause and the record of its failure, and returns its finding."""
+    cause = known_cause(reduction)
+    if not cause["trials"]:
+        return None
+    failure = reduction.failure.in_run(run)
+    stored = record.read(reduction.folder, reduction.failure)
+    copy = record.read(run, failure)
+    copy["cause"], copy["finished"] = cause, stored.get("finished", [])
+    if "rate" in stored:
+        copy["rate"] = {**stored["rate"], "claim": failure.claim}
+    record.write(run, copy)
+    return update(run, Reduced(cause), failure.claim, failure.matches)
+
+
+def known_cause(reduction: StoredReduction) -> Cause:
+    """Returns what the replays have shown. Those of an earlier release, which kept no record, may have shown more."""
+    cause = reduction.cause
+    finding = Findings.read(reduction.folder).leading(reduction.failure.claim, reduction.failure.matches)
+    if finding is None or "fewest" in finding["cause"] or (cause["trials"] and is_settled(cause)):
+        return cause
+    return finding["cause"] if is_settled(finding["cause"]) or not cause["trials"] else cause
+
+
+def presented(folder: RunFolder, finding: Finding) -> Finding:
+    """Returns the finding to show for a violation: that of its smallest failing run, if one is saved.
+
+    The result keeps the name of the claim, and has the directory of that run in `smallest`.
+    """
+    with suppress(UsageError):  # a claim that expects a violation has no record, and a damaged one hides no finding
+        failure = KnownFailure.of(folder, finding["claim"], "explain", finding=finding)
+        smallest = _saved_smallest(folder, failure)
+        if smallest and (told := stored_finding(smallest)):
+            return {**told, "claim": finding["claim"], "smallest": smallest.path.name}
+        if cause := record.read(folder, failure).get("cause"):
+            return Findings.read(folder).revised(Reduced(cause), failure.claim, failure.matches) or finding
+    return finding
+
+
+def _saved_smallest(folder: RunFolder, failure: KnownFailure) -> RunFolder | None:
+    name = record.read(folder, failure).get("run")
+    smallest = RunFolder(folder.path / name) if name else None
+    return smallest if smallest and smallest.verdict.exists() else None

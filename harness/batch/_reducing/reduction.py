@@ -1,0 +1,299 @@
+# mypy: disallow-any-explicit
+"""Conducts the stages of a reduction."""
+
+from __future__ import annotations
+
+import hashlib
+import math
+from collections.abc import Callable, Iterable, Iterator
+from itertools import count, islice
+
+from splitbrain.harness._explaining.cause import controls_needed
+from splitbrain.harness.batch._known_failures.attempts import Attempt, Attempts
+from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+from splitbrain.harness.batch._reducing import reliable_plans
+from splitbrain.harness.batch._reducing.failing_run import FailingRun
+from splitbrain.harness.batch._reducing.failure_rate import FailureRate
+from splitbrain.harness.batch._reducing.smaller_runs import FaultSearch, drop_clients_and_keys
+from splitbrain.harness.contracts._documents.cause import Cause, FailingShare, Standing, Trial
+from splitbrain.harness.contracts._documents.failures import Stage
+from splitbrain.harness.contracts.claims import Expectation
+from splitbrain.harness.contracts.observations import WORKS_AGAIN
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._stalls.leaving_out import is_about_time
+from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.planning.variations import variation
+
+FAILURES_WANTED = 6
+"""The failures after which a rate is known well enough. If they come in a row, twelve passes then show a fix."""
+
+_PILOT_FAILURES, _PILOT_MISSES = 3, 2
+"""A plan is reliable if it fails this often before it has missed the failure that often."""
+
+_VARIATIONS_MAX = 40
+"""A failure that is rarer than 6 in these would take hundreds of runs to compare, so `explain` has to ask for that."""
+
+_DOUBTS_MAX = 2
+"""After this many replays that cannot be counted, the others would hardly be different."""
+
+_SHARES: dict[Stage, float] = {"faults": 0.5, "rate": 0.8, "cause": 1.0, "load": 1.0}
+"""The share of the budget after which each stage gives way to the next. Without a rate, no fix could be tested."""
+
+STAGES = tuple(_SHARES)
+
+_ACTIVITIES: dict[Stage, str] = {
+    "faults": "finding the faults that it needs",
+    "rate": "measuring how often it fails",
+    "cause": "running it without those faults",
+    "load": "trying fewer clients and keys",
+}
+
+HasRoom = Callable[[float], bool]
+"""Returns whether less than a share of the budget is spent."""
+
+
+class Reduction:
+    """What replays have shown about one failure. The state is valid at any time.
+
+    Attributes:
+        recorded: The run that has shown the failure.
+        smallest: The smallest run that has failed so far.
+        rate: How often the reliable plan fails, once a plan has been chosen.
+        without: How often that plan fails without each type of fault.
+        finished: The stages that need no further replay.
+        tried: A hash of each smaller plan that was tried.
+        trials: The results of all replays.
+        replays: The number of replays that this object has made. It makes at most `replays_max`.
+    """
+
+    def __init__(self, failure: KnownFailure, recorded: FailingRun, *, has_own_faults: bool = False) -> None:
+        self.failure = failure
+        self.recorded = self.smallest = recorded
+        self.rate: FailureRate | None = None
+        self.without: dict[str, FailingShare] = {}
+        self.finished: list[Stage] = []
+        self.tried: list[str] = []
+        self.trials: list[Trial] = []
+        self.replays = 0
+        self.replays_max = math.inf
+        self._has_own_faults = has_own_faults
+        self._stage: Stage = "faults"
+        self._was_cut_short = False
+        self._has_room: Callable[[], bool] = lambda: False
+
+    def save(self) -> None:
+        """Is called after each change of the state."""
+
+    @property
+    def is_finished(self) -> bool:
+        return set(self.finished) == set(STAGES)
+
+    @property
+    def is_reduced(self) -> bool:
+        """Whether a run has failed that is smaller than the recorded one."""
+        return self.smallest.size < self.recorded.size
+
+    @property
+    def status(self) -> str:
+        """What is going on, for a progress line."""
+        left, all_faults = len(self.smallest.faults), len(self.recorded.faults)
+        faults = f"{left} of {all_faults} faults left, " if left < all_faults else ""
+        return f"{_ACTIVITIES[self._stage]} ({faults}replay {self.replays + 1})"
+
+    @property
+    def cause(self) -> Cause:
+        standing = self._standing()
+        cause: Cause = {
+            "standing": standing,
+            "faults": self.smallest.ids if standing == "confirmed" else [],
+            "trials": list(self.trials),
+            "fewest": self.smallest.ids,
+            "injected": len(self.recorded.faults),
+            "without": {family: share for family, share in self.without.items() if family in self.smallest.families},
+        }
+        if self.rate:
+            cause["rate"] = {"failed": self.rate.failed, "runs": self.rate.tried}
+        return cause
+
+    def _standing(self) -> Standing:
+        """No replay can leave out a test's own faults, and a real cluster repeats no run."""
+        if not self.smallest.faults:
+            return "unknown" if self._has_own_faults else "no-fault"
+        is_compared = all(self._controls_left(family) == 0 for family in self.smallest.families)
+        return "confirmed" if self._is_simulated and "faults" in self.finished and is_compared else "unknown"
+
+    @property
+    def _is_simulated(self) -> bool:
+        return self.recorded.plan.cluster.name == "sim"
+
+    @property
+    def _may_shorten(self) -> bool:
+        """A correct system may violate a claim about its share of service if the faults fill most of a short load."""
+        checker = Expectation.parse(self.failure.expect).name.replace("_", "-")
+        return checker == WORKS_AGAIN or not is_about_time(checker)
+
+    def run(
+        self,
+        pool: Attempts,
+        has_room: HasRoom,
+        stages: Iterable[Stage] = STAGES,
+        watch: Callable[[Attempt], object] = lambda attempt: None,
+    ) -> None:
+        """Conducts the unfinished `stages`. One that had to give way gets what the others leave of the budget.
+
+        `watch` receives the result of each replay.
+        """
+        self._pool, self._watch = pool, watch
+        stages = list(stages)
+        for stage in stages:
+            self._conduct(stage, has_room, _SHARES[stage] if len(stages) > 1 else 1.0)
+        for stage in stages:
+            self._conduct(stage, has_room, 1.0)
+
+    def _conduct(self, stage: Stage, has_room: HasRoom, share: float) -> None:
+        if stage in self.finished:
+            return
+        self._stage, self._was_cut_short = stage, False
+        self._has_room = lambda: has_room(share)
+        unfinished, families = self._pool.unfinished, self.smallest.families
+        steps = {
+            "faults": self._search().run,
+            "rate": self._measure_rate,
+            "cause": self._compare,
+            "load": self._drop_clients_and_keys,
+        }
+        steps[stage]()
+        is_compared_with_old_rate = stage == "cause" and "rate" not in self.finished
+        if not (self._was_cut_short or self._pool.unfinished > unfinished or is_compared_with_old_rate):
+            self.finished.append(stage)
+        if self.smallest.families != families and self.rate:  # the reliable plan has needless faults
+            self.finished = [finished for finished in self.finished if finished not in ("rate", "cause")]
+        self.save()
+
+    def _search(self) -> FaultSearch:
+        return FaultSearch(self, may_shorten=self._may_shorten)
+
+    def _drop_clients_and_keys(self) -> None:
+        if self._may_shorten:
+            drop_clients_and_keys(self)
+
+    def find_smaller(self, plans: Iterable[Plan]) -> bool:
+        """See `smaller_runs.Replays`."""
+        before = self.smallest
+        for attempt in self._results(plan for plan in plans if _digest(plan) not in self.tried):
+            self.tried.append(_digest(attempt.plan))
+            self.note(attempt)
+            if self.smallest is not before:
+                return True
+        return False
+
+    def _measure_rate(self) -> None:
+        if self.rate is None or set(self._reliable_plan().families) != set(self.smallest.families):
+            self._choose_reliable_plan()
+        while (rate := self.rate) and rate.failed < FAILURES_WANTED and rate.tried < _VARIATIONS_MAX:
+            if not self._vary(rate, FAILURES_WANTED - rate.failed):
+                return
+
+    def _choose_reliable_plan(self) -> None:
+        """Takes the first candidate that is reliable, or else the one that has failed most often."""
+        best_share = -1.0
+        candidates = reliable_plans.candidates(self.smallest, self.recorded, may_shorten=self._may_shorten)
+        for plan in {_digest(plan): plan for plan in candidates}.values():
+            rate = FailureRate.of(self.failure, self.failure.checked_by(plan))
+            failures = misses = 0
+            while failures < _PILOT_FAILURES and misses < _PILOT_MISSES:
+                if not (attempts := self._vary(rate, min(_PILOT_FAILURES - failures, _PILOT_MISSES - misses))):
+                    break
+                # A fixed system could never pass a plan that lacks the coverage for a pass.
+                failures += sum(attempt.shows_failure and attempt.is_covered for attempt in attempts)
+                misses = rate.tried - failures
+            share = failures / max(rate.tried, 1)
+            if rate.tried and (share > best_share or not best_share) and (rate.failed or not self._has_rate):
+                self.rate, self.without, best_share = rate, {}, share
+                self.save()
+            if misses < _PILOT_MISSES:
+                return
+
+    @property
+    def _has_rate(self) -> bool:
+        return self.rate is not None and self.rate.failed > 0
+
+    def _reliable_plan(self) -> Plan:
+        assert self.rate is not None, "a plan was chosen"
+        return self.rate.plan_of(self.recorded.plan)
+
+    def _vary(self, rate: FailureRate, number: int) -> list[Attempt]:
+        """Runs further variations of a plan, and counts them in its rate."""
+        attempts = []
+        for attempt in self._results(islice(rate.variations(self.recorded.plan), number)):
+            rate.count(attempt)
+            self.note(attempt)
+            attempts.append(attempt)
+        return attempts
+
+    def _compare(self) -> None:
+        """Runs the reliable plan without each type of fault. A failure shows that the type is needless."""
+        for family in self.smallest.families:
+            if self._fails_without(family):
+                if family in self.smallest.families:  # the run that has failed had repeated faults
+                    self._search().drop_family(family)
+                return
+
+    def _fails_without(self, family: str) -> bool:
+        if self.rate is None:
+            return False
+        reliable = self._reliable_plan()
+        control = reliable_plans.with_families(reliable, set(reliable.families) - {family})
+        share: FailingShare = self.without.setdefault(family, {"failed": 0, "runs": 0})
+        numbers, doubts = count(len(self.trials)), 0
+        while (left := self._controls_left(family)) and doubts < _DOUBTS_MAX:
+            before = self.replays
+            for attempt in self._results(variation(control, number) for number in islice(numbers, left)):
+                is_counted = attempt.verdict is not Verdict.ERROR and not attempt.doubt
+                share["runs"] += is_counted
+                share["failed"] += is_counted and attempt.failed
+                doubts += not is_counted
+                self.note(attempt)
+                if share["failed"] or doubts >= _DOUBTS_MAX:
+                    break
+            if self.replays == before:
+                break
+        return share["failed"] > 0
+
+    def _controls_left(self, family: str) -> int | None:
+        """Returns how many more replays without a type of fault must pass, or None if no number would confirm it."""
+        share = self.without.get(family, {"failed": 0, "runs": 0})
+        needed = controls_needed(self.rate.failed, self.rate.tried) if self.rate else None
+        return None if needed is None or share["failed"] else max(needed - share["runs"], 0)
+
+    def _results(self, plans: Iterable[Plan]) -> Iterator[Attempt]:
+        """Yields the results of the plans that begin within the share of the current stage."""
+
+        def admitted() -> Iterator[Plan]:
+            for replays, plan in enumerate(plans, start=self.replays):
+                if replays >= self.replays_max or not self._has_room():
+                    self._was_cut_short = True
+                    return
+                yield plan
+
+        for attempt in self._pool.of(admitted()):
+            self.replays += 1
+            self._watch(attempt)
+            yield attempt
+
+    def note(self, attempt: Attempt) -> None:
+        """Stores the result of a replay. One that fails with a part of the faults may become the smallest run."""
+        if attempt.verdict is Verdict.ERROR:
+            return
+        trial: Trial = {"faults": attempt.injected, "failed": attempt.shows_failure}
+        if attempt.doubt:
+            trial["doubt"] = attempt.doubt
+        self.trials.append(trial)
+        run = FailingRun.of(attempt.plan, attempt.faults, attempt.times)
+        if trial["failed"] and set(run.ids) <= set(self.recorded.ids) and run.size < self.smallest.size:
+            self.smallest = run
+        self.save()
+
+
+def _digest(plan: Plan) -> str:
+    return hashlib.sha256(repr(plan.model_dump()).encode()).hexdigest()[:16]

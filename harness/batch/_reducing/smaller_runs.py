@@ -1,0 +1,171 @@
+# mypy: disallow-any-explicit
+"""Searches for a run that fails with fewer faults, a shorter load, and fewer clients and keys.
+
+The search begins with exact replays. A run that keeps its first faults and drops the later ones is unchanged until
+then, so a bisection finds the last fault that the failure needs. Dropping an earlier fault shifts the timing of all
+that follows, and a failure may vanish by chance. Each such plan therefore gets several chances.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import count, islice
+from typing import Protocol
+
+from splitbrain.harness._explaining.cause import FEW_FAULTS
+from splitbrain.harness._explaining.ddmin import fewest_of
+from splitbrain.harness.batch._reducing.failing_run import FailingRun
+from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.planning.plan import Plan
+
+_CHANCES = 2
+"""The replays after which a set of faults counts as too small. More would multiply the cost of a long search."""
+
+_CHANCES_OF_ONE = 4
+"""The replays for a single fault. Most failures need only one, and finding it ends the search."""
+
+_FIRST_LOAD_SEED = 100
+"""Users choose smaller load seeds, and variations larger ones."""
+
+_FIRST_FAULT_S = 0.5
+"""The earliest time to which faults are moved. By then, clients have written something to lose."""
+
+_WORTH_MOVING_S = 2.0
+
+_FEW_CLIENTS, _FEW_KEYS = 2, 1
+"""Two clients can still race."""
+
+
+class Replays(Protocol):
+    """Runs plans, and remembers the smallest that has failed."""
+
+    @property
+    def smallest(self) -> FailingRun: ...
+
+    def find_smaller(self, plans: Iterable[Plan]) -> bool:
+        """Runs plans until one fails and becomes `smallest`, and returns whether one did. No plan is run twice."""
+        ...
+
+
+class FaultSearch:
+    """Finds the fewest faults of a failure. Unless it `may_shorten` the load, every replay has the recorded length."""
+
+    def __init__(self, replays: Replays, *, may_shorten: bool) -> None:
+        self._replays = replays
+        self._may_shorten = may_shorten
+
+    def run(self) -> None:
+        run = self._replays.smallest
+        if run.faults:
+            self._replays.find_smaller([run.with_first_faults(0)])
+        self._drop_later_faults()
+        self._drop_earlier_faults()
+        self._drop_triggers()
+        if self._may_shorten:
+            self._end_load_early()
+            self._begin_faults_early()
+
+    def drop_family(self, family: str) -> bool:
+        """Searches harder for a run without a type of fault that the failure is known not to need."""
+        others = [fault["id"] for fault in self._replays.smallest.faults if fault["family"] != family]
+        return self._replays.find_smaller(self._chances(others, 2 * _CHANCES_OF_ONE))
+
+    def _drop_later_faults(self) -> None:
+        """Bisects for the fewest first faults with which the run fails."""
+        passing = 0
+        while (failing := len(self._replays.smallest.ids_before_violation)) - passing > 1:
+            middle = (passing + failing) // 2
+            if not self._replays.find_smaller([self._with_first_faults(middle)]):
+                passing = middle
+        if failing < len(self._replays.smallest.faults):
+            self._replays.find_smaller([self._with_first_faults(failing)])
+
+    def _with_first_faults(self, count: int) -> Plan:
+        run = self._replays.smallest
+        plan = run.with_first_faults(count)
+        return run.ending_at(plan, run.end_of_first_faults_s(count)) if self._may_shorten else plan
+
+    def _drop_earlier_faults(self) -> None:
+        """Keeps the last fault before the violation, and as few of the others as possible."""
+        run = self._replays.smallest
+        if len(run.faults) < 2:
+            return
+        last = (run.ids_before_violation or run.ids)[-1]
+        if self._replays.find_smaller(self._chances([last], _CHANCES_OF_ONE)):
+            return
+
+        def first_failing(subsets: Sequence[Sequence[str]]) -> Sequence[str] | None:
+            plans = (plan for subset in subsets for plan in self._chances([*subset, last], _CHANCES))
+            if not self._replays.find_smaller(plans):
+                return None
+            return [id for id in self._replays.smallest.ids if id != last]
+
+        others = fewest_of([id for id in run.ids if id != last], first_failing)
+        if others:  # the last fault may only have prolonged the load, or revealed the damage sooner
+            self._replays.find_smaller(self._chances(others, _CHANCES))
+
+    def _chances(self, ids: Sequence[str], number: int) -> list[Plan]:
+        """Returns plans with some of the faults. The load ends early or as before, and then has other seeds."""
+        run = self._replays.smallest
+        whole = run.with_only(ids)
+        forms = [whole]
+        if self._may_shorten and ids:
+            short = run.ending_at(whole, run.end_of_faults_s(ids))
+            whole = run.ending_at(whole, run.end_of_first_faults_s(len(run.faults)))
+            forms = [short, whole] if short.time < whole.time else [whole]
+        return list(islice(_with_other_loads(forms), number))
+
+    def _drop_triggers(self) -> None:
+        """Tries each fault that waited for a crash point at a fixed time instead, so that no needless moment is named.
+
+        With the same load, that time would still meet the crash point.
+        """
+        run = self._replays.smallest
+        for id in run.triggered_ids if len(run.faults) <= FEW_FAULTS else ():
+            plan = self._replays.smallest.without_trigger(id)
+            self._replays.find_smaller([plan.model_copy(update={"load_seed": _FIRST_LOAD_SEED + _CHANCES_OF_ONE})])
+
+    def _end_load_early(self) -> None:
+        run = self._replays.smallest
+        ends_s = [run.end_of_first_faults_s(len(run.faults))] if run.faults or run.violated_s <= run.load_s else []
+        ends_s += [run.end_of_faults_s(run.ids)]
+        plans = [run.ending_at(run.plan, end_s) for end_s in sorted(ends_s)]
+        self._replays.find_smaller(plan for plan in plans if plan.time < run.plan.time + run.plan.extend)
+
+    def _begin_faults_early(self) -> None:
+        """Removes most of the load before the first fault. Faults that follow their own schedule cannot be moved."""
+        run = self._replays.smallest
+        plan = run.ending_at(run.with_only(run.ids), run.load_s)
+        if plan.nemeses or not plan.script:
+            return
+        by_s = plan.script[0].at - _FIRST_FAULT_S
+        if by_s >= _WORTH_MOVING_S:
+            script = [entry.model_copy(update={"at": round(entry.at - by_s, 3)}) for entry in plan.script]
+            moved = plan.model_copy(update={"script": script, "time": round(plan.time - by_s, 3)})
+            self._replays.find_smaller(islice(_with_other_loads([moved]), _CHANCES))
+
+
+def drop_clients_and_keys(replays: Replays) -> None:
+    """Tries few clients on one key, and then either of the two."""
+    plan = replays.smallest.plan
+    experiment = resolve(plan)
+    if not experiment.load.has_clients:
+        return
+    few_clients = plan.model_copy(update={"concurrency": min(plan.concurrency, _FEW_CLIENTS)})
+    candidates = [few_clients]
+    if isinstance(keys := getattr(experiment.workload, "keys", None), int) and keys > _FEW_KEYS:
+        candidates = [with_keys(few_clients, _FEW_KEYS), with_keys(plan, _FEW_KEYS), few_clients]
+    smaller = [candidate for candidate in candidates if candidate != plan]
+    replays.find_smaller(islice(_with_other_loads(smaller), len(smaller) + 1))
+
+
+def with_keys(plan: Plan, keys: int) -> Plan:
+    options = {**plan.workload.options, "keys": keys}
+    return plan.model_copy(update={"workload": plan.workload.model_copy(update={"options": options})})
+
+
+def _with_other_loads(plans: Sequence[Plan]) -> Iterator[Plan]:
+    """Yields the plans, and then all of them with one load seed after another."""
+    yield from plans
+    for seed in count(_FIRST_LOAD_SEED) if plans else ():
+        yield from (plan.model_copy(update={"load_seed": seed}) for plan in plans)

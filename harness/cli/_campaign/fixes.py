@@ -1,0 +1,136 @@
+# mypy: disallow-any-explicit
+"""Tests the earlier failures of `splitbrain test` with a progress line, and says whether they are gone."""
+
+from __future__ import annotations
+
+import math
+import shlex
+import time
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+from splitbrain.harness.batch._known_failures.rates import RARER
+from splitbrain.harness.batch._reducing import automatic
+from splitbrain.harness.batch._reducing.builds import change_in_words
+from splitbrain.harness.batch._verify.verification import Verification
+from splitbrain.harness.batch._workers import cpu_time
+from splitbrain.harness.batch.campaign._fixes import EarlierFailures, retest
+from splitbrain.harness.batch.campaign._recording.record import Record
+from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
+from splitbrain.harness.batch.campaign.runner import Settings
+from splitbrain.harness.cli.ticker import Ticker
+from splitbrain.harness.contracts._checker_names import printed
+from splitbrain.harness.contracts._documents.campaign import CampaignDocument
+from splitbrain.harness.contracts._documents.failures import VerifyDocument
+from splitbrain.harness.contracts.verdict import Verdict
+
+_SEARCH_SHARE_MIN = 0.5
+"""The share of its budget that the search keeps, however long the earlier failures take."""
+
+_FIXED, _STILL_FAILING, _UNDECIDED = "fixed", "still failing", "not enough evidence"
+
+
+class _Progress(Ticker):
+    def __init__(self) -> None:
+        super().__init__()
+        self._verification: Verification | None = None
+
+    def follow(self, verification: Verification) -> None:
+        self._verification = verification
+
+    def line(self) -> str:
+        verification = self._verification
+        passes = f": {verification.passed} of {verification.needed} runs have passed" if verification else ""
+        return f"testing whether the earlier failure is gone{passes}"
+
+
+def retested(
+    spaces: Sequence[SearchSpace], record: Record, settings: Settings, began_s: float
+) -> tuple[EarlierFailures, Settings]:
+    """Tests the earlier failures. Returns their results, and the settings with what the search may use in all.
+
+    Each failure may take as much CPU time as its reduction, or as the whole search if that is more.
+    """
+    search_cpu_s = min(settings.cpu_budget_s, settings.budget_s * settings.workers)
+    cpu_budget_s = max(automatic.budget_cpu_s(), search_cpu_s)
+    with _Progress() as progress:
+        earlier = retest(spaces, record, settings.runs_root, settings.workers, cpu_budget_s, progress.follow)
+    if not earlier.verifications:
+        return earlier, settings
+    return earlier, replace(
+        settings,
+        budget_s=_with_share_left(settings.budget_s, time.monotonic() - began_s),
+        cpu_budget_s=_with_share_left(settings.cpu_budget_s, cpu_time.total_s()),
+    )
+
+
+def _with_share_left(limit_s: float, used_s: float) -> float:
+    return max(limit_s, math.ceil(used_s + _SEARCH_SHARE_MIN * limit_s)) if math.isfinite(limit_s) else limit_s
+
+
+def with_results(found: CampaignDocument, verifications: Sequence[Verification]) -> CampaignDocument:
+    """Adds the tests of the earlier failures to an answer. A violation in one of them fails the command."""
+    if not verifications:
+        return found
+    found = {**found, "fixes": [_result(verification, found) for verification in verifications]}
+    if any(verification.failing for verification in verifications):
+        return {**found, "verdict": Verdict.FAIL.value, "exit_code": Verdict.FAIL.exit_code}
+    return found
+
+
+def _result(verification: Verification, found: CampaignDocument) -> VerifyDocument:
+    """A failure is not fixed if the search that followed its variations has found it again."""
+    document = verification.to_json()
+    if verification.failing is None and _is_found_again(verification.failure, found):
+        return {**document, "conclusion": _STILL_FAILING, "exit_code": Verdict.FAIL.exit_code}
+    return document
+
+
+def _is_found_again(failure: KnownFailure, found: CampaignDocument) -> bool:
+    """Another claim may have shown the same defect, so only the names of a test or an error can tell two apart."""
+    here = (other for other in found["failures"] if other["here"])
+    return any(other["claim"] == failure.claim or not failure.name for other in here)
+
+
+def conclusion(found: CampaignDocument) -> str:
+    """Returns a clause about the earlier failures, or an empty string if none was tested."""
+    conclusions = [fix["conclusion"] for fix in found.get("fixes", ())]
+    subject = "the earlier failure is" if len(conclusions) == 1 else "the earlier failures are"
+    if not conclusions:
+        return ""
+    if set(conclusions) == {_FIXED}:
+        return f"{subject} fixed" if found["verdict"] == Verdict.PASS.value else ""
+    return (
+        "an earlier failure is not shown to be fixed" if set(conclusions) <= {_FIXED, _UNDECIDED} else "still failing"
+    )
+
+
+def rows(found: CampaignDocument, verifications: Sequence[Verification]) -> Iterator[tuple[str, str]]:
+    """Yields a label and a text for each line about the earlier failures: the counts before and after the change."""
+    for fix, verification in zip(found.get("fixes", ()), verifications, strict=True):
+        old = fix["old"]
+        yield "before", f"{old['failed']} of {old['runs']} runs of the reduced plan violated {printed(fix['claim'])}"
+        yield "now", _now(verification, fix["conclusion"], is_pass=found["verdict"] == Verdict.PASS.value)
+        if fix["conclusion"] == _UNDECIDED:
+            yield from (("", line) for line in verification.consequences())
+        elif fix["conclusion"] == _FIXED and found["verdict"] == Verdict.PASS.value:
+            command = ["splitbrain", "verify", str(verification.folder.path), "--add-to", "claims.yaml"]
+            yield "keep", shlex.join(command)
+
+
+def _now(verification: Verification, conclusion: str, *, is_pass: bool) -> str:
+    decided = verification.tried - verification.undecided
+    text = f"{decided - verification.passed} of {decided} did"
+    if verification.violation:
+        text = f"run {verification.tried} violated {verification.violation}"
+    if verification.changed_files:
+        text += f" ({change_in_words(verification.changed_files)})"
+    if verification.has_substitutes:
+        text += "; the program did not always reach the same moment, so the faults also came at others"
+    if conclusion == _STILL_FAILING:
+        return f"{text}, {'so it is not fixed' if verification.failing else 'but the search then found a violation'}"
+    if conclusion == _FIXED and is_pass:
+        confidence = f"{verification.confidence * 100:g} % confidence"
+        return f"{text}; at {confidence}, the failure is gone, or at least {RARER} times rarer"
+    return text

@@ -1,0 +1,217 @@
+"""The reduction of a failure, on made-up systems whose failures have a known probability."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import replace
+from random import Random
+
+import pytest
+
+from splitbrain.harness._explaining.cause import conclusion, controls_needed, replays_in_words
+from splitbrain.harness.batch._known_failures.attempts import Attempt
+from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+from splitbrain.harness.batch._known_failures.run_times import RunTimes
+from splitbrain.harness.batch._reducing.failing_run import FailingRun
+from splitbrain.harness.batch._reducing.reduction import Reduction
+from splitbrain.harness.contracts._documents.run import FaultDocument
+from splitbrain.harness.contracts.faults import family_of
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.planning.plan import Plan, PluginSpec
+from tests.tiers import examples
+
+SECOND = 10**9
+FAILURE = KnownFailure("linearizable", "linearizable")
+
+Fails = Callable[[Plan, Sequence[str]], bool]
+
+
+def plan_with(faults: int) -> Plan:
+    """The faults begin a second apart."""
+    families = ("kill", "pause", "clock")
+    script = [{"at": at + 1, "lasts": 0.5, families[at % 3]: {"targets": ["n1"]}} for at in range(faults)]
+    return Plan.build({"target": "raft", "script": script, "time": faults + 2, "seed": 1})
+
+
+PLAN = plan_with(24)
+
+
+def faults_of(plan: Plan) -> list[FaultDocument]:
+    selected = ((id, time) for id, time in plan.timed_faults.items() if not plan.faults or id in plan.faults)
+    return [fault(id, round(time.at * SECOND)) for id, time in selected]
+
+
+def fault(id: str, start_ns: int) -> FaultDocument:
+    times = {"injected_at_ns": start_ns, "start_ns": start_ns, "end_ns": start_ns + SECOND // 2, "healed_at_ns": None}
+    details = {"draw": {}, "resolved": {}, "nodes": {}, "ops": []}
+    return {"id": id, "family": family_of(id), "status": "applied", "why": "", **times, **details}
+
+
+def seen_by_final_reads(plan: Plan) -> RunTimes:
+    return RunTimes(0, round(plan.time * SECOND), round((plan.time + 5) * SECOND))
+
+
+class System:
+    """A pool of workers for which those plans fail that `fails` accepts with their faults."""
+
+    unfinished = 0
+
+    def __init__(self, fails: Fails, doubt: Callable[[Sequence[str]], str] = lambda ids: "") -> None:
+        self._fails, self._doubt = fails, doubt
+        self.plans: list[Plan] = []
+
+    def of(self, plans: Iterable[Plan]) -> Iterator[Attempt]:
+        for plan in plans:
+            self.plans.append(plan)
+            faults = faults_of(plan)
+            ids = [fault["id"] for fault in faults]
+            failed = self._fails(plan, ids)
+            verdict = Verdict.FAIL if failed else Verdict.PASS
+            yield Attempt(plan, verdict, failed, faults=faults, times=seen_by_final_reads(plan), doubt=self._doubt(ids))
+
+
+def needing(*guilty: str) -> System:
+    return System(lambda _, ids: set(guilty) <= set(ids))
+
+
+def reduction_of(plan: Plan = PLAN, failure: KnownFailure = FAILURE, **options: bool) -> Reduction:
+    return Reduction(failure, FailingRun.of(plan, faults_of(plan), seen_by_final_reads(plan)), **options)
+
+
+def reduced(system: System, reduction: Reduction | None = None, replays: int = 1000) -> Reduction:
+    reduction = reduction or reduction_of()
+    reduction.run(system, lambda _share: len(system.plans) < replays)
+    return reduction
+
+
+def test_exact_replays_find_the_last_fault_and_other_seeds_confirm_it() -> None:
+    system = needing("pause-4")
+    cause = reduced(system).cause
+    assert (cause["standing"], cause["faults"]) == ("confirmed", ["pause-4"])
+    first_faults = [len(faults_of(plan)) for plan in system.plans[:6]]
+    assert first_faults == [0, 12, 6, 9, 10, 11]
+    recorded = faults_of(PLAN)
+    assert all(faults_of(plan) == recorded[: len(faults_of(plan))] and not plan.load_seed for plan in system.plans[:6])
+    assert replays_in_words(cause) == (
+        "19 replays reduced the 24 faults to 1; 6 of 6 failed with such faults, and 0 of 4 without them"
+    )
+
+
+def test_the_smallest_run_has_a_short_load_and_few_clients_on_one_key() -> None:
+    plan = reduced(needing("pause-4")).smallest.plan
+    assert (plan.time, plan.concurrency, plan.workload.options["keys"]) == (2, 2, 1)
+
+
+@pytest.mark.parametrize("guilty", [["kill-1", "clock-8"], ["pause-2", "clock-2", "kill-5"]])
+def test_each_of_several_faults_is_compared_with_its_absence(guilty: list[str]) -> None:
+    cause = reduced(needing(*guilty)).cause
+    assert (cause["standing"], cause["faults"]) == ("confirmed", guilty)
+    assert cause["without"] == {family_of(id): {"failed": 0, "runs": 4} for id in guilty}
+
+
+def test_a_loss_that_later_writes_hide_is_found_by_ending_the_load_early() -> None:
+    def fails(plan: Plan, ids: Sequence[str]) -> bool:
+        return "kill-2" in ids and plan.time - plan.timed_faults[ids[-1]].at < 3
+
+    assert reduced(System(fails)).cause["faults"] == ["kill-2"]
+
+
+def test_a_failure_without_faults_blames_none() -> None:
+    cause = reduced(needing()).cause
+    assert (cause["standing"], cause["faults"], cause["trials"][0]) == ("no-fault", [], {"faults": [], "failed": True})
+    assert cause["rate"] == {"failed": 6, "runs": 6}
+
+
+def test_one_passing_replay_without_faults_convicts_no_fault() -> None:
+    cause = reduced(System(lambda plan, ids: bool(ids) or plan.load_seed is not None)).cause
+    assert (cause["standing"], cause["faults"]) == ("no-fault", [])
+
+
+def test_a_fault_that_only_shifts_the_timing_is_not_blamed() -> None:
+    reduction = reduced(System(lambda plan, ids: "pause-4" in ids and plan.load_seed is None))
+    assert (reduction.cause["standing"], reduction.cause["faults"], reduction.cause["fewest"]) == (
+        "unknown",
+        [],
+        ["pause-4"],
+    )
+    assert conclusion(reduction.cause, [], []) == "The cause is not confirmed."
+
+
+def test_a_second_fault_that_only_the_first_seed_needs_is_acquitted() -> None:
+    def fails(plan: Plan, ids: Sequence[str]) -> bool:
+        is_variation = (plan.load_seed or 0) > 1000 or 0 < (plan.load_seed or 0) < 100
+        return "kill-1" in ids and ("pause-1" in ids or is_variation)
+
+    cause = reduced(System(fails), reduction_of(plan_with(3))).cause
+    assert (cause["standing"], cause["faults"]) == ("confirmed", ["kill-1"])
+
+
+def test_a_fault_that_rarely_does_harm_is_repeated_in_the_reliable_plan() -> None:
+    def fails(plan: Plan, ids: Sequence[str]) -> bool:
+        kills = [id for id in ids if family_of(id) == "kill"]
+        return len(kills) > 2 or (bool(kills) and plan.load_seed is None)
+
+    reduction = reduced(System(fails))
+    assert (reduction.cause["faults"], reduction.cause["rate"]) == (["kill-1"], {"failed": 6, "runs": 6})
+    assert [entry.family for entry in reduction.rate.plan_of(PLAN).script] == 4 * ["kill"]
+
+
+@pytest.mark.parametrize("probability", [0.2, 0.6])
+def test_a_failure_that_comes_by_chance_is_hardly_ever_blamed_on_a_fault(probability: float) -> None:
+    def standing(random: Random) -> str:
+        return reduced(System(lambda *_: random.random() < probability), reduction_of(plan_with(2))).cause["standing"]
+
+    seeds = examples(3, 500)
+    standings = Counter(standing(Random(seed)) for seed in range(seeds))
+    assert standings["confirmed"] <= seeds / 100
+    assert standings["no-fault"] >= seeds / 2
+
+
+def test_an_interrupted_reduction_blames_nothing_and_continues_without_a_repeat() -> None:
+    system, reduction = needing("pause-4"), reduction_of()
+    for replays in range(1, 17):
+        cause = reduced(system, reduction, replays).cause
+        assert (cause["standing"], cause["faults"], len(cause["trials"])) == ("unknown", [], replays)
+    assert reduced(system, reduction).cause["faults"] == ["pause-4"]
+    assert len({plan.to_yaml() for plan in system.plans}) == len(system.plans)
+    made = len(system.plans)
+    assert reduced(system, reduction).is_finished and len(system.plans) == made
+
+
+def test_a_long_search_leaves_room_for_the_rate() -> None:
+    system, reduction = needing("kill-1", "pause-3", "clock-5", "kill-7"), reduction_of()
+    reduction.run(system, lambda share: len(system.plans) < 20 * share)
+    assert (reduction.cause["standing"], reduction.cause["rate"]["failed"]) == ("unknown", 6)
+
+
+def test_a_real_cluster_confirms_no_cause() -> None:
+    reduction = reduction_of()
+    real = replace(reduction.recorded, plan=PLAN.model_copy(update={"cluster": PluginSpec(name="process")}))
+    simulated = reduced(needing("pause-4"), reduction)
+    simulated.recorded = real
+    assert (simulated.cause["standing"], simulated.cause["faults"]) == ("unknown", [])
+
+
+@pytest.mark.parametrize("always_fails", [True, False])
+def test_a_doubtful_replay_neither_acquits_nor_convicts(always_fails: bool) -> None:
+    system = System(lambda _, ids: always_fails or bool(ids), doubt=lambda ids: "" if ids else "hung")
+    cause = reduced(system, reduction_of(plan_with(1))).cause
+    assert (cause["standing"], cause["faults"]) == ("unknown", [])
+    assert replays_in_words(cause).endswith("6 of 6 failed with such faults; 3 replays without faults hung")
+
+
+def test_the_faults_that_a_test_injects_itself_are_not_acquitted() -> None:
+    assert reduced(needing(), reduction_of(has_own_faults=True)).cause["standing"] == "unknown"
+
+
+def test_a_claim_about_availability_keeps_the_length_of_its_load() -> None:
+    system = needing("pause-4")
+    reduction = reduced(system, reduction_of(failure=KnownFailure("available", {"availability": {"min": 0.9}})))
+    assert reduction.cause["faults"] == ["pause-4"]
+    assert min(plan.time for plan in system.plans) == PLAN.time
+
+
+@pytest.mark.parametrize(("failed", "runs", "controls"), [(6, 6, 4), (6, 12, 11), (2, 20, None), (0, 9, None)])
+def test_a_rarer_failure_needs_more_replays_without_its_fault(failed: int, runs: int, controls: int | None) -> None:
+    assert controls_needed(failed, runs) == controls
