@@ -22,6 +22,7 @@ _FRAME_CHARS_MAX = 1000
 _GO_FRAMING = re.compile(r" *(?:=== [A-Z]+|--- (?:FAIL|PASS|SKIP):) ")
 _GO_MESSAGE = re.compile(r"(\s*)[\w./-]++(?<=\.go):\d+: ")
 _GO_RACE = "WARNING: DATA RACE"
+_GO_CRASHES = ("panic: ", "fatal error: ")
 
 _RUST_PANIC = re.compile(r"^thread '[^\n]{0,500}' (?:\(\d+\) )?panicked at (?:\S+:$)?", re.MULTILINE)
 
@@ -32,6 +33,11 @@ _PYTEST_CUT_VALUES = re.compile(
 )
 """Matches values whose middle pytest has cut out, if an explanation follows. A longer number moves the cut."""
 
+_PYTHON_CHAIN = re.compile(r"(?:The above exception was|During handling of the above exception,) .*:")
+_PYTHON_GROUP = re.compile(r"\s*+(?:\+ Exception Group Traceback \(most recent call last\):|\| \w*ExceptionGroup: .*)")
+_PYTHON_GROUP_RULE = re.compile(r"\s*+(?:\+-)?\+-++(?: (?:\d+|\.\.\.) -+)?")
+_PYTHON_GROUP_LINE = re.compile(r"\s*+[|+](?: |$)(?P<text>.*)")
+_PYTHON_GROUP_SIZE = re.compile(r" \(\d+ sub-exceptions?\)$")
 _PYTHON_FRAME = re.compile(r'\s*File "(?P<file>.*)", line \d+, in \S+')
 _PYTHON_LIBRARY = re.compile(r"(?:site|dist)-packages/|/lib/python\d|<frozen ")
 
@@ -50,12 +56,12 @@ _NOT_OWN_FRAME = re.compile(
 )
 """Matches a frame of a runtime or a test framework, or one that has no name of its own."""
 
-_SOURCE_LINE = re.compile(r"\s*+>?\s*+\d*+ ?\|(?P<source>.*)")
-_CARETS = re.compile(r"\s*+\^+")
+_SOURCE_LINE = re.compile(r"\s*+>?\s*+(?P<number>\d{1,9}+) ?\|(?P<source>.*)")
+_CARETS = re.compile(r"\s*+\|\s*+\^+")
 
 _NOISE = re.compile(
     r"[\s?^~+-]*+|\s*+\.\.\. \d+ (?:more|lines matching .*|common frames omitted)|\s*+\[\.\.\.\]"
-    r"|Traceback \(most recent call last\):"
+    r"|(?:Exception Group )?Traceback \(most recent call last\):"
     r"|# (?:tests|suites|pass|fail|cancelled|skip|skipped|todo|duration_ms) +[\d.]+|note: run with `RUST_BACKTRACE.*"
 )
 """Matches a line that only marks or counts other lines."""
@@ -100,6 +106,7 @@ def _missing_from(body: str, message: str) -> str:
     """Returns the lines of a message that the details do not repeat."""
     whole_lines = {line.strip() for line in body.split("\n")}
     squeezed = "".join(body[:CHARS_MAX].split())
+    message = _PYTHON_GROUP_SIZE.sub("", message)
     lines = (line for line in _of_any_runner(message.split("\n")).split("\n") if line not in whole_lines)
     return "\n".join(line for line in lines if "".join(line.split()) not in squeezed)
 
@@ -123,7 +130,8 @@ def _of_go(lines: Sequence[str]) -> list[str]:
             indent = None
             printed.append(line)
     races = [printed] if _GO_RACE in printed else []
-    return [_joined(message) for message in (*races, *reversed(messages))]
+    crashes = [[line] for line in printed if line.startswith(_GO_CRASHES)]
+    return [_joined(message) for message in (*races, *crashes, *reversed(messages))]
 
 
 def _of_rust(lines: Sequence[str]) -> list[str]:
@@ -152,20 +160,52 @@ def _of_pytest(lines: Sequence[str]) -> list[str]:
             own = [following] if place["is_short"] and following.startswith(" ") else marked
             statements += [] if _PYTHON_LIBRARY.search(place["file"]) else own
             marked = []
-    return [_joined([*errors, *dict.fromkeys(f"> {statement.strip()}" for statement in statements)])]
+    shown = dict.fromkeys(f"> {statement.strip()}" for statement in statements)
+    return [_joined([*_in_native_format(lines), *errors, *shown])]
+
+
+def _in_native_format(lines: Sequence[str]) -> Iterator[str]:
+    """Yields the exceptions of a chain that pytest leaves to Python: groups, and those without a traceback."""
+    for is_link, group in groupby(lines, lambda line: bool(_PYTHON_CHAIN.fullmatch(line))):
+        part = list(group)
+        if not is_link and not any(line.startswith("E   ") for line in part):
+            yield _of_any_runner(part)
 
 
 def _of_any_runner(lines: Sequence[str]) -> str:
-    return _joined([line for line in _without_frames(list(_without_context(lines))) if not is_bookkeeping(line)])
+    reduced = _without_frames(_without_context(list(_without_group_margins(lines))))
+    return _joined([line for line in reduced if not is_bookkeeping(line)])
 
 
-def _without_context(lines: Sequence[str]) -> Iterator[str]:
-    """Reduces each excerpt of JavaScript to the line above its carets."""
-    for is_excerpt, group in groupby(lines, lambda line: bool(_SOURCE_LINE.match(line))):
-        block = list(group)
-        sources = [line.partition("|")[2] for line in block] if is_excerpt else []
-        marked = [f"> {source.strip()}" for source, below in pairwise(sources) if _CARETS.fullmatch(below)]
-        yield from marked or block
+def _without_group_margins(lines: Sequence[str]) -> Iterator[str]:
+    """Turns each exception group of Python into ordinary tracebacks, by removing the box that is drawn around it."""
+    is_in_group = False
+    for line in lines:
+        is_in_group = is_in_group or bool(_PYTHON_GROUP.fullmatch(line))
+        if is_in_group and (boxed := _PYTHON_GROUP_LINE.fullmatch(line)):
+            yield _PYTHON_GROUP_SIZE.sub("", boxed["text"])
+        elif not (is_in_group and _PYTHON_GROUP_RULE.fullmatch(line)):
+            is_in_group = False
+            yield line
+
+
+def _without_context(lines: Sequence[str]) -> list[str]:
+    """Reduces each excerpt of JavaScript to the line above its carets. An excerpt has consecutive line numbers."""
+    kept = dict(enumerate(lines))
+    for place, (line, below) in enumerate(pairwise(lines)):
+        if _CARETS.fullmatch(below) and (marked := _SOURCE_LINE.match(line)):
+            number = int(marked["number"])
+            for other in (*_numbered(lines, place - 1, number - 1, -1), *_numbered(lines, place + 2, number + 1, 1)):
+                kept[other] = ""
+            kept[place], kept[place + 1] = f"> {marked['source'].strip()}", ""
+    return list(kept.values())
+
+
+def _numbered(lines: Sequence[str], place: int, number: int, step: int) -> Iterator[int]:
+    """Yields the indexes from `place` on, in the direction `step`, while the lines continue the count from `number`."""
+    while 0 <= place < len(lines) and (line := _SOURCE_LINE.match(lines[place])) and int(line["number"]) == number:
+        yield place
+        place, number = place + step, number + step
 
 
 def _without_frames(lines: Sequence[str]) -> Iterator[str]:
@@ -176,11 +216,16 @@ def _without_frames(lines: Sequence[str]) -> Iterator[str]:
             if not has_own_frame and frame["function"] and not _NOT_OWN_FRAME.search(line):
                 has_own_frame = True
                 yield f"(at {frame['function']})"
-        elif (caller := _PYTHON_FRAME.fullmatch(before)) and line.startswith(" ") and not _PYTHON_FRAME.match(line):
+        elif (caller := _PYTHON_FRAME.fullmatch(before)) and _is_statement_of(before, line):
             yield "" if _PYTHON_LIBRARY.search(caller["file"]) else f"> {line.strip()}"
         elif not _PYTHON_FRAME.fullmatch(line):
             has_own_frame = has_own_frame and bool(_NOISE.fullmatch(line))
             yield line
+
+
+def _is_statement_of(frame: str, line: str) -> bool:
+    """A frame whose source is unknown is followed by the next frame or by the error, which are not indented further."""
+    return len(line) - len(line.lstrip()) > len(frame) - len(frame.lstrip()) and not _PYTHON_FRAME.match(line)
 
 
 def _frame(line: str) -> re.Match[str] | None:

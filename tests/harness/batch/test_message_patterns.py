@@ -228,6 +228,54 @@ def test_what_surrounds_a_failure_is_left_out(first: str, second: str, is_same: 
     assert (patterns[0] == patterns[1]) == is_same
 
 
+def of_group(*errors: str, library: str = "runner.run(main)") -> str:
+    """Returns the traceback that Python prints for a task group."""
+    lines = [
+        "  + Exception Group Traceback (most recent call last):",
+        '  |   File "/usr/lib/python3.11/asyncio/runners.py", line 190, in run',
+        f"  |     return {library}",
+        "  |            ^^^^^^^^^^^^^^^^",
+        f"  | ExceptionGroup: unhandled errors in a TaskGroup ({len(errors)} sub-exception{'s' * (len(errors) > 1)})",
+    ]
+    for number, error in enumerate(errors, 1):
+        lines += [
+            f"  {'+-' if number == 1 else '  '}+---------------- {number} ----------------",
+            "    | Traceback (most recent call last):",
+            '    |   File "/shop/test_shop.py", line 10, in buyer',
+            "    |     receipt = audit(order)",
+            "    |               ^^^^^^^^^^^^",
+            f"    | AssertionError: {error}",
+        ]
+    return "\n".join([*lines, "    +------------------------------------"])
+
+
+def test_an_exception_group_is_read_as_its_tracebacks() -> None:
+    expected = "ExceptionGroup: unhandled errors in a TaskGroup\n> receipt = audit(order)\nAssertionError: late"
+    message = "ExceptionGroup: unhandled errors in a TaskGroup (1 sub-exception)"
+    assert whole_texts(message, of_group("late")) == whole_texts("", of_group("late", library="go()")) == (expected,)
+
+
+_CHAINED = "\n\nThe above exception was the direct cause of the following exception:\n\n> f()\nE   Error\n\na.py:3: Error"
+
+
+@pytest.mark.parametrize(
+    "details",
+    [
+        of_group("late", "{}"),
+        of_group("{}") + _CHAINED,
+        "ValueError: {}" + _CHAINED,
+        "| a()\n| ^^^\n| {}",
+        "7 | {}\n1 | a()\n  | ^",
+        "1 | a()\n  | ^\n  | {}",
+        '  File "<frozen os>", line 1, in get\n  KeyError: {}',
+        "    a_test.go:3: starting\npanic: {}",
+    ],
+    ids=["group", "group as cause", "bare cause", "margin", "table", "remark", "no source", "panic"],
+)
+def test_a_line_that_only_resembles_context_is_kept(details: str) -> None:
+    assert "charged twice" in "".join(whole_texts("", details.format("charged twice")))
+
+
 @pytest.mark.parametrize("piece", [" ", "a", "1", "1.", "a/", "a.", "[", "# ", "at ", "\n", "a:", "/tmp/"])
 def test_a_long_text_takes_linear_time(piece: str) -> None:
     """A pattern that backtracks over the text would exceed the test's timeout."""
