@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 
-from splitbrain.harness.contracts._service_settings.settings import ServiceSettings
+from splitbrain.harness.contracts._service_settings.settings import ServiceSettings, is_variable
 from splitbrain.targets.request_errors import Malformed, NotSent, Unanswered, plain
 
 
@@ -47,7 +47,15 @@ def first_listed(users: str, passwords: str) -> dict[str, str]:
 def first_of(node: ServiceSettings, **names: str) -> dict[str, str]:
     """Returns the first value of the setting for each option, or none unless all of them have one."""
     values = {option: next(iter(node.values(name)), "") for option, name in names.items()}
-    return values if all(values.values()) else {}
+    return checked(node, values) if all(values.values()) else {}
+
+
+def checked(node: ServiceSettings, login: dict[str, str]) -> dict[str, str]:
+    """Returns the login of a server, and notes in `node.unread` each part that seems to be an unset variable."""
+    for option, value in login.items():
+        if is_variable(value):
+            node.unread[f"the {option}"] = "it seems to name a variable that the service does not have"
+    return login
 
 
 @contextmanager

@@ -85,10 +85,15 @@ def _about_ports(
     field = "port" if len(set(chosen.values())) == 1 else "ports"
     for name, port in chosen.items():
         declared = declared_ports(services[name])
-        is_stated = len(candidates[name]) == 1 and name in roles.settings and roles.settings[name].mentions(str(port))
+        if port in declared:
+            continue
+        node = roles.settings.get(name)
+        is_stated = node is not None and name not in roles.without_port and node.mentions(str(port))
         others = ", ".join(str(other) for other in dict.fromkeys((*candidates[name], *declared)) if other != port)
-        if others and port not in declared and not is_stated:
+        if others and not (is_stated and len(candidates[name]) == 1):
             yield f"does {name} serve clients on port {port}, and not on {others}? If not, correct `{field}`"
+        elif not is_stated and node and (files := ", ".join(path for path in node.paths if path not in node.unread)):
+            yield f"no port was found in {files}: does {name} serve clients on port {port}? If not, correct `{field}`"
 
 
 def _about_roles(roles: Roles, reached: Sequence[str]) -> Iterator[str]:

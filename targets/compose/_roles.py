@@ -49,7 +49,7 @@ class Roles:
     """The services of one protocol. Each server and proxy has the ports on which it may serve clients.
 
     `helpers` have the image of a server, but run another program. `balancers` may be in front of the servers.
-    `settings` are those of the servers and the proxies.
+    `settings` are those of the servers and the proxies. The settings of those `without_port` suggest no port.
     """
 
     servers: dict[str, Sequence[int]] = field(default_factory=dict)
@@ -57,6 +57,7 @@ class Roles:
     helpers: list[str] = field(default_factory=list)
     balancers: list[str] = field(default_factory=list)
     settings: dict[str, ServiceSettings] = field(default_factory=dict)
+    without_port: list[str] = field(default_factory=list)
 
     @property
     def members(self) -> set[str]:
@@ -103,7 +104,10 @@ def _add(
 ) -> None:
     """Adds a server or a proxy, whichever of them `names` means. A proxy often takes over the port of its servers."""
     stated = OfProtocol(software.factory).client_ports(node)
+    if stated is None or stated:  # only a run needs the login, but reading it completes `node.unread`
+        OfProtocol(software.factory).login_in_files(node)
     roles.settings[name] = node
+    roles.without_port += [name] * (stated is None)
     if proxy := _matching(software.proxy_ports, names):
         usual = [software.proxy_ports[proxy], *[software.port] * (software.port in declared_ports(service))]
         roles.proxies[name] = usual if stated is None else stated

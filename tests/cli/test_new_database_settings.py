@@ -35,6 +35,8 @@ FILES = {
     "etcd": ("etcd", "/etcd.yaml", "listen-client-urls: http://localhost:1,http://0.0.0.0:7000\n"),
     "kafka": ("kafka", "/server.properties", "#listeners=A://:1\nlisteners=CONTROLLER://:2,\\\n  A://:7000\n"),
     "rabbitmq": ("amqp", "/rabbitmq.conf", "management.tcp.port = 1\nlisteners.tcp.default = 7000\n"),
+    "nats in braces": ("nats", "/n.conf", "{\ncluster: {port: 1}\nport: 7000\n}"),
+    "nats variable": ("nats", "/n.conf", "P = 7000\nleafnodes {remotes = [{port: 1}, {port: 2}]}\nport: $P"),
     "zoo.cfg": ("zookeeper", "/zoo.cfg", "server.1=a:1:2;7000\nserver.2=b:1:2;3\n"),
 }
 
@@ -167,3 +169,55 @@ def test_the_login_in_a_file_is_found(protocol: str, image: str, command: list[s
     services = [ServiceSettings({}, [], "app", Mounted({"/a.conf": "requirepass other"}))]
     services.append(ServiceSettings({}, command, image, files))
     assert logins_of({protocol: {}}, services).passwords == ("Walrus 41",)
+
+
+APP = {"user": "app", "password": "Pass1"}
+LOGINS = {
+    "json": ("nats", '{\n\t"authorization":\n{"user":\n"app", "password": "Pass1"}}', APP),
+    "users": ("nats", "authorization {users = [{nkey: A}, {user: app, password: Pass1}, {user: b, pass: c}]}", APP),
+    "hashed": ("nats", 'authorization {users [{user: a, pass: "$2a$11$x"} {user: app, pass: Pass1}]}', APP),
+    "limited": ("nats", "authorization {users [{user: a, pass: b, permissions: {}} {user: app, pass: Pass1}]}", APP),
+    "accounts": (
+        "nats",
+        "accounts: {\n $SYS: {users: [{user: a, pass: b}]}\n A_1: {jetstream {}, users: [{user: app, pass: Pass1}]}}",
+        APP,
+    ),
+    "own variable": ("nats", "U = a\nPASS: Pass1\nauthorization {U = app, user: $U, password: $PASS}", APP),
+    "included": ("nats", "authorization {\n include b.conf\n}", APP),
+    "variable": ("amqp", "default_user = $(U)\ndefault_pass = Pass1\ndefault_vhost = v", APP | {"vhost": "v"}),
+    "only a password": ("amqp", "default_pass = Pass1", {"password": "Pass1"}),
+    "equals sign": ("redis", "requirepass =Pass1\r\n", {"password": "=Pass1"}),
+    "hash sign": ("redis", "requirepass #Pass1\n# requirepass other", {"password": "#Pass1"}),
+    "acl": ("redis", "user default off\nuser app on >Pass1 ~* +@all", APP),
+}
+
+
+@pytest.mark.parametrize("name", LOGINS)
+def test_a_login_is_read_in_each_form_that_its_server_documents(name: str) -> None:
+    protocol, text, login = LOGINS[name]
+    node = ServiceSettings(
+        {"U": "app"}, ["/a.conf"], "", Mounted({"/a.conf": text, "/b.conf": "user: app\npass: Pass1"})
+    )
+    assert (plugins.load("protocols", protocol).login_in_files(node), node.unread) == (login, {})
+
+
+@pytest.mark.parametrize(
+    ("image", "text", "question"),
+    [
+        ("nats", '{"port": 4333}', ""),
+        (
+            "nats",
+            "other {port: 4222}",
+            "please check: no port was found in /a.conf: does db serve clients on port 4222?",
+        ),
+        ("nats", "port: 1\nauthorization {token: s3cret}", "could not read the login of db: no user has a password"),
+        ("nats", "port: 1\nauthorization {user: a, pass: $s3cret}", "could not read the password of db: it seems to"),
+        ("redis", "port 1\naclfile /users.acl", "could not read the login of db: it is in an ACL file"),
+        ("nats", "a {" * 200, "could not read /a.conf of db: its blocks are nested"),
+    ],
+    ids=["no guess", "port", "token", "variable", "acl file", "unclosed"],
+)
+def test_a_guess_is_asked_about(tmp_path: Path, image: str, text: str, question: str) -> None:
+    (tmp_path / "a.conf").write_text(text)
+    printed, _ = generated(tmp_path, {"db": {"image": image, "volumes": ["./a.conf:/a.conf"]}})
+    assert question in printed and ("please check" in printed) == bool(question) and "s3cret" not in printed

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import posixpath
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
@@ -12,16 +12,24 @@ from functools import cached_property
 from pathlib import PurePosixPath
 
 from splitbrain.harness.contracts._service_settings.commands import Command, commands_of, settings_in_arguments
-from splitbrain.harness.contracts._service_settings.formats import Setting, is_settings_file, settings_in
+from splitbrain.harness.contracts._service_settings.formats import (
+    Setting,
+    is_settings_file,
+    settings_in,
+    with_own_variables,
+)
 from splitbrain.harness.contracts._service_settings.mounted import Mounted, Unreadable
 
 _HOLDS_ARGUMENTS = re.compile(r".*(?:ARGS|FLAGS|OPTS|OPTIONS|EXTRA|SERVERS)")
-_VARIABLE = re.compile(r"\$(\w+)|\$\{(\w+)(?::?-([^}]*))?\}")
+_VARIABLE = re.compile(r"\$(\w+)|\$\((\w+)\)|\$\{(\w+)(?::?-([^}]*))?\}")
 _COMPUTED = re.compile(r"[$`]|\{\{")
 _PORT = re.compile(r"(?:.*:)?([1-9][0-9]{0,4})(?![\w.:])")
 """A port, perhaps after a host. 0 turns a port off."""
 
 _NOT_MOUNTED = "it is not mounted from this machine"
+
+_Syntax = Callable[[str, str], Sequence[Setting]]
+"""Returns the settings of a file, given its path and its text."""
 
 
 @dataclass(frozen=True)
@@ -39,6 +47,7 @@ class ServiceSettings:
     host_names: Sequence[str] = ()
     server_names: Sequence[str] = ()
     unread: dict[str, str] = field(default_factory=dict, init=False, compare=False)
+    _read: dict[_Syntax, Sequence[Sequence[Setting]]] = field(default_factory=dict, init=False, compare=False)
 
     @property
     def image_name(self) -> str:
@@ -62,20 +71,25 @@ class ServiceSettings:
         names = (self.image_name, *(PurePosixPath(word).name for word in words[:2]), *flags)
         return any(fnmatchcase(name, pattern) for name in names for pattern in patterns)
 
-    def values(self, name: str) -> list[str]:
+    def values(self, name: str, syntax: _Syntax = settings_in) -> list[str]:
         """Returns the effective values of the settings whose whole name matches a regular expression.
 
         Case is ignored, and `_` also stands for `-` and `.`. An argument overrides the variables and the files, and a
         later line overrides an earlier one. Servers differ in the order of variables and files, so all of those count.
         """
-        pattern = re.compile(name.replace("_", "[-_.]"), re.IGNORECASE)
+        pattern = _name_pattern(name)
 
         def effective(source: Sequence[Setting]) -> list[str]:
             matching = (setting for setting in source if pattern.fullmatch(setting.name))
             return list({setting.name.lower(): self._expanded(setting.value) for setting in matching}.values())
 
-        others = [value for source in (self._variables, *self._files) for value in effective(source)]
+        others = [value for source in (self._variables, *self._files(syntax)) for value in effective(source)]
         return list(dict.fromkeys(effective(self._arguments) or others))
+
+    def names(self, name: str) -> list[str]:
+        """Returns the whole names of the files' settings that match a regular expression, as for `values`."""
+        pattern = _name_pattern(name)
+        return [setting.name for source in self._files() for setting in source if pattern.fullmatch(setting.name)]
 
     def sets(self, name: str, value: str = ".*") -> bool:
         """Returns whether a regular expression matches one of the `values` of a setting."""
@@ -95,7 +109,7 @@ class ServiceSettings:
     def mentions(self, word: str) -> bool:
         """Returns whether the value of any setting contains a word, such as a host name or a port."""
         pattern = re.compile(rf"(?<![\w.-]){re.escape(word)}(?![\w-])")
-        sources = (self._arguments, self._variables, *self._files)
+        sources = (self._arguments, self._variables, *self._files())
         return any(pattern.search(self._expanded(setting.value)) for source in sources for setting in source)
 
     @cached_property
@@ -108,9 +122,14 @@ class ServiceSettings:
     def _variables(self) -> Sequence[Setting]:
         return list(map(Setting._make, self.environment.items()))
 
+    def _files(self, syntax: _Syntax = settings_in) -> Sequence[Sequence[Setting]]:
+        if syntax not in self._read:
+            self._read[syntax] = [list(with_own_variables(self._of_file(path, (), syntax))) for path in self.paths]
+        return self._read[syntax]
+
     @cached_property
-    def _files(self) -> Sequence[Sequence[Setting]]:
-        """The settings of each file that counts, the most likely first.
+    def paths(self) -> Sequence[str]:
+        """The files of settings that count, the most likely first.
 
         If the service names a file, the others of that type are taken to be those of other services.
         """
@@ -122,7 +141,7 @@ class ServiceSettings:
             with self._reading(mount_point):
                 others += self.mounted.settings_files(mount_point)
         paths += (path for path in reversed(others) if PurePosixPath(path).suffix not in types)
-        return [self._of_file(path, ()) for path in dict.fromkeys(paths)]
+        return list(dict.fromkeys(paths))
 
     def _named_files(self) -> dict[str, str | None]:
         """Returns the path of each file of settings that the command or a variable names. None means not mounted."""
@@ -144,16 +163,19 @@ class ServiceSettings:
         copies = (command.words for command in self.commands if command.program == "cp" and len(command.words) > 2)
         return next((self.mounted.find(words[-2]) for words in copies if words[-1] == name), None)
 
-    def _of_file(self, path: str, including: Sequence[str]) -> list[Setting]:
+    def _of_file(self, path: str, including: Sequence[str], syntax: _Syntax) -> list[Setting]:
         settings: list[Setting] = []
         with self._reading(path):
-            for setting in settings_in(path, self.mounted.text(path)):
-                if setting.name != "include":
+            for setting in syntax(path, self.mounted.text(path)):
+                is_in_block = setting.name.endswith(".include") and is_settings_file(setting.value)
+                if setting.name != "include" and not is_in_block:
                     settings.append(setting)
                 elif not (included := self.mounted.find(setting.value, posixpath.dirname(path))):
                     self.unread[setting.value] = _NOT_MOUNTED
                 elif included not in (*including, path):
-                    settings += self._of_file(included, (*including, path))
+                    blocks = setting.name.removesuffix("include")
+                    inner = self._of_file(included, (*including, path), syntax)
+                    settings += (Setting(blocks + name, value) for name, value in inner)
         return settings
 
     def _script(self, name: str) -> str | None:
@@ -173,4 +195,17 @@ class ServiceSettings:
 
     def _expanded(self, value: str) -> str:
         """Fills in the variables that the service has."""
-        return _VARIABLE.sub(lambda match: self.environment.get(match[1] or match[2]) or match[3] or match[0], value)
+
+        def filled(match: re.Match[str]) -> str:
+            return self.environment.get(match[1] or match[2] or match[3]) or match[4] or match[0]
+
+        return _VARIABLE.sub(filled, value)
+
+
+def is_variable(value: str) -> bool:
+    """Returns whether one of the `values` of a setting still names a variable, because the service lacks it."""
+    return bool(_VARIABLE.fullmatch(value))
+
+
+def _name_pattern(name: str) -> re.Pattern[str]:
+    return re.compile(name.replace("_", "[-_.]"), re.IGNORECASE)

@@ -97,7 +97,9 @@ class Amqp:
 
     @staticmethod
     def login_in_files(node: ServiceSettings) -> Mapping[str, Any]:
-        return first_of(node, user="default_user", password="default_pass")
+        """Each of the three settings has a default of its own."""
+        login = first_of(node, user="default_user") | first_of(node, password="default_pass")
+        return login | first_of(node, vhost="default_vhost")
 
     @property
     def claims(self) -> Sequence[Mapping[str, Any]]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
 from functools import partial
 from itertools import pairwise
@@ -36,6 +37,11 @@ LOSSLESS: Sequence[Mapping[str, Any]] = (
 """The claims of servers that sync each message."""
 
 _USUAL_REPLICAS = 3
+
+_USER_BLOCK = r"(?:authorization|(?:authorization|accounts\.[^.]+)\.users\.\d+)"
+_ACCOUNT_STREAMS = r"accounts\.[^.]+\.jetstream"
+_OTHER_LOGINS = rf"{_USER_BLOCK}\.(?:token|nkey)|operator"
+_BCRYPT = re.compile(r"\$2[a-z]?\$")
 
 
 class Nats:
@@ -87,9 +93,15 @@ class Nats:
 
     @staticmethod
     def login_in_files(node: ServiceSettings) -> Mapping[str, Any]:
-        """A password that is stored as a bcrypt hash cannot be used."""
-        login = first_of(node, user="authorization_user(?:name)?", password="authorization_pass(?:word)?")
-        return {} if login.get("password", "").startswith("$2") else login
+        """Prefers a user whose account has JetStream, and then one whose permissions are not limited."""
+        users = [re.escape(name.rpartition(".")[0]) for name in node.names(rf"{_USER_BLOCK}\.user(?:name)?")]
+        with_streams = tuple(re.escape(name.rpartition(".")[0] + ".") for name in node.names(_ACCOUNT_STREAMS))
+        users.sort(key=lambda user: (not user.startswith(with_streams), bool(node.names(f"{user}_permissions.*"))))
+        logins = (first_of(node, user=f"{user}_user(?:name)?", password=f"{user}_pass(?:word)?") for user in users)
+        login = next((login for login in logins if login and not _BCRYPT.match(login["password"])), {})
+        if not login and (users or node.names(_OTHER_LOGINS)):
+            node.unread["the login"] = "no user has a password in plain text"
+        return login
 
     @property
     def claims(self) -> Sequence[Mapping[str, Any]]:

@@ -9,6 +9,9 @@ from itertools import takewhile
 from pathlib import PurePosixPath
 
 from splitbrain.harness.contracts._service_settings.commands import without_comments
+from splitbrain.harness.contracts._service_settings.formats import directives_in
+from splitbrain.harness.contracts._service_settings.settings import ServiceSettings
+from splitbrain.targets._protocols.logins import checked
 
 _SHELLS = ("sh", "bash", "ash", "dash")
 
@@ -37,6 +40,15 @@ def login_of(environment: Mapping[str, str], command: Sequence[str]) -> dict[str
     logins = [login for words in arguments for login in _logins(words)]
     logins += [{"password": environment[name]} for name in _PASSWORD_VARIABLES if environment.get(name)]
     return next(iter(logins), {})
+
+
+def login_in_files(node: ServiceSettings) -> dict[str, str]:
+    """Returns the password of `requirepass`, or else the login of the last ACL user."""
+    passwords = [{"password": password} for password in node.values("requirepass", directives_in) if password]
+    users = [login for rules in node.values("user", directives_in) for login in _logins(["--user", rules])]
+    if not passwords and not users and node.values("aclfile"):
+        node.unread["the login"] = "it is in an ACL file"
+    return checked(node, next(iter(passwords + users), {}))
 
 
 def _arguments(command: Sequence[str], environment: Mapping[str, str]) -> list[str]:

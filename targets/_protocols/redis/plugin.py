@@ -14,7 +14,6 @@ from splitbrain.harness.contracts._wire_protocol import Servers
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.targets._protocols.facts import FactsByNode, facts_of
-from splitbrain.targets._protocols.logins import first_of
 from splitbrain.targets._protocols.observing import addition, writing
 from splitbrain.targets._protocols.redis import logins, survey, trials
 from splitbrain.targets._protocols.redis.access import Access
@@ -85,7 +84,7 @@ class Redis:
 
     @staticmethod
     def login_in_files(node: ServiceSettings) -> Mapping[str, Any]:
-        return first_of(node, password="requirepass")
+        return logins.login_in_files(node)
 
     @property
     def workloads(self) -> Sequence[str]:

@@ -255,7 +255,9 @@ def test_an_exception_group_is_read_as_its_tracebacks() -> None:
     assert whole_texts(message, of_group("late")) == whole_texts("", of_group("late", library="go()")) == (expected,)
 
 
-_CHAINED = "\n\nThe above exception was the direct cause of the following exception:\n\n> f()\nE   Error\n\na.py:3: Error"
+_CHAINED = (
+    "\n\nThe above exception was the direct cause of the following exception:\n\n> f()\nE   Error\n\na.py:3: Error"
+)
 
 
 @pytest.mark.parametrize(
