@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple
@@ -12,13 +12,17 @@ import yaml
 from splitbrain.harness.batch._comparing import conditions, contenders
 from splitbrain.harness.batch._comparing.comparison import judged_on_something
 from splitbrain.harness.batch._gate import baseline, claims_file
+from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts._synonyms import SYNONYMS
 from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.images._offline import without_fetching
 from splitbrain.harness.running.execution._loads.clients import load_class
 from splitbrain.harness.running.execution._starting.admission import check_commands
+from splitbrain.harness.running.planning._nemeses import nemesis_packages
 from splitbrain.harness.running.planning._nemeses.unused_options import refuse_unused_options
 from splitbrain.harness.running.planning._reading import documents
 from splitbrain.harness.running.planning._reading.documents import Document
+from splitbrain.harness.running.planning._resolving.blame import about
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning._suitability.refusal import require_suitable
 from splitbrain.harness.running.planning.plan import Plan
@@ -37,8 +41,8 @@ class Result(NamedTuple):
 def lint(files: Sequence[Path]) -> Result:
     """Builds nothing, downloads nothing, and asks no container engine."""
     with without_fetching() as reasons:
-        cases, mistakes = _check_all(files)
-    unchecked = [f"{why}, so its command, users, health check and test templates were not checked" for why in reasons]
+        cases, mistakes, unchecked = _check_all(files)
+    unchecked += [f"{why}, so its command, users, health check and test templates were not checked" for why in reasons]
     unchecked += (
         f"{where}: the default claims come from the running system, so a gate may have other cases"
         for where in dict.fromkeys(case.where for case in cases if case.is_provisional)
@@ -46,9 +50,10 @@ def lint(files: Sequence[Path]) -> Result:
     return Result(len(cases), mistakes, unchecked)
 
 
-def _check_all(files: Sequence[Path]) -> tuple[list[claims_file.Case], list[str]]:
+def _check_all(files: Sequence[Path]) -> tuple[list[claims_file.Case], list[str], list[str]]:
     cases: list[claims_file.Case] = []
     mistakes: list[str] = []
+    unchecked: list[str] = []
     baselines = []
     for file in files:
         with _collected(mistakes):
@@ -57,16 +62,41 @@ def _check_all(files: Sequence[Path]) -> tuple[list[claims_file.Case], list[str]
                 baselines.append(file)
             elif "contenders" in fields:
                 _check_contenders(file)
-            elif fields & _OF_A_TARGET:
+            elif fields.keys() & _OF_A_TARGET:
                 _check_target(file)
             elif "target" in fields and "defaults" not in fields:
                 _check(Plan.build({}, file), file)
+            elif _is_plan_without_target(fields):
+                _check_without_target(file)
+                unchecked.append(
+                    f"{file} names no target, so its claims and the options of its plugins were not checked"
+                )
             else:
                 cases += claims_file.load(file)
     for file in baselines:
         with _collected(mistakes):
             baseline.load(file, cases or None)
-    return cases, mistakes
+    return cases, mistakes, unchecked
+
+
+def _is_plan_without_target(fields: Mapping[str, yaml.Node]) -> bool:
+    """A plan may have `claims` too, but only those of a claims file have a target."""
+    entries = claims.value if isinstance(claims := fields.get("claims"), yaml.SequenceNode) else ()
+    if "defaults" in fields or any("target" in _fields_of(entry) for entry in entries):
+        return False
+    return any(name.replace("-", "_") in (*Plan.model_fields, *SYNONYMS["nemeses"]) for name in fields)
+
+
+def _check_without_target(file: Path) -> None:
+    """Checks a plan whose target comes from the command line. What a plugin's options mean may depend on the target."""
+    plan = Plan.build({"target": "unknown"}, file)
+    with _in_file(file, documents.read(file, Plan)):
+        with about("cluster"):
+            plugins.load("clusters", plan.cluster.name)
+        with about("workload"):
+            plugins.load("workloads", plan.workload.name)
+        with about("nemeses"):
+            nemesis_packages.check_names(plan)
 
 
 @contextmanager
@@ -119,12 +149,13 @@ def _in_file(file: Path, plan: Document | None = None) -> Iterator[None]:
         raise PlanError(str(problem), file=str(file), line=next(lines, None)) from problem
 
 
-def _top_level_fields(file: Path) -> set[str]:
+def _top_level_fields(file: Path) -> dict[str, yaml.Node]:
     """Returns no fields for invalid YAML, which the reader of claims files then reports."""
     try:
-        root = yaml.compose(documents.without_fences(documents.read_text(file)), yaml.SafeLoader)
+        return _fields_of(yaml.compose(documents.without_fences(documents.read_text(file)), yaml.SafeLoader))
     except (yaml.YAMLError, RecursionError):
-        return set()
-    if not isinstance(root, yaml.MappingNode):
-        return set()
-    return {str(key.value) for key, _ in root.value}
+        return {}
+
+
+def _fields_of(node: yaml.Node | None) -> dict[str, yaml.Node]:
+    return {str(key.value): value for key, value in node.value} if isinstance(node, yaml.MappingNode) else {}

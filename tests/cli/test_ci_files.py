@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 import yaml
 
-from splitbrain.harness.cli import ci_job
+from splitbrain.harness.cli import _linting, ci_job
 from tests.tiers import needs
 
 ROOT = Path(__file__).parents[2]
@@ -151,6 +151,24 @@ def test_lint_checks_a_compose_file_without_its_images(splitbrain, tmp_path):
 def test_lint_recognizes_a_plan_in_a_markdown_fence(splitbrain, tmp_path):
     (tmp_path / "plan.yaml").write_text("```yaml\ntarget: raft\ntime: 5s\n```\n")
     assert splitbrain("lint", str(tmp_path / "plan.yaml")).stdout == "no mistakes\n"
+
+
+@pytest.mark.parametrize(
+    ("text", "mistake"),
+    [
+        ("workload: {name: read-write, rate: 20}\nnemeses: [{name: partition, interval: 2s}, all]\ntime: 5s", ""),
+        ("faults: [kill]\nclaims: [linearizable]", ""),
+        ("time: 5s\nnemeses: [kil]", ":2: no nemesis is called 'kil'"),
+        ("time: 5s\nsed: 1", ":2: there is no field 'sed'"),
+        ("time: 5s\nclaims: [{target: raft, expect: linearizable}]", "expected one of defaults, claims"),
+    ],
+    ids=["plan", "synonyms", "name", "field", "claims file"],
+)
+def test_lint_checks_a_plan_without_a_target_as_a_plan(tmp_path: Path, text: str, mistake: str) -> None:
+    (file := tmp_path / "plan.yaml").write_text(text)
+    _, mistakes, unchecked = _linting.lint([file])
+    assert mistake in "".join(mistakes) and bool(mistakes) == bool(mistake)
+    assert ("names no target" in "".join(unchecked)) == (not mistake)
 
 
 @needs("actionlint")

@@ -40,15 +40,20 @@ ALL = "all"
 Make = Callable[[str, Any], Any]
 
 
+def check_names(plan: Plan) -> None:
+    """Raises `UnknownName` if a nemesis of the plan is neither installed nor a package."""
+    known = {*plugins.names("nemeses"), *PACKAGES, ALL}
+    if unknown_names := [part.name for part in plan.nemeses if part.name not in known]:
+        raise UnknownName(no_such("nemesis", unknown_names[0], known))
+
+
 def expand(plan: Plan, target: Target, cluster: type[Cluster], make: Make) -> Plan:
     """Returns the plan with each nemesis package replaced by its members.
 
     Raises `UnknownName` for an unknown nemesis, and `UsageError` if a member rejects an option or if `all` selects no
     family.
     """
-    known = {*plugins.names("nemeses"), *PACKAGES, ALL}
-    if unknown_names := [part.name for part in plan.nemeses if part.name not in known]:
-        raise UnknownName(no_such("nemesis", unknown_names[0], known))
+    check_names(plan)
     if not any(part.name in PACKAGES or part.name == ALL for part in plan.nemeses):
         return plan
     alone = {part.name: part for part in plan.nemeses if part.name not in PACKAGES and part.name != ALL}
