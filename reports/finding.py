@@ -105,7 +105,8 @@ def _lines(run: RunData, plan: Plan, folder: Path, versions: Mapping[str, str], 
         caveat = "" if run.file_system == "ext4" else " The failure may be impossible on ext4."
         yield f"\nUnsynced data was lost as on the file system {_code(run.file_system)}.{caveat}"
     if run.impact:
-        yield f"\nMeasured in this run: {_escaped(wording.line(run.impact.figures, run.impact.doubts))}."
+        measured = wording.line(run.impact.figures, run.impact.doubts, has_one_node=len(run.nodes) == 1)
+        yield f"\nMeasured in this run: {_escaped(measured)}."
     if anomaly and (operations := witness(run.history, anomaly)):
         lead = (
             "The program's log ends with"

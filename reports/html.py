@@ -94,7 +94,9 @@ def report(run: RunData, *, embed_ops_max: int = OPS_MAX, embed_lines_max: int |
         figures=_charts(run, counted, back),
         violations=shown,
         isolation_examples=_examples(run, others, "anomaly"),
-        impact=wording.rows(run.impact.figures, run.impact.doubts) if run.impact else [],
+        impact=wording.rows(run.impact.figures, run.impact.doubts, has_one_node=len(run.nodes) == 1)
+        if run.impact
+        else [],
         impact_examples=_examples(run, _proofs_of_impact(run, others), "proof"),
         finding=proofs and proofs.finding,
         leading=proofs and proofs.leading,

@@ -126,7 +126,9 @@ def _outcome(out: Console, result: Outcome, *, has_note: bool) -> None:
         out.print(f"  faults: {faults(result.faults)}")
     elif not (plan.families or has_note) and result.verdict is not Verdict.FAIL:
         out.print("  faults: none injected")
-    if result.impact and (line := wording.line(result.impact.figures, result.impact.doubts)):
+    if (impact := result.impact) and (
+        line := wording.line(impact.figures, impact.doubts, has_one_node=plan.nodes == 1)
+    ):
         print_row(out, "  impact: ", plain(line))
     has_only_test_faults = result.faults and not own_faults.of_plan(result.faults)
     if (kinds := result.stats.get("request_kinds")) and not has_only_test_faults:

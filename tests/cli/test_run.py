@@ -195,3 +195,13 @@ def test_the_logs_of_a_run_are_searched_when_it_is_judged_and_judged_again(
     log = tmp_path / verdict["run"] / "logs" / "n2" / "node.log"
     log.write_text(log.read_text() + "no node says this\n")
     assert claims(splitbrain.json("check", verdict["run"]))[2] == ("log-files-2", "fail")
+
+
+def test_a_run_of_one_node_says_nothing_about_replicas_or_failovers(splitbrain: Splitbrain) -> None:
+    done = splitbrain(
+        *["run", "raft", "--nodes", "1", "--nemesis", "kill", "--interval", "1s", "--time", "3s", "--seed", "1"]
+    )
+    [report] = splitbrain.folder.glob("runs/raft/2*/report.html")
+    page = report.read_text()
+    assert "longest outage of writes" in done.stdout and "Longest outage of writes" in page
+    assert "failover" not in done.stdout and "Failovers" not in page and "Replicas agreed" not in page

@@ -21,10 +21,10 @@ def affected(share: float | None) -> str:
     return "" if share is None else f" for {min(max(round(share * 100), 1), 99)} % of the keys"
 
 
-def line(impact: Impact, doubts: Mapping[str, str]) -> str:
+def line(impact: Impact, doubts: Mapping[str, str], *, has_one_node: bool = False) -> str:
     """States the failovers, the longest outage and the losses, and a disagreement of the replicas."""
     parts = [
-        _failovers(impact),
+        "" if has_one_node else _failovers(impact),
         _outage(impact, doubts.get("outage", "")),
         losses(impact, doubts.get("lost_writes", "")),
     ]
@@ -35,16 +35,17 @@ def line(impact: Impact, doubts: Mapping[str, str]) -> str:
     return "; ".join(filter(None, parts))
 
 
-def rows(impact: Impact, doubts: Mapping[str, str]) -> list[tuple[str, str, str]]:
+def rows(impact: Impact, doubts: Mapping[str, str], *, has_one_node: bool = False) -> list[tuple[str, str, str]]:
     """Returns the label and the text of each figure, and the reason why it is missing or a lower bound."""
     agreement = {True: "yes", False: "no", None: NOT_MEASURED}[impact.replicas_agree]
     outage_doubt = "until the load ended" if impact.is_outage_open else doubts.get("outage", "")
     found = [
-        ("failovers", NOT_MEASURED if impact.failovers is None else f"{impact.failovers:,}", ""),
         ("longest outage of writes", _duration(impact), outage_doubt),
         ("acknowledged writes lost", _lost_share(impact), doubts.get("lost_writes", "")),
-        ("replicas agreed again", agreement, doubts.get("replicas_agree", "")),
     ]
+    if not has_one_node:
+        found.insert(0, ("failovers", NOT_MEASURED if impact.failovers is None else f"{impact.failovers:,}", ""))
+        found.append(("replicas agreed again", agreement, doubts.get("replicas_agree", "")))
     if impact.rival_primaries:
         found.append(("primaries in the end", ", ".join(impact.rival_primaries), "a replaced one has not stepped down"))
     if impact.models:
