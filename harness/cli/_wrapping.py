@@ -1,40 +1,93 @@
-# mypy: disallow-any-explicit
-"""Breaks long lines between words. A terminal would break them anywhere, even inside a number."""
+"""Prints prose and tables so that a terminal breaks no word. A log or a pipe gets whole lines."""
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
+from typing import Any
 
 from rich.cells import cell_len
-from rich.console import Console
+from rich.console import Console, ConsoleOptions, RenderResult
+from rich.table import Table
 from rich.text import Text
 
-_WORD = re.compile(r"\S+(?:(?<=\d) (?:m?s|%)(?!\w)\S*)?")
-"""Matches a word, or a number with its unit."""
+from splitbrain.harness.contracts._line_breaks import layout
 
-_WIDTH_MIN = 30
-"""A narrow terminal still gets this much text on each line."""
+_GAP = 2
+"""The space between two columns of a table."""
+
+
+class ProseConsole(Console):
+    """A console that breaks each printed string between words. `soft_wrap=True` keeps a path or a command whole."""
+
+    def __init__(self, **options: Any) -> None:
+        super().__init__(highlight=False, soft_wrap=True, emoji=False, **options)
+
+    def print(self, *objects: Any, **options: Any) -> None:
+        if self.is_terminal and not options.get("soft_wrap"):
+            objects = tuple(
+                _wrapped(self.render_str(one, markup=options.get("markup")), self.width)
+                if isinstance(one, str)
+                else one
+                for one in objects
+            )
+        super().print(*objects, **options)
 
 
 def print_row(out: Console, head: str, text: str, *, is_copied: bool = False) -> None:
-    """Prints two pieces of Rich markup side by side. On a terminal, `text` continues below itself.
+    """Prints two pieces of Rich markup side by side. `text` continues below itself, unless it `is_copied`."""
+    start = Text.from_markup(head, emoji=False)
+    row = start + Text.from_markup(text, emoji=False)
+    out.print(_wrapped(row, out.width, start.cell_len) if out.is_terminal and not is_copied else row)
 
-    A log or a pipe gets whole lines, which can be searched. So does a path or a command that `is_copied`.
+
+def _wrapped(text: Text, width: int, column: int | None = None) -> Text:
+    lines = []
+    for line in text.split(allow_blank=True):
+        breaks, indentation = layout(line.plain, width, column)
+        pieces = line.divide(breaks)
+        for piece in pieces:
+            piece.rstrip()
+        lines.append(Text(f"\n{indentation}").join(pieces))
+        column = None
+    return Text("\n").join(lines)
+
+
+class ProseTable(Table):
+    """A table of Rich markup whose columns are never narrower than their words.
+
+    If a terminal is too narrow for that, each row becomes a list of its cells.
     """
-    start, body = Text.from_markup(head, emoji=False), Text.from_markup(text, emoji=False)
-    width = max(out.width - start.cell_len, _WIDTH_MIN)
-    breaks = list(_breaks(body.plain, width)) if out.is_terminal and not is_copied else []
-    for line in body.divide(breaks):
-        line.rstrip()
-        out.print(start + line)
-        start = Text(" " * start.cell_len)
 
+    def __rich_console__(self, console: Console, options: ConsoleOptions) -> RenderResult:
+        if not console.is_terminal or self._fit(console, options.max_width):
+            yield from super().__rich_console__(console, options)
+        else:
+            yield from (_wrapped(line, options.max_width) for line in self._as_lists(console))
 
-def _breaks(text: str, width: int) -> Iterator[int]:
-    """Yields the offset of each word that begins a new line. A word that is longer than a line stays whole."""
-    start = 0
-    for word in _WORD.finditer(text):
-        if text[start : word.start()].strip() and cell_len(text[start : word.end()]) > width:
-            start = word.start()
-            yield start
+    def _texts(self, console: Console) -> list[list[Text]]:
+        """Returns the heading and the cells of each column."""
+        return [[console.render_str(str(cell)) for cell in (column.header, *column.cells)] for column in self.columns]
+
+    def _fit(self, console: Console, width: int) -> bool:
+        """Narrows the widest columns until the table fits, and returns whether it does."""
+        widths, least = [], []
+        for column, texts in zip(self.columns, self._texts(console), strict=True):
+            lines = [line for text in texts for line in text.plain.split("\n")]
+            words = lines if column.no_wrap else [word for line in lines for word in line.split()]
+            widths.append(max(map(cell_len, lines)))
+            least.append(max(map(cell_len, words), default=0))
+        for _ in range(sum(widths) + _GAP * (len(widths) - 1) - width):
+            if not (spare := [place for place, own in enumerate(widths) if own > least[place]]):
+                return False
+            widths[max(spare, key=widths.__getitem__)] -= 1
+        for column, own in zip(self.columns, widths, strict=True):
+            column.max_width = own or None
+        return True
+
+    def _as_lists(self, console: Console) -> Iterator[Text]:
+        (_, *headings), *rows = zip(*self._texts(console), strict=True)
+        for name, *cells in rows:
+            yield name
+            for heading, cell in zip(headings, cells, strict=True):
+                if cell.plain:
+                    yield Text.assemble("  ", heading, ": " if heading.plain else "", cell)

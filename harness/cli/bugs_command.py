@@ -49,13 +49,15 @@ def command(context: click.Context, page: Path | None, as_json: bool) -> None:
     elif as_json:
         echo(json.dumps([bug.model_dump(mode="json") for bug in bugs]))
     else:
+        from splitbrain.harness.cli._wrapping import print_row
+
         out = show.console()
         width = max(len(bug.name) for bug in bugs)
         for kind, group in catalog.by_kind(bugs).items():
             out.print(f"{kind.value} ({len(group)}):")
             for bug in group:
                 summary = f"{bug.system} {bug.broken.version}: {bug.title} ({bug.found_by})"
-                out.print(f"  [bold]{show.plain(bug.name):<{width}}[/]  {show.plain(summary)}")
+                print_row(out, f"  [bold]{show.plain(bug.name):<{width}}[/]  ", show.plain(summary))
 
 
 @command.command("reproduce")
@@ -149,4 +151,4 @@ def _show(outcome: Reproduction) -> None:
     control = f"; {show.plain(label(bug, bug.repaired))} held in {held} of {len(outcome.repaired)} runs"
     after = f"after {len(outcome.broken)} runs and {outcome.seconds:.0f} s"
     out.print(f"{verdict}  {show.plain(bug.name)} occurred {after}{control if outcome.repaired else ''}")
-    out.print(f"  {show.plain(found.folder)}/report.html")
+    out.print(f"  {show.plain(found.folder)}/report.html", soft_wrap=True)

@@ -126,7 +126,7 @@ def check_file(path: Path, model: str, as_json: bool, **given: Unpack[_Options])
         with saving():
             _show(document, result, whole, ignored)
         if report:
-            show.console().print(f"  {show.plain(report)}", style="dim")
+            show.console().print(f"  {show.plain(report)}", style="dim", soft_wrap=True)
     return result.verdict.exit_code
 
 
@@ -164,8 +164,8 @@ def _strictly(checker: Checker, file: Path, whole: History, history: History, bu
 def _show(document: CheckDocument, result: Result, history: History, ignored: Concessions | None) -> None:
     out = show.console()
     model = show.plain(printed(result.model))
-    out.print(f"{show.verdict(result.verdict.value)}  {document['ops']} ops, {model}: ", end="")
-    out.print(f"{show.plain(result.why)} ({document['seconds']:.3f} s)")
+    why = f"{show.plain(result.why)} ({document['seconds']:.3f} s)"
+    out.print(f"{show.verdict(result.verdict.value)}  {document['ops']} ops, {model}: {why}")
     if document["flow"]:
         out.print(f"  only the flow {show.plain(document['flow'])} was checked")
     if document["independent"]:

@@ -13,7 +13,7 @@ import click
 
 from splitbrain.harness.cli._options.options import json_option, stored_runs_option
 from splitbrain.harness.cli._options.run_argument import run_argument
-from splitbrain.harness.cli.output import echo
+from splitbrain.harness.cli.output import echo, say
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts._documents.run_commands import ExportDocument
@@ -65,7 +65,10 @@ def command(run: Path, output: Path | None, programs: bool, public: tuple[Path, 
     file = output or Path(f"{place.parent.name}-{place.name}.zip")
     written = export(folder, file, programs=programs, public=files, variables=variables)
     document: ExportDocument = {**written.to_json(), "exit_code": 0}
-    echo(json.dumps(document) if as_json else "\n".join(_lines(written)))
+    if as_json:
+        echo(json.dumps(document))
+    else:
+        say("\n".join(_lines(written)))
     return 0
 
 

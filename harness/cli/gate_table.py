@@ -19,6 +19,7 @@ from splitbrain.harness.batch._gate.wording import (
     runs,
 )
 from splitbrain.harness.cli import show
+from splitbrain.harness.cli._wrapping import print_row
 from splitbrain.harness.contracts._documents.gate import CaseDocument, GateDocument, ViolationDocument
 from splitbrain.harness.contracts.verdict import Verdict
 
@@ -35,7 +36,9 @@ def show_answer(found: GateDocument) -> None:
         mark = show.verdict(case["verdict"]) + " " * (len(Verdict.INCONCLUSIVE) - len(case["verdict"]))
         name, under = f"{show.plain(case['name']):{width}}", _subject(case)
         where = f"{show.plain(_where(case)):{place}}"
-        out.print(f"{mark}  {where}  {name}  ({show.plain(under)})  {show.plain(case['why'], has_lines=True)}")
+        print_row(
+            out, f"{mark}  ", f"{where}  {name}  ({show.plain(under)})  {show.plain(case['why'], has_lines=True)}"
+        )
     for case in found["cases"]:
         if case["verdict"] == Verdict.FAIL.value and case["shown"]:
             _counterexample(out, case, case["shown"])
@@ -49,7 +52,7 @@ def show_answer(found: GateDocument) -> None:
         out.print(f"{show.plain(where)}: {show.plain(what)}: {show.plain(entry_status(entry))}")
     show.never_hit(out, found.get("never_hit", ()))
     if "page" in found:
-        out.print(f"page: {show.plain(found['page'])}", soft_wrap=True)
+        out.print(f"page: {show.plain(found['page'])}")
     counts = {name.value: sum(case["verdict"] == name.value for case in found["cases"]) for name in reversed(Verdict)}
     verdicts = ", ".join(f"{number} {name}" for name, number in counts.items() if number)
     if any(case.get("tolerated") for case in found["cases"]):

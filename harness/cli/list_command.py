@@ -13,7 +13,7 @@ import click
 
 from splitbrain.harness.cli._options import synonyms
 from splitbrain.harness.cli._options.options import json_option
-from splitbrain.harness.cli.output import echo
+from splitbrain.harness.cli.output import echo, say
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts._checker_names import printed
 from splitbrain.harness.contracts.errors import HarnessError, UsageError
@@ -71,7 +71,7 @@ def command(kind: str | None, name: str | None, as_json: bool, folder: Path | No
         _columns((printed(each), reference.summary(kind, each)) for each in reference.names(kind))
     else:
         for each in _KINDS:
-            echo(f"{each}: {', '.join(map(printed, plugins.names(each)))}")
+            say(f"{each}: {', '.join(map(printed, plugins.names(each)))}")
 
 
 def _write(folder: Path, kind: str | None, as_json: bool) -> None:
@@ -139,11 +139,11 @@ def _bugs(target: str | None, as_json: bool) -> None:
 
 
 def _columns(rows: Iterable[tuple[str, str]]) -> None:
-    """Prints one line per name without wrapping, so that the output works with grep."""
+    """Prints each name with its text. A pipe gets one line for each, so that the output works with grep."""
     known = list(rows)
     first = max((len(name) for name, _ in known), default=0)
     for name, text in known:
-        echo(f"{name:<{first}}  {text}".rstrip())
+        say(f"{name:<{first}}  {text}".rstrip(), column=first + 2)
 
 
 def _width() -> int:

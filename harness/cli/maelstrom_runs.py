@@ -179,7 +179,7 @@ def _show(run: JudgedRun, withstood: str) -> None:
     for note in run.seen.notes:
         out.print(f"  [bold yellow]note:[/] {show.plain(note)}")
     if run.folder:
-        out.print(f"  {show.plain(run.folder)}/report.html", style="dim")
+        out.print(f"  {show.plain(run.folder)}/report.html", style="dim", soft_wrap=True)
 
 
 def _logged(folder: Path, logs: Logs) -> Iterator[str]:

@@ -7,7 +7,7 @@ from pathlib import Path
 import click
 from click.core import ParameterSource
 
-from splitbrain.harness.cli.output import echo
+from splitbrain.harness.cli.output import say
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.suggestions import no_such
 
@@ -75,11 +75,11 @@ def target(name: str | None, language: str, client: str, own: str | None, compos
         if own is not None:
             raise click.UsageError("--from and --command cannot be combined: each specifies how to start the system")
         chosen = client if _is_given("client") else None
-        echo(write_for_compose(Path(name or "fault-test"), compose, language, chosen, with_test=with_test))
+        say(write_for_compose(Path(name or "fault-test"), compose, language, chosen, with_test=with_test))
     elif name is None:
         raise click.MissingParameter(param_hint="'NAME'", param_type="argument")
     else:
-        echo(write(Path(name), language, client, own, with_test=with_test))
+        say(write(Path(name), language, client, own, with_test=with_test))
     return 0
 
 

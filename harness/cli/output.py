@@ -13,6 +13,7 @@ import errno
 import logging
 import os
 import select
+import shutil
 import sys
 import traceback
 from collections.abc import Iterator
@@ -26,6 +27,8 @@ from splitbrain.harness.contracts.verdict import Verdict
 
 _PLAIN = {"✓": "+", "✗": "x", "·": "-", "–": "-", "…": "..."}
 """ASCII replacements for the symbols that splitbrain prints. Other unencodable characters are escaped."""
+
+_USUAL_SIZE = os.terminal_size((80, 24))
 
 _READER_CLOSED = {errno.EPIPE, errno.ECONNRESET}
 """The errno values that a write gets when the reader has closed the stream. These errors do not count as failures."""
@@ -93,7 +96,7 @@ class _PrintableFormatter(logging.Formatter):
     """A log formatter that escapes control characters, because warnings quote node logs and error messages."""
 
     def format(self, record: logging.LogRecord) -> str:
-        return printable(super().format(record), keep="\n\t")
+        return _fitted(printable(super().format(record), keep="\n\t"), sys.stderr)
 
 
 def _text(replaced: TextIO | None, sink: _Sink) -> TextIO:
@@ -110,14 +113,42 @@ def _plainly(problem: UnicodeError) -> tuple[str, int]:
 
 
 def echo(text: str, *, err: bool = False) -> None:
-    """Prints text to standard output, or to standard error if `err` is true.
+    """Prints text to standard output as it is, or a message to standard error if `err` is true.
 
     Terminal control sequences and CI commands in the text are escaped (see `printable`). `click.echo` is unsuitable
     because it escapes neither, and writes UTF-8 even to an ASCII stream.
     """
-    stream = sys.stderr if err else sys.stdout
-    stream.write(printable(text, keep="\n\t") + "\n")
+    text = printable(text, keep="\n\t")
+    if err:
+        _write(sys.stderr, _fitted(text, sys.stderr))
+    else:
+        _write(sys.stdout, text)
+
+
+def say(text: str, *, column: int | None = None) -> None:
+    """Prints prose to standard output. On a terminal, lines break between words, and continue at `column`."""
+    _write(sys.stdout, _fitted(printable(text, keep="\n\t"), sys.stdout, column))
+
+
+def _write(stream: TextIO, text: str) -> None:
+    stream.write(text + "\n")
     stream.flush()
+
+
+def _fitted(text: str, stream: TextIO, column: int | None = None) -> str:
+    if not stream.isatty():
+        return text
+    from splitbrain.harness.contracts._line_breaks import wrapped
+
+    return wrapped(text, _columns(stream), column)
+
+
+def _columns(terminal: TextIO) -> int:
+    """Asks the stream itself, because `shutil` only asks standard output, which may be a pipe."""
+    fallback = _USUAL_SIZE
+    with suppress(OSError):
+        fallback = os.get_terminal_size(terminal.fileno())
+    return shutil.get_terminal_size((fallback[0], fallback[1])).columns or _USUAL_SIZE.columns
 
 
 def _has_printed() -> bool:

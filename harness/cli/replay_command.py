@@ -16,7 +16,7 @@ import click
 
 from splitbrain.harness.cli._options.options import json_option, runs_option, verbose_option
 from splitbrain.harness.cli._options.run_argument import run_argument
-from splitbrain.harness.cli.output import echo
+from splitbrain.harness.cli.output import echo, say
 
 if TYPE_CHECKING:
     from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
@@ -185,11 +185,11 @@ def _replay(folder: RunFolder, runs_root: Path, message_log: Path, as_json: bool
     else:
         show_run(outcome, verbose=verbose)
         real = "" if simulated else ": this cluster runs in real time"
-        echo(f"  the history is {'identical' if identical else 'different'}{real}")
+        say(f"  the history is {'identical' if identical else 'different'}{real}")
         for line in difference.lines() if difference and simulated else ():
-            echo(f"  {line}")
+            say(f"  {line}")
         if tells_recurrence and (recorder or not identical):
-            echo(f"  the failure {'recurred' if has_recurred else 'did not recur, which proves no fix'}")
+            say(f"  the failure {'recurred' if has_recurred else 'did not recur, which proves no fix'}")
     return verdict.exit_code
 
 
@@ -281,5 +281,8 @@ def _compare_traces(folder: RunFolder, as_json: bool) -> int:
         compared = traces.compare_executions(resolve(plan), folder, live)
     code = Verdict.ERROR.exit_code if compared.differing else 0
     document: TraceDocument = {**compared.to_json(), "exit_code": code}
-    echo(json.dumps(document) if as_json else "\n".join(compared.lines()))
+    if as_json:
+        echo(json.dumps(document))
+    else:
+        say("\n".join(compared.lines()))
     return code

@@ -14,7 +14,7 @@ from rich.console import Console
 from rich.markup import escape
 from rich.table import Table
 
-from splitbrain.harness.cli._wrapping import print_row
+from splitbrain.harness.cli._wrapping import ProseConsole, ProseTable, print_row
 from splitbrain.harness.cli.output import saving
 from splitbrain.harness.contracts._checker_names import printed
 from splitbrain.harness.contracts._draws import points, requests
@@ -54,7 +54,7 @@ _MARKS = {"pass": "✓", "fail": "✗", "inconclusive": "?", "error": "!"}
 
 
 def console() -> Console:
-    return Console(highlight=False, soft_wrap=True, emoji=False)
+    return ProseConsole()
 
 
 def verdict(name: str) -> str:
@@ -143,7 +143,8 @@ def _outcome(out: Console, result: Outcome, *, has_note: bool) -> None:
         out.print(f"  {_load(result)}; {stats.get('wall_s', 0):.1f} s of real time")
     for note in result.notes:
         print_row(out, "  [bold yellow]note:[/] ", plain(note))
-    out.print(f"  {plain(result.folder.report if result.folder.report.exists() else result.folder.path)}", style="dim")
+    saved = result.folder.report if result.folder.report.exists() else result.folder.path
+    out.print(f"  {plain(saved)}", style="dim", soft_wrap=True)
 
 
 def _setting(plan: Plan) -> str:
@@ -202,7 +203,7 @@ def moment(kept: Moment) -> None:
     rows += [("logs/", "node logs")] if kept.nodes else []
     rows += [("history.jsonl", f"{kept.events:,} events"), ("messages.txt", f"{kept.messages:,} messages")]
     for name, what in rows:
-        out.print(f"  {plain(kept.folder / name)}  [dim]{what}[/]")
+        out.print(f"  {plain(kept.folder / name)}  [dim]{what}[/]", soft_wrap=True)
     if not kept.nodes:
         out.print("  no data or logs: the nodes are Python objects; set `programs: true` to run them as processes")
 
@@ -237,7 +238,7 @@ def counts(stats: OperationCounts) -> str:
 
 def table(*columns: str) -> Table:
     """Returns an empty borderless table with the given column headings."""
-    made = Table(box=None, pad_edge=False, header_style="bold")
+    made = ProseTable(box=None, pad_edge=False, header_style="bold")
     for column in columns:
         made.add_column(column, overflow="fold")
     return made

@@ -39,9 +39,9 @@ class Ticker(ABC):
 
     @cached_property
     def console(self) -> Console:
-        from rich.console import Console
+        from splitbrain.harness.cli._wrapping import ProseConsole
 
-        return Console(stderr=True, markup=False, highlight=False, emoji=False, soft_wrap=True)
+        return ProseConsole(stderr=True, markup=False)
 
     @abstractmethod
     def line(self) -> str:

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.harness.pytest_plugin import _marker, _offered
+from splitbrain.harness.pytest_plugin import _marker, _offered, _terminal
 from splitbrain.harness.pytest_plugin._marker import MARKER
 from splitbrain.harness.pytest_plugin._scenario import plugin as _scenarios
 
@@ -29,6 +29,7 @@ def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginMa
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    _terminal.measure(config)
     config.addinivalue_line(
         "markers",
         f"{MARKER}(target, **plan, seeds=1): the plan fields for the `system`, `run_test` and `cluster` fixtures",

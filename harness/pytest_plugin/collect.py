@@ -23,6 +23,7 @@ from splitbrain.harness.contracts import _origin
 from splitbrain.harness.contracts.errors import HarnessError, UsageError
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.pytest_plugin._terminal import fitted
 from splitbrain.harness.pytest_plugin.failure_text import proof
 from splitbrain.harness.running._launch.run import prepare
 from splitbrain.harness.running.execution._starting.admission import admit
@@ -120,7 +121,7 @@ class ClaimItem(pytest.Item):
     ) -> str | TerminalRepr:
         """Returns the failure message of the test case, without a traceback of the harness's own code."""
         if isinstance(excinfo.value, ClaimFailed):
-            return str(excinfo.value)
+            return fitted(self.config, str(excinfo.value))
         return super().repr_failure(excinfo, *more, **still)
 
     def reportinfo(self) -> tuple[Path, int, str]:

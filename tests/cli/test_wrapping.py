@@ -5,10 +5,14 @@ from __future__ import annotations
 import io
 from random import Random
 
+import click
 import pytest
 from rich.console import Console
 
-from splitbrain.harness.cli._wrapping import print_row
+from splitbrain.harness.cli import show
+from splitbrain.harness.cli._wrapping import ProseConsole, print_row
+from splitbrain.harness.cli.main import cli
+from splitbrain.harness.contracts._line_breaks import COMMANDS, wrapped
 
 WORDS = ("n1", "acknowledges", "2,935.382 s", "112 ms", "99 %", "`log`;", "key-value", "✗", "日本語")
 
@@ -37,3 +41,38 @@ def test_a_word_that_is_longer_than_a_line_stays_whole() -> None:
 def test_a_log_and_a_command_keep_whole_lines() -> None:
     text = " ".join(["word"] * 40)
     assert printed(text, 50, is_terminal=False) == printed(text, 50, is_copied=True) == [f"  note: {text}"]
+
+
+def test_a_wide_head_does_not_push_its_text_over_the_edge() -> None:
+    assert printed("one two three four five six seven", 24) == ["  note: one two three", "    four five six seven"]
+
+
+@pytest.mark.parametrize(
+    "lines",
+    [
+        ["to repeat it, run:", "splitbrain run raft --seed 1"],
+        ["try", "`splitbrain run raft --seed 1`,", "and see"],
+        ["so: splitbrain cannot", "run this"],
+        ["report: my own runs/raft/report.html"],
+    ],
+    ids=["at the end", "quoted", "prose", "path"],
+)
+def test_a_command_or_a_path_in_a_sentence_stays_whole(lines: list[str]) -> None:
+    assert wrapped(" ".join(lines), 22) == "\n  ".join(lines)
+
+
+def test_every_command_is_recognized() -> None:
+    assert isinstance(cli, click.Group)
+    assert sorted(COMMANDS) == sorted(cli.list_commands(click.Context(cli)))
+
+
+def test_a_table_keeps_its_words_at_any_width() -> None:
+    rows = [("a b c d e f g h i j k l m n o p q r", "read-committed", "[red]no[/]"), ("x", "", "linearizable twice")]
+    words = f"store strongest model ok {' '.join(' '.join(row) for row in rows)}".replace("[red]no[/]", "no").split()
+    for width in range(20, 80):
+        table = show.table("store", "strongest model", "ok")
+        for row in rows:
+            table.add_row(*row)
+        ProseConsole(file=(file := io.StringIO()), width=width, force_terminal=True, color_system=None).print(table)
+        assert max(map(len, file.getvalue().splitlines())) <= width
+        assert set(file.getvalue().replace(":", "").split()) | {"store"} == set(words)

@@ -14,7 +14,7 @@ import click
 import splitbrain
 from splitbrain.harness.cli._manual.sections import markdown_by_anchor
 from splitbrain.harness.cli._options.options import json_option
-from splitbrain.harness.cli.output import echo
+from splitbrain.harness.cli.output import echo, say
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.suggestions import no_such
 
@@ -89,10 +89,10 @@ def _print_sections(query: str, sections: list[FoundSection], as_json: bool) -> 
         document: ManualSearchDocument = {"query": query, "sections": sections}
         echo(json.dumps(document))
     elif sections:
-        echo("\n".join(line for section in sections for line in _lines(section)))
-        echo(f"To read the first: splitbrain docs {sections[0]['page']}")
+        say("\n".join(line for section in sections for line in _lines(section)))
+        say(f"To read the first: splitbrain docs {sections[0]['page']}")
     else:
-        echo(f"No section matches {query!r}. `splitbrain docs contents` lists the pages.")
+        say(f"No section matches {query!r}. `splitbrain docs contents` lists the pages.")
 
 
 def _lines(section: FoundSection) -> Iterator[str]:

@@ -31,6 +31,7 @@ from splitbrain.harness.pytest_plugin._scenario import exchange, planning, worke
 from splitbrain.harness.pytest_plugin._scenario.sameness import confirmation, parameters
 from splitbrain.harness.pytest_plugin._scenario.startup import Startup
 from splitbrain.harness.pytest_plugin._scenario.worker import Executed
+from splitbrain.harness.pytest_plugin._terminal import fitted
 from splitbrain.harness.running.execution._loads.scenario.protocol import Ending
 
 _NO_DEBUGGER = "note: --pdb and --trace cannot enter a scenario, which runs in another process, without a terminal"
@@ -98,7 +99,7 @@ class Scenarios:
             del report.wasxfail  # `xfail` expects a defect of the system, not a run that could not decide
             report.outcome = "failed"
         if report.failed and (footer := self._footer(item, run)):
-            exchange.add_section(report, "splitbrain", footer)
+            exchange.add_section(report, "splitbrain", fitted(self._config, footer))
         if report.when == "teardown":
             self._show_output(inner)
             del item.stash[_RUN]
@@ -124,7 +125,7 @@ class Scenarios:
         for warning in executed.warnings:
             _warn(item, warning)
         if executed.verdict is Verdict.ERROR and not executed.reports:
-            pytest.fail(printable(executed.objections, keep="\n\t"), pytrace=False)
+            self._fail(executed)
 
     def _execute(self, item: pytest.Item, fields: Mapping[str, Any]) -> Executed:
         config = self._config
@@ -136,7 +137,10 @@ class Scenarios:
     def _conclude(self, item: pytest.Item) -> None:
         run = item.stash.get(_RUN, None)
         if run is not None and run.overrules_test:
-            pytest.fail(printable(run.executed.objections, keep="\n\t"), pytrace=False)
+            self._fail(run.executed)
+
+    def _fail(self, executed: Executed) -> None:
+        pytest.fail(fitted(self._config, printable(executed.objections, keep="\n\t")), pytrace=False)
 
     def _in_worker(self, execute: Callable[..., Executed], *arguments: object) -> Executed:
         """Executes a run in a worker process, which later tests use again. Raises `SplitbrainError`."""
