@@ -4,33 +4,63 @@
 from __future__ import annotations
 
 import json
+from collections import Counter
+from datetime import UTC, datetime
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
 
-from splitbrain.harness.cli._options.options import host_options, json_option
-from splitbrain.harness.cli.output import echo
+from splitbrain.harness.cli._options.options import host_options, json_option, runs_option
+from splitbrain.harness.cli.output import echo, say
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.cluster import Cluster, HasKinds
-from splitbrain.harness.contracts.errors import HarnessError
+from splitbrain.harness.contracts.errors import HarnessError, UsageError
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts._documents.listings import CleanDocument
 
 
 @click.command("clean")
+@click.option("--older-than", metavar="TIME", help="Remove the runs that started longer ago than this, such as 30d.")
+@click.option(
+    "--keep", type=click.IntRange(min=0), metavar="N", help="Remove all but the latest N runs of each target."
+)
+@click.option("--dry-run", is_flag=True, help="Only say which runs would be removed.")
+@runs_option
 @host_options
 @click.option("--cache", is_flag=True, help="Also empty this machine's cache of simulations.")
 @json_option
-def command(as_json: bool, cache: bool = False, **given: object) -> None:
-    """Remove containers, networks, firewall rules and files that crashed runs left on this machine. Active runs are not
-    affected.
+def command(
+    as_json: bool,
+    cache: bool = False,
+    older_than: str | None = None,
+    keep: int | None = None,
+    dry_run: bool = False,
+    runs_root: Path = Path("runs"),
+    **given: object,
+) -> None:
+    """Remove old runs, or what crashed runs left on this machine. Active runs are not affected.
 
-    With --hosts, clean up the given machines instead.
+    With --older-than or --keep, it removes runs, except those that a gate or a campaign still needs. Otherwise, it
+    removes leftover containers, networks, firewall rules and files, here or on the machines of --hosts.
+
+    \b
+    Examples:
+      splitbrain clean --older-than 30d
+      splitbrain clean --keep 10 --dry-run
+      splitbrain clean
     """
     from splitbrain.harness.cli._options.plan_from_options import machines_from
 
     machines = machines_from(given)
+    if older_than is not None or keep is not None:
+        if cache or machines:
+            raise UsageError("--older-than and --keep cannot be combined with --cache or --hosts: use two commands")
+        _remove_runs(runs_root, _age_s(older_than), keep or 0, dry_run=dry_run, as_json=as_json)
+        return
+    if dry_run:
+        raise UsageError("--dry-run needs --older-than or --keep, because it applies only to runs")
     removed: dict[str, list[str]]
     if machines:
         removed = dict(plugins.load("clusters", "ssh").clean_hosts(machines))
@@ -44,6 +74,35 @@ def command(as_json: bool, cache: bool = False, **given: object) -> None:
         return
     lines = [f"{cluster}: removed {thing}" for cluster, things in removed.items() for thing in things]
     echo("\n".join(lines) or "nothing to remove")
+
+
+def _age_s(older_than: str | None) -> float:
+    """Other durations default to seconds, but a user who writes `30` here may well mean days."""
+    from splitbrain.harness.contracts.units import duration_s, number_in
+
+    if older_than is not None and number_in(older_than.strip()):
+        raise UsageError(f"--older-than needs a unit, as in {older_than.strip()}d")
+    return 0.0 if older_than is None else duration_s(older_than)
+
+
+def _remove_runs(runs_root: Path, older_than_s: float, keep: int, *, dry_run: bool, as_json: bool) -> None:
+    from splitbrain.harness.batch import _old_runs
+
+    removable, spared = _old_runs.select(runs_root, datetime.now(UTC), older_than_s=older_than_s, keep=keep)
+    for run in removable:
+        if not dry_run:
+            _old_runs.remove(run)
+        if not as_json:
+            echo(f"{'would remove' if dry_run else 'removed'} {run}")
+    if as_json:
+        reasons = {str(run): reason for run, reason in spared.items()}
+        document: CleanDocument = {"removed": {"runs": list(map(str, removable))}, "spared": reasons}
+        echo(json.dumps(document))
+        return
+    if not removable:
+        say(f"no run to remove in {runs_root}")
+    for reason, count in Counter(spared.values()).items():
+        say(f"spared {count} run{'' if count == 1 else 's'}: {reason}")
 
 
 def _empty_cache() -> list[str]:

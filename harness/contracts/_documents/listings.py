@@ -20,6 +20,9 @@ class CleanDocument(TypedDict):
     """What was removed, by cluster or by machine. The files of the simulation cache are under `cache`."""
 
     removed: dict[str, list[str]]
+    """Old runs are under `runs`. With `--dry-run`, they still exist."""
+    spared: NotRequired[dict[str, str]]
+    """The reason why each other old run was kept."""
 
 
 class ManualPageDocument(TypedDict):
