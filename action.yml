@@ -3,6 +3,7 @@ description: Check the consistency and availability claims of distributed system
 branding: {icon: git-merge, color: red}
 inputs:
   claims: {description: The claims file., default: claims.yaml}
+  working-directory: {description: The directory in which the gate runs. The other files are relative to it., default: .}
   budget: {description: "Wall time after which no new run starts, such as 10m.", default: ""}
   baseline: {description: A file of known violations that do not fail the job., default: ""}
   inconclusive: {description: "The effect of an inconclusive claim on the job: fail or warn.", default: fail}
@@ -25,11 +26,13 @@ inputs:
 outputs:
   verdict: {description: "pass, fail, inconclusive or error.", value: "${{ steps.gate.outputs.verdict }}"}
   exit-code: {description: The gate's exit code., value: "${{ steps.gate.outputs.exit-code }}"}
-  sarif: {description: "The SARIF file, for github/codeql-action/upload-sarif.", value: splitbrain.sarif}
+  sarif:
+    description: The SARIF file, for github/codeql-action/upload-sarif.
+    value: ${{ steps.cache.outputs.directory }}splitbrain.sarif
   page:
     description: The HTML page with each claim and a link to its proof. The artifact holds it under the same path.
     value: ${{ steps.gate.outputs.page }}
-  junit: {description: The JUnit XML file., value: splitbrain-junit.xml}
+  junit: {description: The JUnit XML file., value: "${{ steps.cache.outputs.directory }}splitbrain-junit.xml"}
   artifact:
     description: The name of the artifact that holds the runs and reports.
     value: ${{ inputs.artifact || steps.gate.outputs.artifact }}
@@ -55,17 +58,43 @@ runs:
       id: cache
       shell: bash
       # The jobs of a matrix share their id, and a key must not contain a comma.
-      env: {JOB: "${{ github.workflow }} ${{ github.job }} ${{ toJSON(matrix) }} ${{ inputs.claims }}"}
+      env:
+        JOB: ${{ github.workflow }} ${{ github.job }} ${{ toJSON(matrix) }} ${{ inputs.claims }}
+        DIRECTORY: ${{ inputs.working-directory }}
       run: |
-        echo "prefix=splitbrain-gates-$(printf %s "$JOB" | cksum | cut -d ' ' -f 1)-" >> "$GITHUB_OUTPUT"
+        directory=${DIRECTORY:+${DIRECTORY%/}/}
+        directory=${directory#./}
+        echo "directory=$directory" >> "$GITHUB_OUTPUT"
+        echo "prefix=splitbrain-gates-$(printf %s "$JOB$directory" | cksum | cut -d ' ' -f 1)-" >> "$GITHUB_OUTPUT"
         echo "date=$(date -u +%F)" >> "$GITHUB_OUTPUT"
     - name: recall earlier failures
       id: failures
       uses: actions/cache/restore@v5
       with:
-        path: runs/gates
+        path: ${{ steps.cache.outputs.directory }}runs/gates
         key: ${{ steps.cache.outputs.prefix }}${{ github.run_id }}-${{ github.run_attempt }}
         restore-keys: ${{ steps.cache.outputs.prefix }}
+    - name: take over the failures of a merged branch
+      # No other branch can read a branch's cache. Forks have no push builds here, so their files are never taken.
+      if: github.event_name == 'push' && github.ref_name == github.event.repository.default_branch
+      continue-on-error: true
+      shell: bash
+      working-directory: ${{ inputs.working-directory }}
+      env:
+        GH_TOKEN: ${{ github.token }}
+        ARTIFACT: ${{ steps.cache.outputs.prefix }}failures
+      run: |
+        trap 'echo "::notice::cannot take over failures: that needs gh, actions: read and pull-requests: read"; exit 0' ERR
+        api=repos/$GITHUB_REPOSITORY
+        commits=$(gh api "$api/commits/$GITHUB_SHA/pulls" --jq '.[] | select(.merged_at) | .head.sha')
+        for commit in $commits; do
+          builds=$(gh api "$api/actions/runs?event=push&head_sha=$commit" --jq '.workflow_runs[].id')
+          for build in $builds; do
+            gh run download "$build" --name "$ARTIFACT" --dir "$RUNNER_TEMP/$ARTIFACT-$build" || continue
+            mkdir -p runs/gates/failures
+            cp -n "$RUNNER_TEMP/$ARTIFACT-$build"/*.json runs/gates/failures/ || true
+          done
+        done
     - name: reuse simulations
       id: simulations
       uses: actions/cache/restore@v5
@@ -76,6 +105,7 @@ runs:
     - name: gate
       id: gate
       shell: bash
+      working-directory: ${{ inputs.working-directory }}
       # Inputs are passed through the environment, because interpolating them would allow script injection.
       env:
         CLAIMS: ${{ inputs.claims }}
@@ -106,11 +136,20 @@ runs:
       # After a restore has failed, an empty cache would hide the one that has the failures.
       if: >-
         always() && steps.gate.outcome != 'skipped' &&
-        (steps.failures.outputs.cache-matched-key != '' || hashFiles('runs/gates/failures/*.json') != '')
+        (steps.failures.outputs.cache-matched-key != '' ||
+        hashFiles(format('{0}runs/gates/failures/*.json', steps.cache.outputs.directory)) != '')
       uses: actions/cache/save@v5
       with:
-        path: runs/gates
+        path: ${{ steps.cache.outputs.directory }}runs/gates
         key: ${{ steps.failures.outputs.cache-primary-key }}
+    - name: pass on failures
+      if: always() && github.event_name == 'push' && steps.gate.outcome != 'skipped'
+      uses: actions/upload-artifact@v7
+      with:
+        name: ${{ steps.cache.outputs.prefix }}failures
+        path: ${{ steps.cache.outputs.directory }}runs/gates/failures/*.json
+        if-no-files-found: ignore
+        overwrite: true
     - name: keep
       if: always() && steps.gate.outcome != 'skipped'
       uses: actions/upload-artifact@v7
@@ -118,9 +157,9 @@ runs:
         name: ${{ inputs.artifact || steps.gate.outputs.artifact }}
         # Runs hold no secrets, but snapshots and the files of imported runs do.
         path: |
-          runs/
-          !runs/imported/
-          !runs/*/*/until-*/
-          splitbrain-junit.xml
-          splitbrain.sarif
+          ${{ steps.cache.outputs.directory }}runs/
+          !${{ steps.cache.outputs.directory }}runs/imported/
+          !${{ steps.cache.outputs.directory }}runs/*/*/until-*/
+          ${{ steps.cache.outputs.directory }}splitbrain-junit.xml
+          ${{ steps.cache.outputs.directory }}splitbrain.sarif
         if-no-files-found: ignore

@@ -1,4 +1,12 @@
 # Set the CI/CD variable SPLITBRAIN_SOURCE to the URL of a splitbrain wheel. A git+ URL needs an image with Rust.
+
+# A branch with an open merge request gets only that pipeline. Remove this block if you have rules of your own.
+workflow:
+  rules:
+    - if: $CI_PIPELINE_SOURCE == "push" && $CI_OPEN_MERGE_REQUESTS && $CI_COMMIT_REF_PROTECTED != "true"
+      when: never
+    - when: always
+
 .gate:
   image: python:3.12
   # The builds of a branch take turns. Otherwise, the last one to end would discard the failures of the others.
@@ -36,7 +44,7 @@ consistency-protected:
 consistency:
   extends: .gate
   rules:
-    - if: $CI_COMMIT_REF_PROTECTED != "true" && $CI_PIPELINE_SOURCE != "merge_request_event"
+    - if: $CI_COMMIT_REF_PROTECTED != "true" || $CI_PIPELINE_SOURCE == "merge_request_event"
   cache:
     # Without `unprotect`, the jobs of Maintainers and those of Developers would not see each other's failures.
     - key: failures-$CI_COMMIT_REF_SLUG

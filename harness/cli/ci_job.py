@@ -1,6 +1,7 @@
 """The GitHub Actions workflow that `splitbrain new target` generates.
 
-splitbrain has no public address, so the job installs it from where this copy came from, or else from a setting.
+splitbrain has no public address, so the job installs it from where this copy came from, or else from a setting. For the
+same reason, the job takes the action from the installed package.
 """
 
 from __future__ import annotations
@@ -23,90 +24,36 @@ _BUDGET = "5m"
 JOB = """\
 name: {name}
 on: [push, pull_request]
-permissions:
-  contents: read
-  actions: read # for the failures of a merged branch
-  pull-requests: read
-# The builds of a branch take turns. Otherwise, the last one to end would discard the failures of the others.
-concurrency:
-  group: {name}-${{{{ github.ref }}}}
-  queue: max # by default, a newer build cancels the waiting one, which may have failures to take over
+permissions: {{contents: read, actions: read, pull-requests: read}}
+concurrency: {name}-${{{{ github.ref }}}} # overlapping builds would discard each other's failures
 jobs:
   gate:
     runs-on: ubuntu-latest
-    env:
-      SPLITBRAIN_SIM_CACHE_SIZE: 200MB
-    defaults:
-      run:
-        working-directory: {directory}
+    defaults: {{run: {{working-directory: {directory}}}}}
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-python@v6
         with: {{python-version: "3.12"}}
-      - name: install splitbrain
+      - name: install splitbrain and its action
         env:
-          # The URL of a wheel, or the git+ URL of a repository. Use a secret if the URL has credentials.
           SOURCE: ${{{{ secrets.{setting} || vars.{setting}{default} }}}}
-        run: python -m pip install "${{SOURCE:?set the repository variable or secret {setting}}}"
-      - name: allow the user namespaces that the simulator needs
-        run: sudo sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0
-{builds}\
-      # A system that has not changed is not measured again.
-      - id: today
-        run: echo "date=$(date -u +%F)" >> "$GITHUB_OUTPUT"
-      - uses: actions/cache/restore@v5
-        id: simulations
-        with:
-          path: ~/.cache/splitbrain/simulations
-          key: {name}-simulations-${{{{ steps.today.outputs.date }}}}
-          restore-keys: {name}-simulations-
-      # The gate tries each failure again until it is gone. A cache cannot be changed, so each build saves a new one.
-      - uses: actions/cache/restore@v5
-        id: failures
-        with:
-          path: {gates}
-          key: {name}-gates-${{{{ github.run_id }}}}-${{{{ github.run_attempt }}}}
-          restore-keys: {name}-gates-
-      # No other branch can read a branch's cache. Forks have no push builds here, so their files are never taken.
-      - name: take over the failures of a merged branch
-        if: github.event_name == 'push' && github.ref_name == github.event.repository.default_branch
-        continue-on-error: true
-        env:
-          GH_TOKEN: ${{{{ github.token }}}}
         run: |
-          api=repos/$GITHUB_REPOSITORY
-          for commit in $(gh api "$api/commits/$GITHUB_SHA/pulls" --jq '.[] | select(.merged_at) | .head.sha'); do
-            for build in $(gh api "$api/actions/runs?event=push&head_sha=$commit" --jq '.workflow_runs[].id'); do
-              gh run download "$build" --name {name}-failures --dir "$RUNNER_TEMP/failures-$build" || continue
-              mkdir -p runs/gates/failures
-              cp -n "$RUNNER_TEMP/failures-$build"/*.json runs/gates/failures/
-            done
-          done
-      - run: splitbrain gate claims.yaml --budget {budget} $(test -f known.yaml && echo --baseline known.yaml)
-      # One upload a day, which every branch can read. More would make GitHub evict the caches with the failures.
-      - uses: actions/cache/save@v5
-        if: >-
-          !cancelled() && github.ref_name == github.event.repository.default_branch &&
-          steps.simulations.outcome == 'success' && steps.simulations.outputs.cache-hit != 'true'
+          python -m pip install "${{SOURCE:?set the repository variable or secret {setting}}}"
+          package=$(python -Ic 'import splitbrain; print(*splitbrain.__path__)')
+          install -D "$package/action.yml" "$GITHUB_WORKSPACE/.splitbrain/action.yml"
+{builds}\
+      - uses: ./.splitbrain # its inputs: splitbrain docs gate#the-github-action
         with:
-          path: ~/.cache/splitbrain/simulations
-          key: ${{{{ steps.simulations.outputs.cache-primary-key }}}}
-      # After a restore has failed, an empty cache would hide the one that has the failures.
-      - uses: actions/cache/save@v5
-        if: >-
-          always() && steps.failures.outcome == 'success' &&
-          (steps.failures.outputs.cache-matched-key != '' || hashFiles('{failures}/*.json') != '')
-        with:
-          path: {gates}
-          key: ${{{{ steps.failures.outputs.cache-primary-key }}}}
-      - uses: actions/upload-artifact@v7
-        if: always()
-        with: {{name: {name}-failures, path: "{failures}/*.json", if-no-files-found: ignore}}
-      # In this artifact, gate-claims.html links each claim to its proof.
-      - uses: actions/upload-artifact@v7
-        if: always()
-        with: {{name: {name}, path: {runs}, if-no-files-found: ignore}}
+          install: ""
+          working-directory: {directory}
+          budget: {budget}
+          baseline: ${{{{ hashFiles('{baseline}') && 'known.yaml' || '' }}}}
 """
+
+_ALLOW_NAMESPACES = "sudo sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0"
+"""The simulator needs this. The action does it too, but only after the job's own steps."""
+
+_SIMULATES = re.compile(r"\b(?:splitbrain|pytest)\b")
 
 _URL = re.compile(r"[\w%+./:@#=&~!,\[\]-]+", re.ASCII)
 """Matches a URL that is safe inside YAML and inside a GitHub expression."""
@@ -122,12 +69,12 @@ def write(folder: Path, builds: Sequence[str], needed: Path | None = None, *, bu
     common = Path(os.path.commonpath([folder, needed.resolve().parent if needed else folder]))
     root = next((place for place in (folder, *folder.parents) if (place / ".git").exists()), common)
     file, relative, source = _unused(root / ".github" / "workflows", folder.name), folder.relative_to(root), origin()
+    if any(map(_SIMULATES.search, builds)):
+        builds = [_ALLOW_NAMESPACES, *builds]
     text = JOB.format(
         name=file.stem,
         directory=_quoted(relative.as_posix()),
-        runs=_quoted((relative / "runs").as_posix()),
-        gates=_quoted((relative / "runs" / "gates").as_posix()),
-        failures=_pattern(relative / "runs" / "gates" / "failures"),
+        baseline=_pattern(relative / "known.yaml"),
         setting=SETTING,
         budget=budget or _BUDGET,
         default=f" || '{source}'" if source else "",

@@ -28,7 +28,7 @@ def step(action: Any, name: str) -> Any:
 
 def test_the_actions_scripts_take_their_inputs_from_the_environment_alone(action: Any) -> None:
     scripts = [step["run"] for step in action["runs"]["steps"] if "run" in step]
-    assert len(scripts) == 4
+    assert len(scripts) == 5
     assert not any("${{" in script for script in scripts)
     assert set(re.findall(r"inputs\.([\w-]+)", (ROOT / "action.yml").read_text())) == set(action["inputs"])
 
@@ -176,7 +176,6 @@ def test_actionlint_accepts_our_workflows_and_those_that_users_get(tmp_path: Pat
     ci_job.write(tmp_path, ["make"])
     files = [file for top in (ROOT, ROOT / "examples/ci", tmp_path) for file in top.glob(".github/workflows/*.yml")]
     assert len(files) >= 5
-    too_recent = 'unexpected key "queue" for "concurrency" section'  # `test_ci_job.py` checks its value
-    argv = ["actionlint", "-shellcheck=", "-ignore", too_recent, *files]
+    argv = ["actionlint", "-shellcheck=", *files]
     done = subprocess.run(argv, cwd=ROOT, capture_output=True, text=True, timeout=120)
     assert done.returncode == 0, done.stdout + done.stderr

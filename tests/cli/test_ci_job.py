@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 import subprocess
+import sys
 from importlib import metadata
 from pathlib import Path
 from types import SimpleNamespace
@@ -89,8 +90,8 @@ def test_the_job_is_at_the_root_and_replaces_nothing(tmp_path: Path, is_reposito
     new_target.write_for_compose(compose.parent / "fault test", compose, "python", None)
     job = job_of(workflows / "consistency-fault-test.yml")
     assert job["defaults"]["run"]["working-directory"] == directory
-    assert job["steps"][-1]["with"]["path"] == f"{directory}/runs"
-    assert any("apparmor_restrict_unprivileged_userns=0" in step.get("run", "") for step in job["steps"])
+    assert job["steps"][-1]["with"]["working-directory"] == directory
+    assert job["steps"][-1]["with"]["baseline"].startswith(f"${{{{ hashFiles('{directory}/known.yaml')")
     assert (workflows / "consistency.yml").read_text() == "mine"
     assert not (compose.parent / "fault test" / ".github").exists()
 
@@ -107,71 +108,90 @@ def test_nothing_names_a_public_address_of_the_project() -> None:
     assert [file for file in texts if address.search(file.read_bytes().replace(b"name: install splitbrain", b""))] == []
 
 
-def test_the_job_keeps_the_gates_failures_even_if_it_fails(tmp_path: Path) -> None:
-    (tmp_path / ".git").mkdir()
-    (tmp_path / "kv").mkdir()
-    ci_job.write(tmp_path / "kv", [])
-    steps = job_of(tmp_path / ".github/workflows/consistency.yml")["steps"]
-    restore, _take_over, gate, _save_simulations, save, upload, _upload_runs = steps[-7:]
-    assert gate["run"].startswith("splitbrain gate")
-    assert restore["with"]["path"] == save["with"]["path"] == "kv/runs/gates"
-    assert restore["with"]["key"].startswith(restore["with"]["restore-keys"])
-    assert save["if"].startswith("always()")
-    assert upload["with"]["path"] == "kv/runs/gates/failures/*.json"
-    assert f"hashFiles('{upload['with']['path']}')" in save["if"]
+def step_of_action(name: str) -> Any:
+    return next(
+        step for step in yaml.safe_load((ROOT / "action.yml").read_text())["runs"]["steps"] if step["name"] == name
+    )
 
 
-def run_step(folder: Path, program: str, stand_in: str) -> str:
-    """Runs the generated step that calls a program, with a script in the program's place."""
-    ci_job.write(folder, [])
-    scripts = (step.get("run", "") for step in job_of(folder / ".github/workflows/consistency.yml")["steps"])
-    [script] = [script for script in scripts if f"{program} " in script]
-    (folder / program).write_text(f"#!/bin/sh\n{stand_in}\n")
-    (folder / program).chmod(0o755)
-    variables = {"PATH": f"{folder}:/usr/bin:/bin", "RUNNER_TEMP": str(folder), "GITHUB_SHA": "merge"}
+def run_script(script: str, folder: Path, programs: dict[str, str], **variables: str) -> str:
+    """Runs the script of a step, with other scripts in the place of some programs."""
+    for program, stand_in in programs.items():
+        (folder / program).write_text(f"#!/bin/sh\n{stand_in}\n")
+        (folder / program).chmod(0o755)
+    variables |= {"PATH": f"{folder}:/usr/bin:/bin", "RUNNER_TEMP": str(folder), "GITHUB_SHA": "merge"}
     return subprocess.check_output(["bash", "-ec", script], cwd=folder, env=variables, text=True)
 
 
-@pytest.mark.parametrize("has_baseline", [False, True])
-def test_the_job_uses_a_baseline_if_there_is_one(tmp_path: Path, has_baseline: bool) -> None:
-    if has_baseline:
-        (tmp_path / "known.yaml").touch()
-    option = " --baseline known.yaml" if has_baseline else ""
-    assert run_step(tmp_path, "splitbrain", 'echo "$@"') == f"gate claims.yaml --budget 5m{option}\n"
+@pytest.mark.linux
+def test_the_job_is_short_and_uses_the_action_of_the_installed_package(tmp_path: Path) -> None:
+    ci_job.write(tmp_path, [])
+    file = tmp_path / ".github/workflows/consistency.yml"
+    assert len(file.read_text().splitlines()) <= 25
+    *_, install, gate = job_of(file)["steps"]
+    python = f'[ "$2" = pip ] || exec {sys.executable} "$@"'
+    run_script(install["run"], tmp_path, {"python": python}, SOURCE="a.whl", GITHUB_WORKSPACE=str(tmp_path))
+    action = yaml.safe_load((tmp_path / gate["uses"] / "action.yml").read_text())
+    assert gate["with"].keys() <= action["inputs"].keys()
 
 
-def test_the_job_takes_over_the_failures_of_a_merged_branch(tmp_path: Path) -> None:
+def test_a_step_that_simulates_gets_namespaces_first(tmp_path: Path) -> None:
+    ci_job.write(tmp_path, ["pytest tests"])
+    *_, allow, test, _gate = job_of(tmp_path / ".github/workflows/consistency.yml")["steps"]
+    assert "unprivileged_userns=0" in allow["run"] and test["run"] == "pytest tests"
+
+
+@pytest.mark.parametrize(("given", "directory"), [(".", ""), ("", ""), ("./a b/", "a b/"), (".kv", ".kv/")])
+def test_the_action_keeps_the_failures_of_its_directory(tmp_path: Path, given: str, directory: str) -> None:
+    run_script(step_of_action("name the cache")["run"], tmp_path, {}, DIRECTORY=given, GITHUB_OUTPUT="out")
+    assert f"directory={directory}" in (tmp_path / "out").read_text().splitlines()
+    restore, save = map(step_of_action, ("recall earlier failures", "remember failures"))
+    assert restore["with"]["path"] == save["with"]["path"] == "${{ steps.cache.outputs.directory }}runs/gates"
+    assert save["if"].startswith("always()")
+
+
+def test_the_action_takes_over_the_failures_of_a_merged_branch(tmp_path: Path) -> None:
     github = """case "$*" in
         *commits/merge/pulls*) echo tip ;;
         *event=push?head_sha=tip*) echo 7 8 ;;
-        "run download 8 --name consistency-failures --dir "*) mkdir "$7"; echo branch > "$7/new.json" ;;
+        "run download 8 --name failures --dir "*) mkdir "$7"; echo branch > "$7/new.json" ;;
         *) exit 1 ;;
     esac"""
-    run_step(tmp_path, "gh", github)
+    step = step_of_action("take over the failures of a merged branch")
+    assert step["env"]["ARTIFACT"] == step_of_action("pass on failures")["with"]["name"]
+    assert run_script(step["run"], tmp_path, {"gh": "exit 1"}).startswith("::notice::")
+    assert run_script(step["run"], tmp_path, {"gh": github}, ARTIFACT="failures") == ""
     assert (tmp_path / "runs/gates/failures/new.json").read_text() == "branch\n"
 
 
-def test_the_job_and_the_action_upload_simulations_once_a_day_even_after_a_failure(tmp_path: Path, monkeypatch) -> None:
+def test_the_action_uploads_simulations_once_a_day_even_after_a_failure(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv(store.DIRECTORY_VARIABLE)
     monkeypatch.delenv("XDG_CACHE_HOME", raising=False)
-    (tmp_path / ".git").mkdir()
-    ci_job.write(tmp_path, [])
-    action = yaml.safe_load((ROOT / "action.yml").read_text())["runs"]
-    for job in (job_of(tmp_path / ".github/workflows/consistency.yml"), action):
-        paths = ((step, Path(step.get("with", {}).get("path", ""))) for step in job["steps"])
-        restore, save = (step for step, path in paths if path.expanduser() == store.directory())
-        suffix = restore["with"]["key"].removeprefix(restore["with"]["restore-keys"])
-        assert re.fullmatch(r"\$\{\{ steps.\w+.outputs.date }}", suffix)
-        assert save["with"]["key"] == f"${{{{ steps.{restore['id']}.outputs.cache-primary-key }}}}"
-        assert save["if"].startswith("!cancelled() && github.ref_name == github.event.repository.default_branch")
+    restore, save = map(step_of_action, ("reuse simulations", "keep simulations"))
+    assert {Path(step["with"]["path"]).expanduser() for step in (restore, save)} == {store.directory()}
+    suffix = restore["with"]["key"].removeprefix(restore["with"]["restore-keys"])
+    assert re.fullmatch(r"\$\{\{ steps.\w+.outputs.date }}", suffix)
+    assert save["with"]["key"] == f"${{{{ steps.{restore['id']}.outputs.cache-primary-key }}}}"
+    assert save["if"].startswith("!cancelled() && github.ref_name == github.event.repository.default_branch")
 
 
-def test_no_waiting_build_is_cancelled(tmp_path: Path) -> None:
-    (tmp_path / ".git").mkdir()
+def test_the_builds_of_a_branch_take_turns_and_include_pull_requests(tmp_path: Path) -> None:
     ci_job.write(tmp_path, [])
     for top in (tmp_path, ROOT / "examples/ci"):
-        workflow = yaml.safe_load((top / ".github/workflows/consistency.yml").read_text())
-        assert workflow["concurrency"] == {"group": "consistency-${{ github.ref }}", "queue": "max"}
+        workflow = yaml.load((top / ".github/workflows/consistency.yml").read_text(), yaml.BaseLoader)
+        assert workflow["concurrency"] == "consistency-${{ github.ref }}" and "pull_request" in workflow["on"]
+
+
+@pytest.mark.parametrize("source", ["push", "merge_request_event"])
+@pytest.mark.parametrize("is_protected", ["true", "false"])
+def test_every_pipeline_on_gitlab_has_one_gate(source: str, is_protected: str) -> None:
+    """These rules mean the same in Bash."""
+    jobs = yaml.safe_load((ROOT / "examples/ci/.gitlab-ci.yml").read_text())
+    script = "".join(
+        f"if [[ {job['rules'][0]['if']} ]]; then echo {name}; fi;" for name, job in jobs.items() if "extends" in job
+    )
+    running = run_script(script, ROOT, {}, CI_PIPELINE_SOURCE=source, CI_COMMIT_REF_PROTECTED=is_protected).split()
+    assert running == ["consistency-protected" if (source, is_protected) == ("push", "true") else "consistency"]
 
 
 def test_the_failures_of_a_branch_on_gitlab_do_not_depend_on_who_builds_it() -> None:

@@ -120,7 +120,7 @@ def test_no_claim_and_no_fault_is_decided_from_the_file(tmp_path: Path, service:
     written = yaml.safe_load((tmp_path / "new/claims.yaml").read_text())
     assert written["claims"] == ["default-claims"]
     assert written["defaults"].keys().isdisjoint(("workload", "nemeses"))
-    assert "--budget 30m" in (tmp_path / ".github/workflows/consistency.yml").read_text()
+    assert "budget: 30m" in (tmp_path / ".github/workflows/consistency.yml").read_text()
 
 
 def test_a_protocol_in_the_settings_of_the_file_gets_the_same_gate(tmp_path: Path) -> None:

@@ -3,11 +3,10 @@ on: [push, pull_request]
 permissions:
   contents: read
   actions: read            # for uploading SARIF from a private repository
+  pull-requests: read      # with `actions`, for the failures of a merged branch
   security-events: write   # for the alerts in the Security tab
 # The builds of a branch take turns. Otherwise, the last one to end would discard the failures of the others.
-concurrency:
-  group: consistency-${{ github.ref }}
-  queue: max   # by default, a newer build cancels the waiting one
+concurrency: consistency-${{ github.ref }}
 jobs:
   gate:
     runs-on: ubuntu-latest
