@@ -8,6 +8,8 @@ from pathlib import Path
 import pages
 import pytest
 
+from splitbrain.harness.cli._manual import redirects
+
 ROOT = Path(__file__).parents[2]
 DOCS = ROOT / "docs"
 
@@ -74,11 +76,9 @@ SECTIONS = {
 
 def exists(link: str) -> bool:
     page, _, fragment = link.partition("#")
+    moved = redirects.successor((DOCS / "moved.md").read_text(encoding="utf-8"), page.removesuffix(".md"), fragment)
+    page, _, fragment = (moved or link).partition("#")
     return (DOCS / page).is_file() and (not fragment or fragment in pages.anchors(DOCS / page))
-
-
-def has_moved(page: Path) -> bool:
-    return page.read_text(encoding="utf-8").partition("\n")[0].endswith("(moved)")
 
 
 @pytest.mark.parametrize("link", RELEASED)
@@ -88,7 +88,7 @@ def test_a_link_that_a_release_printed_still_works(link: str) -> None:
 
 @pytest.mark.parametrize("page", SECTIONS)
 def test_a_link_to_a_released_section_still_works(page: str) -> None:
-    assert set(SECTIONS[page].split()) <= pages.anchors(DOCS / page)
+    assert [anchor for anchor in SECTIONS[page].split() if not exists(f"{page}#{anchor}")] == []
 
 
 def test_the_pages_that_the_source_names_exist() -> None:
@@ -102,7 +102,7 @@ def test_the_pages_that_the_source_names_exist() -> None:
 def test_the_index_lists_every_page() -> None:
     listed = {DOCS / link for link in pages.links(DOCS / "contents.md")}
     present = {*DOCS.glob("*.md"), *DOCS.glob("*/README.md"), *DOCS.glob("reference/*.md")}
-    assert {page for page in present - listed if not has_moved(page)} == {DOCS / "README.md", DOCS / "contents.md"}
+    assert present - listed == {DOCS / "README.md", DOCS / "contents.md", DOCS / "moved.md"}
 
 
 def test_the_architecture_lists_every_optional_protocol() -> None:

@@ -17,7 +17,6 @@ from tests.documents.declared import assert_declared
 PAGES = {
     "disks": "# Disks\n<!-- exits 1 -->\nA [lease](hidden.md) is on a disk.\n```yaml\n# plan.yaml\nsync: no\n```",
     "locks": "# Locks\nMy text.\n## The `lease` option\nIt expires.\n## Tokens\nThey grow.\n## Owners\nOne.",
-    "old": "# Leases (moved)\nSee the lease option.",
 }
 
 
@@ -94,3 +93,41 @@ def test_a_search_needs_words() -> None:
 )
 def test_the_answer_to_a_common_question_is_among_the_first_three(question: str, page: str) -> None:
     assert page in [section["page"] for section in json.loads(docs(question, "--json"))["sections"][:3]]
+
+
+@pytest.mark.parametrize(
+    ("question", "answer"),
+    [
+        ("What is a sweep?", "questions#what-is-a-sweep"),
+        ("Where are my server's logs?", "questions#where-are-my-servers-logs"),
+        ('What is a "place"?', "questions#what-is-a-place"),
+        ("Accept a known failure?", "questions#how-do-i-accept-a-known-failure"),
+        ("Attach a debugger?", "questions#how-do-i-attach-a-debugger"),
+        ("Use my virtualenv?", "questions#how-do-i-use-my-virtualenv"),
+        ("Use the GitHub action?", "questions#how-do-i-use-the-github-action"),
+        ("Delete old runs?", "questions#how-do-i-delete-old-runs"),
+    ],
+    ids=["sweep", "logs", "place", "baseline", "debugger", "virtualenv", "action", "clean"],
+)
+def test_a_short_answer_comes_first(question: str, answer: str) -> None:
+    assert docs("--search", question).endswith(f"To read the first: splitbrain docs {answer}\n")
+
+
+@pytest.mark.parametrize(("query", "place"), [("lease", -1), ("upgrade lease", 0)])
+def test_upgrading_comes_last_unless_it_is_the_subject(query: str, place: int) -> None:
+    assert (
+        search(PAGES | {"upgrading": "# Upgrading\n## Leases\nA lease, a lease."}, query)[place]["page"] == "upgrading"
+    )
+
+
+@pytest.mark.parametrize(
+    ("path", "start"),
+    [
+        ("docs/search.md", "# The search and its schedules"),
+        ("default-claims#crashes", "## Crashes"),
+        ("docs/architecture.md#clusters", "This is now `ARCHITECTURE.md#clusters`"),
+    ],
+    ids=["page", "section", "source"],
+)
+def test_a_page_that_has_moved_leads_to_its_successor(path: str, start: str) -> None:
+    assert start in docs(path).partition("\n")[0]

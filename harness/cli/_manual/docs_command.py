@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 import click
 
 import splitbrain
+from splitbrain.harness.cli._manual import redirects
 from splitbrain.harness.cli._manual.sections import markdown_by_anchor
 from splitbrain.harness.cli._options.options import json_option
 from splitbrain.harness.cli.output import echo, say
@@ -51,13 +52,23 @@ def command(words: Sequence[str], is_search: bool, as_json: bool) -> None:
     name = path.removeprefix("docs/").removesuffix(".md").rstrip("/") if query else "README"
     if is_search:
         _print_sections(query, _search(files, query), as_json)
-    elif page := _page_called(name, files):
-        document: ManualPageDocument = {"page": page, "text": _text(files[page], anchor)}
+    elif document := _page(name, anchor, files):
         echo(json.dumps(document) if as_json else document["text"].rstrip("\n"))
     elif not path.endswith((".md", ".json")) and (sections := _search(files, query)):
         _print_sections(query, sections, as_json)
     else:
         raise UsageError(no_such("page", name, files))
+
+
+def _page(name: str, anchor: str, files: Mapping[str, Path]) -> ManualPageDocument | None:
+    """Follows the table of redirects. What has moved out of the manual is not installed, and can only be named."""
+    if link := redirects.successor(_text(files[redirects.PAGE], ""), name, anchor):
+        if link.startswith("../"):
+            return {"page": name, "text": f"This is now `{link.removeprefix('../')}` in splitbrain's source.\n"}
+        path, _, anchor = link.partition("#")
+        name = path.removesuffix(".md")
+    page = _page_called(name, files)
+    return {"page": page, "text": _text(files[page], anchor)} if page else None
 
 
 def _page_called(name: str, files: Mapping[str, Path]) -> str | None:
@@ -81,6 +92,7 @@ def _search(files: Mapping[str, Path], query: str) -> list[FoundSection]:
     from splitbrain.harness.cli._manual.search import search
 
     pages = {page: file.read_text(encoding="utf-8") for page, file in files.items() if file.suffix == ".md"}
+    del pages[redirects.PAGE]
     return search(pages, query)
 
 
@@ -90,7 +102,7 @@ def _print_sections(query: str, sections: list[FoundSection], as_json: bool) -> 
         echo(json.dumps(document))
     elif sections:
         say("\n".join(line for section in sections for line in _lines(section)))
-        say(f"To read the first: splitbrain docs {sections[0]['page']}")
+        say(f"To read the first: splitbrain docs {sections[0]['page']}#{sections[0]['anchor']}")
     else:
         say(f"No section matches {query!r}. `splitbrain docs contents` lists the pages.")
 

@@ -7,7 +7,7 @@ import sqlite3
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import closing
-from itertools import islice, pairwise
+from itertools import pairwise
 
 from splitbrain.harness.cli._manual.sections import sections_of
 from splitbrain.harness.contracts._documents.listings import FoundSection
@@ -22,8 +22,8 @@ _SECTIONS_OF_PAGE_MAX = 2
 _FILLER = re.compile(r"an?|are|can|do|does|for|from|how|i|in|is|it|me|my|of|should|the|to|what|where|why")
 """Matches the words that only make a question. The manual seldom says `my`, so that word would weigh the most."""
 
-_MOVED = "(moved)"
-"""The end of the title of a page that only leads to its successor."""
+_LAST_PAGE = "upgrading"
+"""This page mentions every subject in passing. It comes last, unless the query is about upgrading."""
 
 _CREATE = """
 CREATE VIRTUAL TABLE sections USING fts5(page UNINDEXED, anchor UNINDEXED, title, heading, text, tokenize = porter);
@@ -57,7 +57,9 @@ def search(pages: Mapping[str, str], query: str) -> list[FoundSection]:
             FoundSection(page=page, title=title, heading=heading, anchor=anchor, excerpt=excerpt)
             for page, anchor, title, heading, excerpt in index.execute(_SELECT, {"query": expression})
         )
-        return list(islice(_few_of_each_page(found), _SECTIONS_MAX))
+        last = None if "upgrad" in query.lower() else _LAST_PAGE
+        ranked = sorted(_few_of_each_page(found), key=lambda section: section["page"] == last)
+        return ranked[:_SECTIONS_MAX]
 
 
 def _phrases(query: str) -> list[str]:
@@ -72,8 +74,7 @@ def _rows(pages: Mapping[str, str]) -> Iterator[tuple[str, ...]]:
     for page, markdown in sorted(pages.items()):
         sections = list(sections_of(markdown))
         title = sections[0].heading
-        if not title.endswith(_MOVED):
-            yield from ((page, one.anchor, title, one.heading, one.text) for one in sections if one.text)
+        yield from ((page, one.anchor, title, one.heading, one.text) for one in sections if one.text)
 
 
 def _few_of_each_page(sections: Iterable[FoundSection]) -> Iterator[FoundSection]:
