@@ -92,7 +92,7 @@ def _search(files: Mapping[str, Path], query: str) -> list[FoundSection]:
     from splitbrain.harness.cli._manual.search import search
 
     pages = {page: file.read_text(encoding="utf-8") for page, file in files.items() if file.suffix == ".md"}
-    del pages[redirects.PAGE]
+    del pages[redirects.PAGE], pages["contents"]  # they only name other pages
     return search(pages, query)
 
 

@@ -19,7 +19,10 @@ _SECTIONS_MAX = 6
 _SECTIONS_OF_PAGE_MAX = 2
 """A title matches in every section of its page, which would leave no room for other pages."""
 
-_FILLER = re.compile(r"an?|are|can|do|does|for|from|how|i|in|is|it|me|my|of|should|the|to|what|where|why")
+_FILLER = re.compile(
+    r"an?|are|at|can|do|does|for|from|get|give|how|i|in|is|it|me|my|of|on|should|that|the|to|use"
+    r"|what|where|which|why|with|works?"
+)
 """Matches the words that only make a question. The manual seldom says `my`, so that word would weigh the most."""
 
 _LAST_PAGE = "upgrading"
