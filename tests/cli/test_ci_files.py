@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 import yaml
 
-from splitbrain.harness.cli import ci_job
+from splitbrain.harness.cli import _linting, ci_job
 from tests.tiers import needs
 
 ROOT = Path(__file__).parents[2]
@@ -28,7 +28,7 @@ def step(action: Any, name: str) -> Any:
 
 def test_the_actions_scripts_take_their_inputs_from_the_environment_alone(action: Any) -> None:
     scripts = [step["run"] for step in action["runs"]["steps"] if "run" in step]
-    assert len(scripts) == 4
+    assert len(scripts) == 5
     assert not any("${{" in script for script in scripts)
     assert set(re.findall(r"inputs\.([\w-]+)", (ROOT / "action.yml").read_text())) == set(action["inputs"])
 
@@ -153,12 +153,29 @@ def test_lint_recognizes_a_plan_in_a_markdown_fence(splitbrain, tmp_path):
     assert splitbrain("lint", str(tmp_path / "plan.yaml")).stdout == "no mistakes\n"
 
 
+@pytest.mark.parametrize(
+    ("text", "mistake"),
+    [
+        ("workload: {name: read-write, rate: 20}\nnemeses: [{name: partition, interval: 2s}, all]\ntime: 5s", ""),
+        ("faults: [kill]\nclaims: [linearizable]", ""),
+        ("time: 5s\nnemeses: [kil]", ":2: no nemesis is called 'kil'"),
+        ("time: 5s\nsed: 1", ":2: there is no field 'sed'"),
+        ("time: 5s\nclaims: [{target: raft, expect: linearizable}]", "expected one of defaults, claims"),
+    ],
+    ids=["plan", "synonyms", "name", "field", "claims file"],
+)
+def test_lint_checks_a_plan_without_a_target_as_a_plan(tmp_path: Path, text: str, mistake: str) -> None:
+    (file := tmp_path / "plan.yaml").write_text(text)
+    _, mistakes, unchecked = _linting.lint([file])
+    assert mistake in "".join(mistakes) and bool(mistakes) == bool(mistake)
+    assert ("names no target" in "".join(unchecked)) == (not mistake)
+
+
 @needs("actionlint")
 def test_actionlint_accepts_our_workflows_and_those_that_users_get(tmp_path: Path) -> None:
     ci_job.write(tmp_path, ["make"])
     files = [file for top in (ROOT, ROOT / "examples/ci", tmp_path) for file in top.glob(".github/workflows/*.yml")]
     assert len(files) >= 5
-    too_recent = 'unexpected key "queue" for "concurrency" section'  # `test_ci_job.py` checks its value
-    argv = ["actionlint", "-shellcheck=", "-ignore", too_recent, *files]
+    argv = ["actionlint", "-shellcheck=", *files]
     done = subprocess.run(argv, cwd=ROOT, capture_output=True, text=True, timeout=120)
     assert done.returncode == 0, done.stdout + done.stderr
