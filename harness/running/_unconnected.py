@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from splitbrain.harness.contracts._documents import reading
 from splitbrain.harness.contracts._documents.run import UnconnectedDocument
+from splitbrain.harness.contracts._documents.simulation import MeasuringReport
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.observations import CRASH, FAILED_RESTART
 
@@ -26,17 +27,24 @@ def is_about_data(anomaly: Anomaly) -> bool:
     return anomaly.type not in (CRASH, FAILED_RESTART)
 
 
+def _called_nodes(folder: RunFolder) -> set[str]:
+    report = reading.read_if_present(MeasuringReport, folder.simulation) or {}
+    return {link["callee"] for link in report.get("dependencies", ()) if link.get("calls")}
+
+
 @dataclass(frozen=True, slots=True)
 class Unconnected:
     """Nodes between which nothing was sent. They `are_copies` if several have one role, or serve the same clients.
 
     With `proxies`, they are only a part of the system: copies of a server that those nodes call, and that call no node.
+    `is_one_called` is true if the simulator saw requests to only one of them.
     """
 
     nodes: tuple[str, ...]
     are_copies: bool
     remedy: str
     proxies: tuple[str, ...] = ()
+    is_one_called: bool = False
 
     @classmethod
     def read(cls, folder: RunFolder | None) -> Unconnected | None:
@@ -44,7 +52,9 @@ class Unconnected:
         with suppress(UsageError):
             if folder and (stored := reading.read_if_present(UnconnectedDocument, folder.path / FILE)):
                 proxies = tuple(stored.get("proxies", ()))
-                return cls(tuple(stored["nodes"]), stored["are_copies"], stored["remedy"], proxies)
+                nodes = tuple(stored["nodes"])
+                is_one_called = len(_called_nodes(folder).intersection(nodes)) == 1
+                return cls(nodes, stored["are_copies"], stored["remedy"], proxies, is_one_called)
         return None
 
     @property
@@ -68,9 +78,10 @@ class Unconnected:
     def may_explain(self, anomaly: Anomaly) -> bool:
         """Returns whether a violation may come from copies that disagree.
 
-        A proxy may be a coordinator that shards or replicates, so the faults remain suspects behind one.
+        A proxy may be a coordinator that shards or replicates, so a fault may be the cause behind one.
+        Copies cannot disagree in front of clients that use only one of them.
         """
-        return self.are_copies and not self.proxies and is_about_data(anomaly)
+        return self.are_copies and not self.proxies and not self.is_one_called and is_about_data(anomaly)
 
     def to_json(self) -> UnconnectedDocument:
         document: UnconnectedDocument = {

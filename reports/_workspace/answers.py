@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from splitbrain.harness._explaining.story.subject import Cited, Subject
-from splitbrain.harness._explaining.story.words import plain_value
+from splitbrain.harness._explaining.story.words import joined, plain_value
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Type
@@ -19,41 +19,33 @@ from splitbrain.reports._workspace.registers import permitted_values
 
 _VALUE_CHARS_MAX = 40
 _ELEMENTS_MAX = 3
+_PERMITTED_MAX = 2
 
 
 @dataclass(frozen=True, slots=True)
 class WrongAnswer:
-    """The answer to the operation that was invoked in `row`. `permitted` is empty if it is not known."""
+    """The answer to the operation that was invoked in `row`. `permitted` is empty if it is not known.
+
+    If it names only one of many values, `all_permitted` lists them.
+    """
 
     row: int
     key: object
     request: str
     returned: str
     permitted: str
+    all_permitted: str = ""
 
 
 def wrong_answers(history: History, anomaly: Anomaly, subject: Subject, *, is_linearizable: bool) -> list[WrongAnswer]:
-    """Returns the reads of a cycle that have missed a write, or else the wrong read of the story and that of the proof.
-
-    A story tells of the first wrong read, but a checker may cite a later one. Unless the violated claim
-    `is_linearizable`, it may allow that first read, so only the proof's counts.
-    """
+    """Returns the reads of a cycle that have missed a write, or else the wrong read of the story."""
     if cycle_steps(history, anomaly):
         return list(_of_cycle(history, anomaly))
     proof = sorted(invocations_of(history, anomaly))
     answers = []
     for cited in subject.cited:
-        if not cited.is_wrong or (told := _read_of(history, cited, subject.key, proof)) is None:
-            continue
-        row, read = told
-        if row in proof or is_linearizable:
-            answers.append(_answer(row, read, cited.permitted))
-        if row not in proof and subject.write:
-            later = [
-                (other, access) for other in proof if other > row for access in _reads(history, other, subject.key)
-            ]
-            alike = [(other, access) for other, access in later if access.value == read.value]
-            answers += [_answer(other, access, cited.permitted) for other, access in (alike or later)[-1:]]
+        if cited.is_wrong and (told := _read_of(history, cited, subject.key, proof)):
+            answers.append(_answer(*told, cited.permitted))
     if is_linearizable:
         answers = [_with_register_values(history, answer, subject) for answer in answers]
     return [answer for answer in answers if answer.permitted or proof == [answer.row]]
@@ -105,15 +97,13 @@ def _with_register_values(history: History, answer: WrongAnswer, subject: Subjec
     values = list(map(_shown, permitted_values(history, answer.row)))
     if not values or answer.returned in values:
         return answer
-    *most, last = values
-    permitted = f"{', '.join(most)} or {last}" if most else last
-    if (
-        subject.write
-        and subject.write.is_ok
-        and (missed := _shown(subject.write.value)) not in (*values, answer.returned)
-    ):
-        permitted += f", which came after {missed}"
-    return replace(answer, permitted=permitted)
+    missed = _shown(subject.write.value) if subject.write and subject.write.is_ok else answer.returned
+    remark = "" if missed in (*values, answer.returned) else f", which came after {missed}"
+    if len(values) <= _PERMITTED_MAX:
+        return replace(answer, permitted=joined(values, "or") + remark)
+    example = missed if missed in values else values[0]
+    permitted = f"{example}{remark}, or one of {len(values) - 1} other values"
+    return replace(answer, permitted=permitted, all_permitted=joined(values, "or"))
 
 
 def _shown(value: object) -> str:

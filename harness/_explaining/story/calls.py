@@ -9,14 +9,16 @@ from dataclasses import dataclass
 from functools import cached_property
 from operator import attrgetter
 
-from splitbrain.harness._explaining.story.clues import stem, values_in, words_in
+from splitbrain.harness._explaining.story.clues import stem, token_pattern, values_in, words_in
+from splitbrain.harness._explaining.story.fault_names import nodes_of
 from splitbrain.harness.contracts.dependencies import CLIENTS
 from splitbrain.harness.contracts.faults import Effect, FaultSpan
 from splitbrain.harness.judging._failures.log_text import outline
 from splitbrain.harness.running._timeline.entries import Entry
 from splitbrain.harness.running._timeline.exchanges import IDLE
 from splitbrain.harness.running._timeline.packets import CLIENT
-from splitbrain.harness.running._timeline.unframing.reader import words_of
+from splitbrain.harness.running._timeline.unframing.reader import CHARS_MAX, words_of
+from splitbrain.harness.running._timeline.value_search import is_counter
 
 LATE_NS = 100_000_000
 """The delay from which the arrival of a message is an event of its own."""
@@ -27,6 +29,12 @@ TASK_NS = 50_000_000
 _HIT_NS = 1_000_000_000
 """The longest time from the start of a request to the record of the fault that hit it."""
 
+CUT = "…"
+"""The end of a text of which only the beginning was recorded."""
+
+CONNECT = "(connect)"
+"""The text of an attempt to connect that failed or was slow."""
+
 RECORDING_NS = 1_000_000
 """A stalled thread resumes up to this long before the end of its fault is recorded."""
 
@@ -36,7 +44,7 @@ _READ = re.compile(r"(?:[HM]?GET|HGETALL|EXISTS|HEAD|SELECT|XREAD\w*) |\W+type\W
 _WORD = re.compile(r"\W*\w*\W*")
 _ERROR = re.compile(r"5\d\d [A-Z]|ERR")
 _REFUSAL = re.compile(r"4\d\d [A-Z]")
-_ATTEMPT = re.compile(r"""((?:idempotency[\w-]*|request[-_]?id|nonce|attempt)["']?[:=] ?["']?)([\w.:-]+)""", re.I)
+_ATTEMPT = re.compile(r"""((?:idempotency[\w-]*|request[-_]?id|nonce|attempt)["']?[:=] ?["']?)[\w.:-]+""", re.I)
 """Matches a field that may differ between two attempts at one request."""
 
 _BODY = re.compile(r" [\[{]")
@@ -47,17 +55,26 @@ _TIME = attrgetter("time_ns")
 
 @dataclass(eq=False)
 class Call:
-    """An exchange. `hit` is the fault that was aimed at it."""
+    """An exchange. `hit` is the fault that was aimed at it, and `pause` one that kept its receiver from handling it."""
 
     time_ns: int
     entry: Entry
     text: str
     reply: str
     hit: FaultSpan | None = None
+    pause: FaultSpan | None = None
+
+    @property
+    def node(self) -> str:
+        return self.entry.node
+
+    @property
+    def peer(self) -> str:
+        return self.entry.peer
 
     @cached_property
     def values(self) -> frozenset[str]:
-        return values_in(f"{self.text} {self.reply}") - {self.entry.node, self.entry.peer}
+        return values_in(f"{self.text} {self.reply}") - {self.node, self.peer}
 
     @cached_property
     def words(self) -> frozenset[str]:
@@ -66,13 +83,7 @@ class Call:
     @cached_property
     def request(self) -> tuple[str, str]:
         """A key that is equal for a request and its repeats, even those to another replica."""
-        return role_of(self.entry.peer), _ATTEMPT.sub(r"\1", self.text)
-
-    def difference_from(self, repeated: Call) -> str:
-        """Describes what differs from the call that this one repeats, if anything."""
-        fields = zip(_ATTEMPT.findall(self.text), _ATTEMPT.findall(repeated.text), strict=False)
-        changed = [(name.strip("\"':= "), new, old) for (name, new), (_, old) in fields if new != old]
-        return ", ".join(f"{name} {new} instead of {old}" for name, new, old in changed)
+        return role_of(self.peer), _ATTEMPT.sub(r"\1", self.text)
 
     @cached_property
     def kind(self) -> tuple[str, str]:
@@ -86,12 +97,22 @@ class Call:
         return stem(found[1]) if found else ""
 
     @property
-    def place(self) -> tuple[str, str]:
-        return self.entry.peer, self.subject
+    def target(self) -> tuple[str, ...]:
+        """The receiver's role, and the path or key that follows the request's command."""
+        return role_of(self.peer), *self.text.split(" ", 2)[1:2]
 
     @property
     def connection(self) -> tuple[str, str, str]:
-        return self.entry.node, self.entry.peer, self.entry.source
+        return self.node, self.peer, self.entry.source
+
+    @property
+    def is_internal(self) -> bool:
+        """Whether the call goes from one node to another."""
+        return CLIENT not in (self.node, self.peer) and self.node != self.peer
+
+    @property
+    def is_among_replicas(self) -> bool:
+        return role_of(self.node) == role_of(self.peer)
 
     @property
     def is_read(self) -> bool:
@@ -124,34 +145,58 @@ class Call:
         """Whether the request arrived and was not rejected, even if the caller never learned that."""
         return self.entry.arrived_ns is not None and not (_ERROR.match(self.reply) or _REFUSAL.match(self.reply))
 
-    @cached_property
+    @property
     def is_disturbed(self) -> bool:
-        return bool(self.hit or self.entry.is_error or self.is_late or self.is_rejected)
+        return bool(self.hit or self.pause or self.entry.is_error or self.is_late or self.is_rejected)
+
+    @property
+    def effect_ns(self) -> int:
+        """The time at which the receiver could handle the request, or else that at which it was sent."""
+        return self.pause.end_ns if self.pause else self.entry.arrived_ns or self.time_ns
 
     @property
     def end_ns(self) -> int:
         """The time of the call's last effect."""
         resumed_ns = self.hit.end_ns - RECORDING_NS if self.hit and self.is_stalled else 0
-        return max(self.time_ns, self.entry.arrived_ns or 0, self.entry.answered_ns or 0, resumed_ns)
+        return max(self.effect_ns, self.entry.answered_ns or 0, resumed_ns)
 
 
 def calls_of(entries: Iterable[Entry], faults: Iterable[FaultSpan], load_start_ns: int) -> list[Call]:
     """Returns the calls since the start of the run, in order. Older runs have no plain texts."""
     calls = [
-        Call(one.time_ns, one, one.plain_text or words_of(one.text), one.plain_reply or words_of(one.reply))
+        Call(one.time_ns, one, _text(one.plain_text, one.text), _text(one.plain_reply, one.reply))
         for one in entries
         if one.time_ns is not None and one.time_ns >= 0 and one.text != IDLE
     ]
+    calls = [call for call in calls if (call.node, call.text) != (CLIENT, CONNECT)]  # mostly probes of readiness
     calls.sort(key=_TIME)
     for fault in faults:
         if call := _hit_by(fault, calls, load_start_ns):
             call.hit = fault
+        elif fault.has(Effect.PAUSES) and "request" not in fault.resolved:
+            _hold(between(calls, fault.start_ns - LATE_NS, fault.end_ns), fault)
     return calls
+
+
+def _text(plain: str, raw: str) -> str:
+    return f"{plain} {CUT}" if len(plain) >= CHARS_MAX else plain or words_of(raw)
 
 
 def role_of(node: str) -> str:
     """Returns a name that the replicas of a node share."""
     return node.rstrip("0123456789")
+
+
+def with_key(calls: Iterable[Call], key: str | None) -> list[Call]:
+    """Returns the calls between nodes whose requests mention a key."""
+    if key is None:
+        return []
+    pattern = token_pattern(key)
+
+    def has_key(text: str) -> bool:
+        return any(not is_counter(text.encode(), found.start()) for found in pattern.finditer(text))
+
+    return [call for call in calls if key in call.text and call.is_internal and has_key(call.text)]
 
 
 def between(calls: Sequence[Call], start_ns: int, end_ns: int) -> Sequence[Call]:
@@ -161,7 +206,14 @@ def between(calls: Sequence[Call], start_ns: int, end_ns: int) -> Sequence[Call]
 def nested_in(outer: Call, calls: Sequence[Call]) -> list[Call]:
     """Returns the calls that the callee of `outer` made before its reply arrived."""
     during = between(calls, outer.time_ns + 1, outer.entry.answered_ns or outer.time_ns)
-    return [call for call in during if call.entry.node == outer.entry.peer]
+    return [call for call in during if call.node == outer.peer]
+
+
+def _hold(calls: Sequence[Call], pause: FaultSpan) -> None:
+    paused = nodes_of(pause)
+    for call in calls:
+        if call.peer in paused and pause.start_ns <= (call.entry.arrived_ns or -1) < pause.end_ns - RECORDING_NS:
+            call.pause = pause
 
 
 def _hit_by(fault: FaultSpan, calls: Sequence[Call], load_start_ns: int) -> Call | None:
@@ -177,4 +229,4 @@ def _hit_by(fault: FaultSpan, calls: Sequence[Call], load_start_ns: int) -> Call
     def fit(call: Call) -> tuple[int, bool, int]:  # several threads may send at one instant
         return call.time_ns, call.entry.is_error or call.is_delayed, len(words & call.words)
 
-    return max((call for call in near if (call.entry.node, call.entry.peer) == link), key=fit, default=None)
+    return max((call for call in near if (call.node, call.peer) == link), key=fit, default=None)

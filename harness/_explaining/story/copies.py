@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from splitbrain.harness.running._timeline.disk_calls import DiskCall, Mark
 
@@ -24,14 +24,17 @@ class Copy:
     end: int
     made: DiskCall
     synced: DiskCall | None = None
-    renamed: DiskCall | None = None
+    renames: list[DiskCall] = field(default_factory=list)
     ended: DiskCall | None = None
 
     def exists_at(self, time_ns: int) -> bool:
         return self.made.time_ns <= time_ns and (self.ended is None or time_ns < self.ended.time_ns)
 
     def file_at(self, time_ns: int) -> str:
-        return self.renamed.file if self.renamed and time_ns <= self.renamed.time_ns else self.file
+        return next((rename.file for rename in self.renames if time_ns <= rename.time_ns), self.file)
+
+    def is_in(self, file: str, time_ns: int) -> bool:
+        return self.exists_at(time_ns) and self.file_at(time_ns) == file
 
     def overlaps(self, start: int, end: int) -> bool:
         return start < self.end and self.offset < end
@@ -118,5 +121,6 @@ def _rename(copy: Copy, call: DiskCall) -> None:
     moves = [(call.file, call.new_name), (call.new_name, call.file)][: 2 if call.action == "exchange" else 1]
     for old, new in moves:
         if copy.file == old or copy.file.startswith(f"{old}/"):
-            copy.file, copy.renamed = new + copy.file.removeprefix(old), call
+            copy.file = new + copy.file.removeprefix(old)
+            copy.renames.append(call)
             return

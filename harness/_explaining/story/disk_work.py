@@ -14,7 +14,7 @@ PHRASES_MAX = 4
 
 
 class Contents(NamedTuple):
-    """The copies of some values, by the words for each. Only a value that was found in the bytes belongs here."""
+    """The copies of some values, by the words for each."""
 
     copies: Mapping[str, Sequence[Copy]]
 
@@ -24,16 +24,16 @@ class Contents(NamedTuple):
     def ended_by(self, call: DiskCall) -> list[str]:
         return [name for name, copies in self.copies.items() if any(copy.ended is call for copy in copies)]
 
+    def is_unsynced_in(self, call: DiskCall) -> bool:
+        """Returns whether the file of a call has copies, and no sync has covered any of them yet."""
+        held = [copy for copies in self.copies.values() for copy in copies if copy.is_in(call.file, call.time_ns)]
+        durable = (copy.made if copy.made.action == "loss" else copy.synced for copy in held)
+        return bool(held) and not any(sync and sync.time_ns <= call.time_ns for sync in durable)
+
     def held_in(self, call: DiskCall) -> list[str]:
         """Returns what the file of a call has."""
-
-        def is_inside(copy: Copy) -> bool:
-            return copy.exists_at(call.time_ns) and copy.file_at(call.time_ns) == call.file
-
-        return [name for name, copies in self.copies.items() if any(map(is_inside, copies))]
-
-    def concerning(self, call: DiskCall) -> list[str]:
-        return self.held_in(call) if call.action == "open" else self.written_by(call) + self.ended_by(call)
+        held = self.copies.items()
+        return [name for name, copies in held if any(copy.is_in(call.file, call.time_ns) for copy in copies)]
 
 
 def work(calls: Iterable[DiskCall], contents: Contents, *, is_ending: bool = False) -> str:
@@ -90,6 +90,7 @@ def _phrase(group: Sequence[DiskCall], previous: DiskCall | None, contents: Cont
             return f"cuts {file}{had} to {call.size:,} bytes" if call.size else f"empties {file}{had}"
         case "rename":
             state = {"write": "the unsynced ", "sync": "the synced "}.get(group[-2].action, "") if group[1:] else ""
+            state = "the unsynced " if contents.is_unsynced_in(call) else state
             return f"renames {state}{named(call.file)}{has} to {named(call.new_name)}{had}"
         case "begin-sync":
             return f"begins to sync {file}"

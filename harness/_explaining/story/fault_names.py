@@ -9,11 +9,10 @@ import re
 from collections.abc import Mapping, Sequence
 from itertools import groupby
 from operator import attrgetter
-from typing import NamedTuple
 
 from splitbrain.harness._explaining.story.words import joined
 from splitbrain.harness.contracts._draws.requests import is_at_request
-from splitbrain.harness.contracts.faults import FaultSpan
+from splitbrain.harness.contracts.faults import Effect, FaultSpan
 from splitbrain.harness.running._timeline.affected_nodes import affected, sides_of
 
 _FIELD = re.compile(r"\{(\w+)\}")
@@ -40,6 +39,7 @@ _PACKET_ACTIONS = {
 """The first field that a shape has names it. A reordering also has a delay."""
 
 _PARTITION_ACTION = "Partition the network ({nodes})"
+_CLOCK_ACTION = "Change the clock of {nodes}"
 
 _NOUNS = {
     "Kill": "kill of",
@@ -48,8 +48,13 @@ _NOUNS = {
     "Stall": "stall of",
     "Delay": "delay of",
     "Reset the": "reset of the",
+    "Drop the": "lost",
+    "Drop some": "loss of some",
+    "Run the": "run of the",
+    "Hold the": "late",
     "Cut the power of": "power loss on",
-    "Change the clock of": "clock change on",
+    "Change the clock of": "change of the clock of",
+    "Set the clock of": "step of the clock of",
     "Fill the disk of": "full disk on",
     "Block the disk of": "hanging disk on",
     "Slow down the disk of": "slow disk on",
@@ -59,38 +64,18 @@ _NOUNS = {
 """The nouns for the first words of actions. Any other action is told as `a fault that …`."""
 
 
-class _Hit(NamedTuple):
-    action: str
-    noun: str
+_OTHER_NOUN = "fault that"
 
-
-_HITS = {
-    "lose-request": _Hit(
-        "Drop {caller}'s `{request}` to {callee}", "lost request `{request}` from {caller} to {callee}"
-    ),
-    "lose-reply": _Hit(
-        "Drop the reply from {callee} to {caller}'s `{request}`", "lost reply from {callee} to {caller}'s `{request}`"
-    ),
-    "hold-request": _Hit(
-        "Delay {caller}'s `{request}` to {callee}", "late request `{request}` from {caller} to {callee}"
-    ),
-    "hold-reply": _Hit(
-        "Delay the reply from {callee} to {caller}'s `{request}`", "late reply from {callee} to {caller}'s `{request}`"
-    ),
-    "stall-thread": _Hit(
-        "Stall a thread of {caller} that has sent {callee} `{request}`",
-        "stall of a thread of {caller} after its `{request}` to {callee}",
-    ),
-    "kill-caller": _Hit(
-        "Kill {caller} before it gets the reply from {callee} to `{request}`",
-        "kill of {caller} before it got the reply from {callee} to `{request}`",
-    ),
-    "kill-callee": _Hit(
-        "Kill {callee} just after its reply to {caller}'s `{request}`",
-        "kill of {callee} just after its reply to {caller}'s `{request}`",
-    ),
+_HIT_ACTIONS = {
+    "lose-request": "Drop the request `{request}` from {caller} to {callee}",
+    "lose-reply": "Drop the reply from {callee} to {caller}'s `{request}`",
+    "hold-request": "Hold the request `{request}` from {caller} to {callee}",
+    "hold-reply": "Hold the reply from {callee} to {caller}'s `{request}`",
+    "stall-thread": "Stall a thread of {caller} after its `{request}` to {callee}",
+    "kill-caller": "Kill {caller} before {callee}'s reply to its `{request}`",
+    "kill-callee": "Kill {callee} just after its reply to {caller}'s `{request}`",
 }
-"""The words for a fault that has hit one request, by its behaviour."""
+"""The actions of a fault that has hit one request, by its behaviour."""
 
 _HEAD_NOUN = re.compile(r"^.*?(?= (?:of|on|from|that|between|`))")
 
@@ -100,7 +85,12 @@ def faults_in_words(faults: Sequence[FaultSpan]) -> str:
     phrases = []
     for noun, group in groupby(sorted(faults, key=attrgetter("injected_at_ns")), key=_noun):
         first, *others = group
-        phrases.append(f"{1 + len(others)} {_plural(noun)}" if others else f"a {noun}{_moment(first)}")
+        if not others:
+            phrases.append(f"a {noun}{_moment(first)}")
+        elif noun.startswith(_OTHER_NOUN):
+            phrases.append(f"a {noun} ({1 + len(others)} times)")
+        else:
+            phrases.append(f"{1 + len(others)} {_HEAD_NOUN.sub(lambda head: _with_s(head[0]), noun, count=1)}")
     return ", then ".join(phrases)
 
 
@@ -115,32 +105,28 @@ def nodes_of(fault: FaultSpan) -> list[str]:
 
 def _noun(fault: FaultSpan) -> str:
     """Names a fault, without an article and without the moment at which it was aimed."""
-    if hit := _hit(fault):
-        return _filled(hit.noun, fault)
     action = _filled(_action(fault), fault)
     if fault.description.action.startswith(_PARTITION_ACTION):
         return f"partition that {action[0].lower()}{action[1:]}"
     for words, noun in _NOUNS.items():
         if action.startswith(f"{words} ") and len(_VERB.findall(action)) == 1:
             return noun + action.removeprefix(words)
-    return f"fault that {_third_person(action)}"
+    return f"{_OTHER_NOUN} {_third_person(action)}"
 
 
 def _action(fault: FaultSpan) -> str:
     """Returns the action of a fault. A vague one is replaced with what the fault's parameters say."""
-    if hit := _hit(fault):
-        return hit.action
+    if is_at_request(fault.resolved) and fault.resolved.get("behaviour") in _HIT_ACTIONS:
+        return _HIT_ACTIONS[fault.resolved["behaviour"]]
     action = fault.description.action.removesuffix(" {moment}") or f"Inject {fault.family} into {{nodes}}"
     if action == _DISK_ACTION:
         return _DISK_ACTIONS.get(str(fault.resolved.get("kind")), action)
+    if action == _CLOCK_ACTION and len(offsets_ms := fault.resolved.get("offsets_ms", {})) == 1:
+        return "".join(f"{action} by {offset_ms / 1000:+,.3f} s" for offset_ms in offsets_ms.values())
     if action == _PARTITION_ACTION:
         return _cut(fault.resolved.get("drops"))
     plainer = next((words for field, words in _PACKET_ACTIONS.items() if field in _shape(fault)), _PACKET_ACTION)
     return action.replace(_PACKET_ACTION, plainer)
-
-
-def _hit(fault: FaultSpan) -> _Hit | None:
-    return _HITS.get(str(fault.resolved.get("behaviour"))) if is_at_request(fault.resolved) else None
 
 
 def _cut(drops: object) -> str:
@@ -156,17 +142,17 @@ def _cut(drops: object) -> str:
 
 
 def _moment(fault: FaultSpan) -> str:
-    """Returns the event for which a fault has waited. What the disk kept has its own step."""
+    """Returns the event for which a stop has waited, without the circumstances that follow it."""
     moment = str(fault.resolved.get("moment") or fault.resolved.get("aimed") or "")
-    if not moment or moment.startswith("after waiting in vain"):
+    if not moment or moment.startswith("after waiting in vain") or not fault.has(Effect.RESTARTS):
         return ""
-    first_event = re.split(r", soon after | \(the disk kept | and (?=just |while )", moment)[0]
-    place = re.search(r" \(on \S+\)$", moment)
-    return f" {first_event}{place[0] if place and place[0] not in first_event else ''}"
+    event = re.split(r", | \(| and (?=just |while )", moment)[0]
+    return f" {event}" + "".join(re.findall(r" \(on \S+\)$", moment))
 
 
 def _filled(template: str, fault: FaultSpan) -> str:
     fields = {**_shape(fault), **fault.resolved, "nodes": nodes_of(fault) or ["no node"]}
+    fields["request"] = str(fields.get("request")).partition(" HTTP")[0]  # the names of its fields follow
     return _FIELD.sub(lambda field: _plain(fields.get(field[1], field[0])), template)
 
 
@@ -183,10 +169,6 @@ def _plain(value: object) -> str:
 
 def _third_person(action: str) -> str:
     return _VERB.sub(lambda verb: _with_s(verb[0].lower()), action)
-
-
-def _plural(noun: str) -> str:
-    return _HEAD_NOUN.sub(lambda head: _with_s(head[0]), noun, count=1)
 
 
 def _with_s(word: str) -> str:

@@ -62,7 +62,7 @@ def _without_constants(found: Sequence[Call], calls: Sequence[Call]) -> list[Cal
 def _meanings(call: Call, pattern: re.Pattern[str], *texts: str) -> Iterator[str]:
     for text in texts:
         for occurrence in pattern.finditer(text):
-            is_node = text.endswith((call.entry.node, call.entry.peer), 0, occurrence.end())
+            is_node = text.endswith((call.node, call.peer), 0, occurrence.end())
             if not is_node and (name := _field_after(text[: occurrence.start()])):
                 yield stem(name) or call.subject
 

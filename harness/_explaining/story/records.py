@@ -5,19 +5,22 @@ from __future__ import annotations
 import sys
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
+from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
 from operator import attrgetter
 
 from splitbrain.harness._explaining.diagnosis.disk_losses import DiskLoss, disk_losses
-from splitbrain.harness._explaining.story.calls import LATE_NS, RECORDING_NS, TASK_NS, Call, calls_of
+from splitbrain.harness._explaining.story.calls import Call, calls_of
+from splitbrain.harness._explaining.story.fault_names import nodes_of
+from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import Effect, FaultSpan, phases, spans
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.running._timeline import disk_calls, exchanges
-from splitbrain.harness.running._timeline.affected_nodes import affected
 from splitbrain.harness.running._timeline.disk_calls import DiskCall, DiskCalls
 from splitbrain.harness.running._timeline.entries import LOG, PROGRAM, Entry
 from splitbrain.harness.running._timeline.log_lines import LogLines
+from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.run_directory import RunFolder
 
 _LOG_BYTES_MAX = 8 << 20
@@ -37,6 +40,13 @@ class Records:
         return sorted((fault for fault in spans(self.history) if fault.applied), key=attrgetter("start_ns"))
 
     @cached_property
+    def value_size(self) -> int:
+        """The number of bytes to which the workload's values were padded, or 0."""
+        with suppress(UsageError, OSError):
+            return plan_file.read(self.run).value_size if self.run else 0
+        return 0
+
+    @cached_property
     def losses(self) -> list[DiskLoss]:
         return sorted(disk_losses(self.history), key=_TIME)
 
@@ -44,6 +54,10 @@ class Records:
     def calls(self) -> list[Call]:
         load = phases(self.history).get("load")
         return calls_of(self._recording[0], self.faults, load_start_ns=load.time if load else 0)
+
+    def hit_by(self, fault: FaultSpan) -> Call | None:
+        """Returns the call at which a fault was aimed, if any."""
+        return next((call for call in self.calls if call.hit and call.hit.id == fault.id), None)
 
     @property
     def has_gaps(self) -> bool:
@@ -93,35 +107,9 @@ class Records:
     def storing_nodes(self) -> set[str]:
         return {call.node for call in self.disk.calls if call.action == "write"}
 
-    def loss_behind(self, remains: DiskCall) -> DiskLoss | None:
-        """Returns the evidence of the fault that left `remains` of a file. The evidence names only the first files."""
-        own = (loss for loss in self.losses if loss.node == remains.node and remains.file.rstrip("/") in loss.names)
-        stop = self.stop_at(remains.node, remains.time_ns)
-        return next((loss for loss in own if stop and loss.fault == stop.id), None)
-
     def stop_at(self, node: str, time_ns: int) -> FaultSpan | None:
         """Returns the fault that stopped a node at a time. A fault starts when its injection has been confirmed."""
         return next(iter(self.stops(node, time_ns, sys.maxsize)), None)
-
-    def impairment(self, call: DiskCall) -> FaultSpan | None:
-        """Returns the fault that made a disk call fail."""
-        active = (fault for fault in self.faults if fault.may_hold_at(call.time_ns))
-        return next((fault for fault in active if fault.has(Effect.IMPAIRS) and call.node in nodes_of(fault)), None)
-
-    def disturber(self, call: Call) -> FaultSpan | None:
-        """Returns the fault that was aimed at a call, or that affected its link or its ends while it went wrong."""
-        if call.hit or not (call.is_disturbed or call.is_delayed):
-            return call.hit or self.pause_before(call)
-        return next((fault for fault in self.faults if _is_in_way(fault, call)), None)
-
-    def pause_before(self, call: Call) -> FaultSpan | None:
-        """Returns the pause from which a node had just resumed when it sent a change, perhaps on stale knowledge."""
-        ended = (fault for fault in self._pauses if 0 <= call.time_ns - fault.end_ns + RECORDING_NS <= TASK_NS)
-        return next((fault for fault in ended if call.entry.node in nodes_of(fault) and call.is_change), None)
-
-    @cached_property
-    def _pauses(self) -> list[FaultSpan]:
-        return [fault for fault in self.faults if fault.has(Effect.PAUSES)]
 
     @cached_property
     def disk(self) -> DiskCalls:
@@ -137,31 +125,3 @@ class Records:
     @cached_property
     def _recording(self) -> tuple[list[Entry], list[str]]:
         return exchanges.read(self.run) if self.run else ([], [])
-
-
-class RecordsWithoutFaults(Records):
-    """The records of a run whose faults and their losses must not appear in a story."""
-
-    @cached_property
-    def faults(self) -> list[FaultSpan]:
-        return []
-
-    @cached_property
-    def losses(self) -> list[DiskLoss]:
-        return []
-
-
-def nodes_of(fault: FaultSpan) -> list[str]:
-    return affected(fault.resolved, fault.nodes)
-
-
-def _is_in_way(fault: FaultSpan, call: Call) -> bool:
-    is_aimed_elsewhere = "request" in fault.resolved and not fault.has(Effect.RESTARTS)
-    is_during = fault.injected_at_ns <= call.end_ns + LATE_NS and call.time_ns <= fault.end_ns
-    if is_aimed_elsewhere or not is_during or fault.has(Effect.SKEWS):
-        return False
-    node, peer = call.entry.node, call.entry.peer
-    if fault.has(Effect.CUTS):
-        drops = fault.resolved.get("drops", {})
-        return node in drops.get(peer, ()) or peer in drops.get(node, ())
-    return not {node, peer}.isdisjoint(nodes_of(fault))

@@ -1,13 +1,9 @@
-"""A story and its steps, and the facts from which they are chosen."""
+"""A story and its steps."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from enum import IntEnum
-from typing import NamedTuple
-
-from splitbrain.harness.contracts.faults import FaultSpan
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,8 +26,7 @@ class Story:
     """The steps that concern `subject`, in order.
 
     `headline` says what went wrong with the subject. It is empty if the violation's proof says that itself.
-    `suspects` are the IDs of the faults that hit something that mentions the subject, best first, and `suspicion` says
-    what the best one did. `remedy` is set instead if the nodes never contacted each other.
+    `remedy` is set if the nodes never contacted each other.
     """
 
     subject: str
@@ -40,52 +35,3 @@ class Story:
     suspects: tuple[str, ...] = ()
     suspicion: str = ""
     remedy: str = ""
-
-
-class Weight(IntEnum):
-    """The claim of a fact to a row, the strongest first."""
-
-    PROOF = 0
-    """It is a part of the violation itself."""
-    HIT = 1
-    """It is what a fault did to the subject."""
-    DIFFERENCE = 2
-    """It does not happen to an operation that goes well."""
-    CONTEXT = 3
-    ROUTINE = 4
-    """It only fills a short story."""
-
-
-class Harm(IntEnum):
-    """How directly a fault hit the subject, the most direct first."""
-
-    AIMED = 0
-    """It made a call on its file fail, damaged that file, or was aimed at one of its messages."""
-    DESTROYED = 1
-    """It took a node's last copy, even if that was only in memory."""
-    DAMAGED = 2
-    """It took data from another file that the node needed."""
-    STOPPED = 3
-    """It stopped a node that had it, and that answered a client afterwards."""
-    DISTURBED = 4
-    """It kept one of its messages from arriving in time."""
-    STOPPED_OTHER = 5
-    """It stopped another node that had it."""
-    PRESENT = 6
-    """It affected one of its nodes meanwhile."""
-
-
-class Hit(NamedTuple):
-    """What a fault did to the subject. `deed` continues a sentence that begins with the fault's ID."""
-
-    fault: FaultSpan
-    harm: Harm
-    deed: str
-
-
-class Fact(NamedTuple):
-    """A candidate for a step, or a reason to suspect a fault, or both."""
-
-    weight: Weight
-    step: Step | None
-    hit: Hit | None = None

@@ -6,7 +6,7 @@ import re
 from bisect import bisect_left, bisect_right
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import accumulate
 from typing import NamedTuple
 
@@ -54,11 +54,11 @@ class Cited(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Subject:
-    """What a story follows from `start_ns` until `end_ns`. All was well until `good_ns`.
+    """What a story follows from `start_ns` until `end_ns`. All was well until `good_ns`, and no longer at `bad_ns`.
 
-    `write` is the operation whose effect is in question. Its value can be searched for if it `is_unique`. `kept` is
-    the latest write whose effect did remain. `clues` are the possible IDs of a failure that cites no such operation,
-    and `node` is the node that reported it, in the words `text`.
+    `write` is the operation whose effect is in question. Its value can be searched for if it `is_unique`. If that
+    effect `is_missed`, `kept` is the latest write whose effect did remain. `clues` are the possible IDs of a failure
+    that cites no such operation, and `node` is the node that reported it, in the words `text`.
     """
 
     label: str
@@ -75,6 +75,12 @@ class Subject:
     node: str = ""
     text: str = ""
     is_test: bool = False
+    is_missed: bool = False
+    first_sign_ns: int | None = None
+
+    @property
+    def bad_ns(self) -> int:
+        return self.end_ns if self.first_sign_ns is None else self.first_sign_ns
 
     @property
     def older(self) -> Access | None:
@@ -134,6 +140,8 @@ def _missed(value: MissedValue) -> Subject:
         write,
         value.is_unique,
         value.kept,
+        is_missed=True,
+        first_sign_ns=(value.first_miss or read).end_ns,
     )
 
 
@@ -182,13 +190,13 @@ def _sum(history: History, reads: Sequence[Access]) -> Subject | None:
     # A claim may let a sum lag for a while, so only the read of the proof shows that additions are missing.
     is_later = sign < 0 and readings[-1] is not bad
     shown = readings[-1] if is_later else bad
-    for reading in (bad, shown) if is_later else (bad,):
-        sentence = f"{_reading(reading.read)} returns {reading.value:,}, but the sum is {reading.bound}"
-        cited.append(_wrong(reading.read, sentence, reading.bound))
+    if is_later:
+        cited.append(_cited(bad.read, bad.sentence, is_needed=False))
+    cited.append(_wrong(shown.read, shown.sentence, shown.bound))
     label = "the counter" if accused.key is None else f"counter {accused.key}"
     headline = capitalized(f"{label} was {shown.value:,}, although its additions came to {shown.bound}.")
     good_ns = good.read.start_ns if good else 0
-    return Subject(label, 0, good_ns, bad.read.end_ns, headline, cited, _key(accused))
+    return Subject(label, 0, good_ns, shown.read.end_ns, headline, cited, _key(accused), first_sign_ns=bad.read.end_ns)
 
 
 class _Reading(NamedTuple):
@@ -201,6 +209,10 @@ class _Reading(NamedTuple):
     @property
     def bound(self) -> str:
         return f"{'at most' if self.excess > 0 else 'at least'} {self.value - self.excess:,}"
+
+    @property
+    def sentence(self) -> str:
+        return f"{_reading(self.read)} returns {self.value:,}, but the sum is {self.bound}"
 
 
 def _readings(accesses: Sequence[Access], adds: Sequence[Access]) -> Iterator[_Reading]:
@@ -231,7 +243,15 @@ def _named(history: History, anomaly: Anomaly, rows: Sequence[int], words: Seque
         headline = f"A read of key {key} returned {write.value}, which was written to key {write.key}."
     elif write.has_failed:
         headline = capitalized(f"{change_of(write)} was reported as failed, but took effect.")
-    return Subject(_label(write), write.start_ns, write.start_ns, end_ns, headline, cited, key, write, is_unique=True)
+    is_missed = bool(cited) and cited[-1].is_read and _lacks(max(ends, key=lambda end: end.time), write.value)
+    if is_missed:
+        cited[-1] = cited[-1]._replace(sentence=f"{cited[-1].sentence.partition(' returns ')[0]} lacks {write.value}")
+    start_ns = write.start_ns
+    return Subject(_label(write), start_ns, start_ns, end_ns, headline, cited, key, write, True, is_missed=is_missed)
+
+
+def _lacks(read: Operation, value: object) -> bool:
+    return read.type is Type.OK and isinstance(read.value, list) and str(value) not in tokens_in(str(read.value))
 
 
 def _operations(history: History, anomaly: Anomaly, rows: Sequence[int]) -> Subject:
@@ -255,7 +275,8 @@ def _uncopied(history: History, anomaly: Anomaly) -> Subject | None:
     cited = [Cited(node, end_ns, end_ns, sentence, is_wrong=True)]
     headline = f"The copies still differ after healing: {holder} has {_label(write)}, but {node} lacks it{place}."
     start_ns = write.start_ns
-    return Subject(_label(write), start_ns, start_ns, end_ns, headline, cited, _key(write), write, difference.is_unique)
+    subject = Subject(_label(write), start_ns, start_ns, end_ns, headline, cited, _key(write), write)
+    return replace(subject, is_unique=difference.is_unique, is_missed=True)
 
 
 def _reported(history: History, anomaly: Anomaly) -> Subject:

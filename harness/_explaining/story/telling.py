@@ -1,25 +1,24 @@
-"""Tells the story of a violation: weighs the facts about its subject, and keeps those that fit a screen."""
+"""Tells the story of a violation: collects the steps about its subject, and keeps those that fit a screen."""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Iterable, Sequence
-from dataclasses import replace
+from collections.abc import Collection, Iterator, Sequence
 
-from splitbrain.harness._explaining.story.absence_facts import absence_facts
-from splitbrain.harness._explaining.story.disk_facts import disk_facts
-from splitbrain.harness._explaining.story.fault_facts import fault_fact, fault_facts
-from splitbrain.harness._explaining.story.inquiry import Inquiry
-from splitbrain.harness._explaining.story.log_facts import log_facts
-from splitbrain.harness._explaining.story.message_facts import disturbance_facts, path_facts
-from splitbrain.harness._explaining.story.operation_facts import operation_facts
-from splitbrain.harness._explaining.story.order_facts import order_facts
-from splitbrain.harness._explaining.story.records import Records, RecordsWithoutFaults, nodes_of
-from splitbrain.harness._explaining.story.steps import Fact, Harm, Hit, Step, Story, Weight
+from splitbrain.harness._explaining.story.case import Case
+from splitbrain.harness._explaining.story.disk_steps import disk_steps
+from splitbrain.harness._explaining.story.fault_steps import fault_step, other_faults_step
+from splitbrain.harness._explaining.story.log_steps import log_steps
+from splitbrain.harness._explaining.story.loss_steps import fault_losses, subject_losses
+from splitbrain.harness._explaining.story.message_steps import answer_steps, path_steps, troubled_steps
+from splitbrain.harness._explaining.story.proof_steps import proof_steps, surrounding_steps
+from splitbrain.harness._explaining.story.race_steps import race_steps
+from splitbrain.harness._explaining.story.records import Records
+from splitbrain.harness._explaining.story.steps import Step, Story
+from splitbrain.harness._explaining.story.storage import storage_of
 from splitbrain.harness._explaining.story.subject import subject_of
 from splitbrain.harness._explaining.story.trail import similar_writes
 from splitbrain.harness.contracts.checker import Anomaly
-from splitbrain.harness.contracts.faults import Effect
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.running._launch.headline import ANOMALIES_MAX
 from splitbrain.harness.running._timeline.missed import IS_LOST
@@ -27,17 +26,11 @@ from splitbrain.harness.running._timeline.value_search import Sought
 from splitbrain.harness.running._unconnected import Unconnected
 from splitbrain.harness.running.run_directory import RunFolder
 
-ROWS_MAX = 11
-"""The rows that the steps may take. With a headline and a cause, they fill the first 15 of a terminal."""
+ROWS_MAX = 13
+"""The rows that the steps may take. With the rest of a finding, they fit a terminal of 30 rows."""
 
 ROW_CHARS = 86
 """What is left of 100 columns beside a step's time."""
-
-_ROUTINE_ROWS_MAX = 8
-_SUSPECTS_MAX = 3
-
-_SOURCES = (operation_facts, disk_facts, disturbance_facts, absence_facts, order_facts, path_facts, fault_facts)
-"""Among facts of equal weight, those of an earlier source win."""
 
 
 class Stories:
@@ -45,15 +38,17 @@ class Stories:
 
     def __init__(self, run: RunFolder | None, history: History) -> None:
         self._records = Records(run, history)
-        self._without_faults = RecordsWithoutFaults(run, history)
         self._unconnected = Unconnected.read(run)
         self._told: dict[tuple[object, ...], Story | None] = {}
 
     def of(self, anomaly: Anomaly, needed: Collection[str] = ()) -> Story | None:
-        """Returns the story of a violation, or None if the run has recorded nothing that adds to its proof."""
-        identity = anomaly.type, anomaly.message, *anomaly.ops
+        """Returns the story of a violation, or None if the run has recorded nothing that adds to its proof.
+
+        `needed` are the IDs of the faults that replays have shown the failure to need. Each of them gets a step.
+        """
+        identity = anomaly.type, anomaly.message, frozenset(needed), *anomaly.ops
         if identity not in self._told:
-            self._told[identity] = self._of_separate_copies(anomaly) or _story(self._records, anomaly)
+            self._told[identity] = self._story(anomaly, needed) if self._records.history.has_times else None
         return self._told[identity]
 
     def most_telling(self, anomalies: Sequence[Anomaly]) -> Anomaly | None:
@@ -61,11 +56,18 @@ class Stories:
         first = sorted(anomalies[:ANOMALIES_MAX], key=_obscurity)
         return next((anomaly for anomaly in first if self.of(anomaly)), None)
 
-    def _of_separate_copies(self, anomaly: Anomaly) -> Story | None:
-        """Tells a story without faults if the nodes never talked. They then disagree under any fault, or none."""
-        if not (self._unconnected and self._unconnected.may_explain(anomaly)):
-            return None
-        return replace(_story(self._without_faults, anomaly) or Story("", ()), remedy=self._unconnected.remedy)
+    def _story(self, anomaly: Anomaly, needed: Collection[str]) -> Story | None:
+        case = Case(self._records, subject_of(self._records.history, anomaly), needed)
+        subject = case.subject
+        label = subject.label if subject.write else case.name or subject.label
+        proof = list(proof_steps(case, anomaly.message))
+        if self._unconnected and self._unconnected.may_explain(anomaly):
+            # Nodes that never talk disagree under any fault, or none.
+            return Story(label, _fitting(proof, []), subject.headline, remedy=self._unconnected.remedy)
+        faults = [fault_step(case, fault) for fault in case.faults]
+        steps = _fitting([*proof, *faults], list(_details(case)))
+        is_informative = steps and (self._records.run or len(steps) > len(proof))
+        return Story(label, steps, subject.headline) if is_informative else None
 
 
 def _obscurity(anomaly: Anomaly) -> tuple[bool, bool]:
@@ -73,56 +75,39 @@ def _obscurity(anomaly: Anomaly) -> tuple[bool, bool]:
     return not anomaly.details.get(IS_LOST), anomaly.type == "cyclic-versions"
 
 
-def _story(records: Records, anomaly: Anomaly) -> Story | None:
-    if not records.history.has_times:
-        return None
-    subject = subject_of(records.history, anomaly)
-    inquiry = Inquiry(records, subject)
-    facts = [fact for source in _SOURCES for fact in source(inquiry)]
-    hits = _strongest(fact.hit for fact in facts if fact.hit)
-    told = {fact.step.fault for fact in facts if fact.step and fact.weight <= Weight.HIT}
-    untold = [hit for hit in hits if hit.fault.id not in told or hit.fault.has(Effect.RESTARTS)]
-    faults = [fault_fact(inquiry, hit.fault, Weight.HIT) for hit in untold]
-    steps = _fitting([*faults, *facts, *log_facts(inquiry, [hit.fault for hit in hits])])
-    if not steps or not (records.run or hits):
-        return None
-    suspicion = f"{hits[0].fault.id} {hits[0].deed}." if hits else ""
-    label = subject.label if subject.write else inquiry.name or subject.label
-    return Story(label, steps, subject.headline, tuple(hit.fault.id for hit in hits), suspicion)
+def _details(case: Case) -> Iterator[Step]:
+    """Yields the steps that may be left out, the most important first."""
+    told = {fault.id for fault in case.faults}
+    losses: list[Step] = []
+    if storage := storage_of(case):
+        told.add(storage.stop.id)
+        yield from (fault_step(case, fault) for fault in case.records.faults if fault.id == storage.stop.id)
+        yield from (losses := list(subject_losses(storage)))
+    is_told_by_disk = storage is not None and (bool(losses) or storage.node in case.answering[:1])
+    yield from disk_steps(storage) if storage and is_told_by_disk else ()
+    for fault in case.faults if case.needed or not losses else ():
+        yield from fault_losses(case, fault, losses)
+    yield from race_steps(case)
+    yield from (troubled := list(troubled_steps(case)))
+    yield from answer_steps(case)
+    yield from other_faults_step(case, told | {step.fault for step in troubled})
+    yield from log_steps(case)
+    yield from path_steps(case)
+    yield from surrounding_steps(case)
+    yield from disk_steps(storage) if storage and not is_told_by_disk else ()
 
 
-def _strongest(hits: Iterable[Hit]) -> list[Hit]:
-    """Returns one hit for each of the best suspects.
-
-    Beside a direct hit, mere presence is no reason. Neither is the stop of a node that had already lost the subject.
-    """
-    best: dict[str, Hit] = {}
-    for hit in sorted(hits, key=lambda hit: hit.harm):
-        best.setdefault(hit.fault.id, hit)
-    ranked = list(best.values())
-    if ranked and ranked[0].harm <= Harm.DAMAGED:
-        ranked = [hit for hit in ranked if hit.harm is not Harm.PRESENT or hit.fault.has(Effect.OPERATES)]
-    if last := next((hit for hit in ranked if hit.harm is Harm.DESTROYED), None):
-        nodes = set(nodes_of(last.fault))
-        later = (hit for hit in ranked if hit.harm >= Harm.STOPPED and hit.fault.start_ns > last.fault.start_ns)
-        harmless = [hit.fault.id for hit in later if nodes.issuperset(nodes_of(hit.fault))]
-        ranked = [hit for hit in ranked if hit.fault.id not in harmless]
-    return ranked[:_SUSPECTS_MAX]
-
-
-def _fitting(facts: Sequence[Fact]) -> list[Step]:
-    """Returns the steps with the most weight that fit the rows, in order of time."""
-    chosen: dict[tuple[object, ...], tuple[int, Step]] = {}
+def _fitting(required: Sequence[Step], optional: Sequence[Step]) -> list[Step]:
+    """Returns the required steps and the first optional ones that fit the rows, in order of time."""
+    chosen: dict[object, Step] = {}
     rows = 0
-    for place, (weight, step, _) in sorted(enumerate(facts), key=lambda pair: pair[1].weight):
-        if step is None:
-            continue
-        identity = (step.time_ns, step.node, step.peer) if step.peer else (step.time_ns, step.sentence)
-        needed = rows + math.ceil(len(step.sentence) / ROW_CHARS)
-        if identity not in chosen and needed <= (_ROUTINE_ROWS_MAX if weight is Weight.ROUTINE else ROWS_MAX):
-            chosen[identity], rows = (place, step), needed
-    steps = [step for _, step in sorted(chosen.values(), key=lambda pair: pair[0])]
-    return sorted(steps, key=_order)
+    for place, step in enumerate([*required, *optional]):
+        identity = step.fault or (step.time_ns, step.node, step.peer, "" if step.peer else step.sentence)
+        own_rows = math.ceil(len(step.sentence) / ROW_CHARS)
+        if identity not in chosen and (place < len(required) or rows + own_rows <= ROWS_MAX):
+            chosen[identity] = step
+            rows += own_rows
+    return sorted(chosen.values(), key=_order)
 
 
 def _order(step: Step) -> tuple[int, bool, bool]:

@@ -86,7 +86,7 @@ def assess(
         claims = node_errors.explained(claims, folder.logs)
         claims = [_with_test_times(claim, folder, history) for claim in claims]
         notes += likely_mistakes.notes(experiment.plan.workload.name, claims, spans, folder.logs)
-    unconnected = _unconnected(folder, claims)
+    unconnected = _unconnected(folder, claims, has_clients=experiment.load.has_clients)
     outcome = Outcome(experiment, folder, claims, spans, run_stats, history, problem, notes, unconnected=unconnected)
     if experiment.load.has_clients and not (unfaithful or folder.clock_flaws()):
         with explaining("the impact of the faults could not be measured", notes.append):
@@ -117,9 +117,14 @@ def _with_statements(outcome: Outcome, history: History) -> Outcome:
     return replace(outcome, claims=claims, isolation=isolation)
 
 
-def _unconnected(folder: RunFolder, claims: Sequence[ClaimVerdict]) -> Unconnected | None:
-    """Copies behind a proxy are normal for shards and stateless servers, so only a violation makes them suspect."""
+def _unconnected(folder: RunFolder, claims: Sequence[ClaimVerdict], *, has_clients: bool) -> Unconnected | None:
+    """Copies behind a proxy are normal for shards and stateless servers, so only a violation makes them suspect.
+
+    A test that calls only one node has chosen to leave the others out.
+    """
     finding = Unconnected.read(folder)
+    if finding and finding.is_one_called and not (has_clients or finding.proxies):
+        return None
     if finding is None or not finding.proxies:
         return finding
     violations = (anomaly for claim in claims if claim.verdict is Verdict.FAIL for anomaly in claim.anomalies)

@@ -30,6 +30,9 @@ _FATES = {
     Fate.LATE: "came too late",
     Fate.UNDER_WAY: "in transit",
 }
+_DELIVERED = (Fate.ARRIVED, Fate.HELD)
+"""A paused node handles its messages when it resumes."""
+
 _encode = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"), default=repr).encode
 
 
@@ -76,9 +79,9 @@ class KeepingTap(Tap):
             if one.fate is Fate.ARRIVED and one.ended_ns is not None:
                 outcome += f" after {duration(one.ended_ns - one.sent_ns)}"
             source = "" if one.process is None else f"process {one.process}"
-            is_error = one.fate not in (Fate.ARRIVED, Fate.UNDER_WAY)
+            is_error = one.fate not in (*_DELIVERED, Fate.UNDER_WAY)
             entry = Entry(one.sent_ns, EXCHANGE, node, source, one.body + " …" * one.cut, peer, "", outcome, is_error)
-            yield entry._replace(arrived_ns=one.ended_ns) if one.fate is Fate.ARRIVED else entry
+            yield entry._replace(arrived_ns=one.ended_ns) if one.fate in _DELIVERED else entry
 
 
 def save_traffic(

@@ -31,7 +31,8 @@ class MissedValue:
     A write without an acknowledgement ends with the first read that returned its value. In a log, `read` may be the
     send that got the same offset. `is_unique` is false if another operation wrote the same value to the key. `cited` is
     the write in the proof, which `write` may have replaced. `kept` is the latest write whose value the read did return.
-    `is_lost` is None unless the losses of the run were compared with the anomaly.
+    `is_lost` is None unless the losses of the run were compared with the anomaly. `first_miss` is an earlier read
+    that already lacked the value. The claim may permit that read, so only `read` proves the violation.
     """
 
     write: Access
@@ -41,6 +42,7 @@ class MissedValue:
     cited: Access
     kept: Access | None = None
     is_lost: bool | None = None
+    first_miss: Access | None = None
 
     @property
     def last_known_ns(self) -> int:
@@ -70,11 +72,12 @@ def missed_value(history: History, anomaly: Anomaly) -> MissedValue | None:
     having = [access for access in accesses if access.has(write.value)]
     sightings = [access for access in having if access.is_read and access.end_ns > write.start_ns]
     is_unique = write.value is not None and all(access.is_read or access == write for access in having)
-    read = _first_miss(accesses, [write, *sightings], read)
+    # An element that no read has returned yet may only be slow, so its first miss shows nothing.
+    first_miss = _first_miss(accesses, [write, *sightings], read) if sightings or write.replaces else None
     known_ns = max(access.start_ns for access in (write, *sightings))
-    stop_ns = min([read.end_ns, *(time_ns for time_ns in restarts_ns if time_ns >= known_ns)])
-    kept = _kept(everything, read, stop_ns)
-    return MissedValue(write, sightings, read, is_unique, pair[0], kept, anomaly.details.get(IS_LOST))
+    stop_ns = min([(first_miss or read).end_ns, *(time_ns for time_ns in restarts_ns if time_ns >= known_ns)])
+    kept = _kept(everything, first_miss or read, stop_ns)
+    return MissedValue(write, sightings, read, is_unique, pair[0], kept, anomaly.details.get(IS_LOST), first_miss)
 
 
 def _stop_ns(fault: FaultSpan) -> int:
@@ -131,13 +134,13 @@ def _misses(read: Access, write: Access) -> bool:
     return is_later and not is_counter and not read.has(write.value)
 
 
-def _first_miss(accesses: list[Access], having: list[Access], cited: Access) -> Access:
+def _first_miss(accesses: list[Access], having: list[Access], cited: Access) -> Access | None:
     """Returns the first read that lacks the value for good, on a node that had it. Other nodes may only be slow."""
     write, nodes = having[0], {access.node for access in having}
     since_ns = max(access.end_ns for access in having)
     complete = (read for read in accesses if read.f == "read")
     misses = (read for read in complete if _misses(read, write) and read.node in nodes and read.start_ns >= since_ns)
-    return next((read for read in misses if not write.replaces or read.value == cited.value), cited)
+    return next((read for read in misses if not write.replaces or read.value == cited.value), None)
 
 
 def _kept(accesses: Sequence[Access], read: Access, stop_ns: int) -> Access | None:

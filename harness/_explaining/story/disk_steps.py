@@ -1,0 +1,150 @@
+"""The steps for a node's own work on the files of a subject: what it wrote, synced, removed and opened again."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from splitbrain.harness._explaining.story.copies import Copy
+from splitbrain.harness._explaining.story.steps import Step
+from splitbrain.harness._explaining.story.storage import Storage
+from splitbrain.harness._explaining.story.words import named
+from splitbrain.harness.running._timeline.disk_calls import NAMELESS, DiskCall
+from splitbrain.harness.running._timeline.entries import seconds
+
+_OPENS_MAX = 4
+
+_UPKEEP_NS = 50_000_000
+"""A compaction writes its output within this time before it removes its input."""
+
+_REMOVALS = ("rename", "remove", "truncate")
+
+
+def disk_steps(storage: Storage) -> Iterator[Step]:
+    yield from _storing(storage)
+    yield from _upkeep(storage)
+    yield from _recovery(storage)
+
+
+def _storing(storage: Storage) -> Iterator[Step]:
+    """Yields how a node stored the subject, or that it wrote nothing at all until it stopped."""
+    records, name, stop_ns = storage.records, storage.case.name, storage.stop.start_ns
+    if storage.copies:
+        first = [copy for copy in storage.copies if copy.made in storage.handling] or storage.copies[:1]
+        copy = max(first, key=lambda copy: copy.ended.time_ns if copy.ended else storage.case.subject.end_ns)
+        what = f"{name} " * storage.is_found
+        yield storage.step(copy.made.time_ns, f"writes {what}to {named(copy.made.file)}{_syncing(storage, copy)}")
+    elif storage.node in storage.case.reached_ns and storage.node in records.storing_nodes:
+        is_idle = not any(call.action == "write" for call in storage.during(storage.reached_ns, stop_ns))
+        is_seen = records.has_disk_calls(storage.reached_ns, stop_ns) and not any(c.is_mapped for c in storage.calls)
+        if is_idle and is_seen:
+            yield storage.step(stop_ns, f"has written nothing to its files since it first handled {name}")
+
+
+def _syncing(storage: Storage, copy: Copy) -> str:
+    """Says when a copy was synced. The disk log has every sync, so it also shows that there was none."""
+    write, stop_ns = copy.made, storage.stop.start_ns
+    later = storage.during(write.time_ns, stop_ns)
+    syncs = [call for call in later[later.index(write) :] if "sync" in call.action] if write in later else []
+    own = [sync for sync in syncs if sync.file in (write.file, copy.file)]
+    if own and own[0].error:
+        return ""  # the failure has its own step
+    if copy.synced in storage.handling:
+        return " and syncs it"
+    if own and own[0] is not copy.synced and (own[0].began_ns or write.time_ns) < write.time_ns:
+        sequel = "" if copy.synced or own[1:] else ", and does not sync it again"
+        return f" during a sync that began at {seconds(own[0].began_ns or 0)}{sequel}"
+    if copy.synced and copy.synced.time_ns <= stop_ns:
+        return f", and syncs it at {seconds(copy.synced.time_ns)}"
+    if own:
+        return f"; its sync has not ended by {seconds(stop_ns)}" if own[0].action == "begin-sync" else ""
+    if others := [sync for sync in syncs if sync in storage.handling]:
+        return f", and syncs {named(others[0].file)} but not this file"
+    return ", without a sync"
+
+
+def _upkeep(storage: Storage) -> Iterator[Step]:
+    """Yields the work in which a node last moved or removed a copy, and the work that its stop has interrupted."""
+    stop_ns = storage.stop.start_ns
+    before = [call for call in storage.calls if call.time_ns <= stop_ns and call.action != "loss"]
+    moves = [call for copy in storage.copies for call in (copy.ended, *copy.renames) if call and call.action != "loss"]
+    moves = [call for call in moves if call.time_ns <= stop_ns]
+    copyings = [copy.made for copy in storage.older_copies if storage.reached_ns < copy.made.time_ns <= stop_ns]
+    nameless = {copy.file.removesuffix(NAMELESS) for copy in storage.copies if copy.file.endswith(NAMELESS)}
+    removals = [call for call in before if call.action in _REMOVALS]
+    renewals = [call for call in removals if (call.new_name or call.file) in nameless | storage.named_files]
+    events = sorted(moves, key=lambda call: call.time_ns)[-1:] or copyings[:1] or renewals[-1:]
+    if not storage.is_found and all(copy.exists_at(stop_ns - 1) for copy in storage.copies):
+        events += [call for call in removals[-1:] if stop_ns - call.time_ns <= _UPKEEP_NS]
+    if storage.is_found and not (events or storage.unrecovered):  # a checkpoint may have passed over the copy
+        events = [call for call in removals if call.time_ns > storage.reached_ns][:1]
+    told: list[DiskCall] = []
+    for event in (event for event in events if event.action != "loss"):
+        if event not in told:
+            is_usual = event in storage.handling and not storage.contents.ended_by(event)
+            told = [event] if is_usual else _around(before, event)
+            age = _outdated(storage, told) if storage.contents.ended_by(event) else ""
+            yield storage.step(told[-1].time_ns, storage.work(told, is_ending=True) + age)
+    recent = [call for call in before if stop_ns - call.time_ns <= _UPKEEP_NS and call.action != "open"]
+    if recent and not (events or storage.copies):
+        yield storage.step(recent[-1].time_ns, storage.work(recent, is_ending=True))
+
+
+def _around(calls: Sequence[DiskCall], event: DiskCall) -> list[DiskCall]:
+    """Returns one round of making new files and removing old ones around a call, without the usual writes."""
+    near = [call for call in calls if abs(call.time_ns - event.time_ns) <= _UPKEEP_NS and call.action != "open"]
+    at = next(place for place, call in enumerate(near) if call is event)
+    seen = {(event.action, event.new_name or event.file)}
+    before, after = _one_round(near[:at][::-1], seen)[::-1], _one_round(near[at + 1 :], seen)
+    made = {call.file for call in (*before, event, *after) if call.action in ("rename", "create")}
+    renamed = event.file if event.action == "rename" else ""  # later calls with that name concern the next file
+    after = [call for call in after if call.file != renamed and call.action != "create"]
+    steps = [*before, event, *after]
+    return [
+        call for call in steps if call is event or call.action in _REMOVALS or call.is_on_directory or call.file in made
+    ]
+
+
+def _one_round(calls: Sequence[DiskCall], seen: set[tuple[str, str]]) -> list[DiskCall]:
+    """Returns the first calls, until one repeats a removal that was `seen`."""
+    for place, call in enumerate(calls):
+        if call.action in _REMOVALS:
+            if (removal := (call.action, call.new_name or call.file)) in seen:
+                return list(calls[:place])
+            seen.add(removal)
+    return list(calls)
+
+
+def _outdated(storage: Storage, calls: Sequence[DiskCall]) -> str:
+    """Says that a file which takes another's place was written before the subject arrived."""
+    for rename in (call for call in calls if call.action == "rename" and storage.node in storage.case.reached_ns):
+        writes = (call for call in reversed(storage.calls) if call.action == "write" and call.file == rename.file)
+        write = next((call for call in writes if call.time_ns <= rename.time_ns), None)
+        if write and write.time_ns < storage.reached_ns:
+            return f"; it wrote {named(rename.file)} at {seconds(write.time_ns)}, before it got {storage.case.name}"
+    return ""
+
+
+def _recovery(storage: Storage) -> Iterator[Step]:
+    """Yields the files that a node opened, cut or removed when it started, and one with the subject that it ignored."""
+    stop, restart = storage.stop, storage.restart(storage.stop)
+    former_files = {copy.made.file for copy in storage.copies} | {copy.file for copy in storage.copies}
+    seen, calls = set[tuple[str, str]](), []
+    for call in restart:
+        is_new = ("create", call.file) in seen or (call.action == "create" and call.file not in former_files)
+        if call.action in ("open", "create", *_REMOVALS) and not is_new and (call.action, call.file) not in seen:
+            calls.append(call)
+        seen.add((call.action, call.file))
+    telling = [
+        call for call in calls if call.file in former_files | storage.named_files or storage.contents.held_in(call)
+    ]
+    if not calls:
+        return
+    phrases = storage.work((telling if len(calls) > _OPENS_MAX and telling else calls)[:_OPENS_MAX])
+    opened = {call.file for call in storage.life_after(stop) if call.action == "open"}
+    holders = {copy.file_at(stop.end_ns) for copy in storage.copies if copy.exists_at(stop.end_ns)}
+    is_complete = not storage.is_interrupted(stop) and storage.records.has_disk_calls(
+        stop.end_ns, storage.case.subject.bad_ns
+    )
+    if storage.is_found and is_complete and holders and holders.isdisjoint(opened):
+        phrases += f", but does not open {named(min(holders))}, which has {storage.case.name}"
+    yield Step(calls[0].time_ns, f"After its restart, {storage.node} {phrases}.", storage.node)

@@ -1,0 +1,54 @@
+"""The steps for the faults themselves. They say what splitbrain did, and never that it caused the failure."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterator
+
+from splitbrain.harness._explaining.story.call_steps import call_step
+from splitbrain.harness._explaining.story.case import Case
+from splitbrain.harness._explaining.story.fault_names import action_in_words, faults_in_words, nodes_of
+from splitbrain.harness._explaining.story.steps import Step
+from splitbrain.harness._explaining.story.words import joined
+from splitbrain.harness.contracts.faults import Effect, FaultSpan
+from splitbrain.harness.running._timeline.entries import seconds
+
+_LISTED_CHARS_MAX = 120
+"""A list of faults of this length fits two rows."""
+
+
+def fault_step(case: Case, fault: FaultSpan) -> Step:
+    """Tells of a fault. One that only lost or held a message is told by that message."""
+    call = None if fault.has(Effect.RESTARTS) else case.records.hit_by(fault)
+    if call and (call.is_delayed or call.entry.is_error):
+        return call_step(case, call)
+    is_signal = "signal" in fault.resolved
+    # Any other stop may have waited for its moment, and begins when it is confirmed.
+    is_stop = fault.has(Effect.RESTARTS) and not fault.has(Effect.IMPAIRS) and not is_signal
+    sentence = f"splitbrain {action_in_words(fault)}{_ending(fault)}."
+    return Step(fault.start_ns if is_stop else fault.injected_at_ns, sentence, is_trouble=True, fault=fault.id)
+
+
+def other_faults_step(case: Case, told: Collection[str]) -> Iterator[Step]:
+    """Yields one step for the faults that were active meanwhile, and whose IDs are not among the `told`."""
+    if not (others := [fault for fault in case.active_faults if fault.id not in told]):
+        return
+    listed = faults_in_words(others)
+    if len(listed) > _LISTED_CHARS_MAX:
+        families = Counter(fault.family for fault in others)
+        listed = f"{len(others)} faults ({', '.join(f'{count} {family}' for family, count in families.items())})"
+    until_ns = max(fault.end_ns for fault in others)
+    yield Step(others[0].injected_at_ns, f"Also active between now and {seconds(until_ns)}: {listed}.")
+
+
+def _ending(fault: FaultSpan) -> str:
+    if fault.has(Effect.IMPAIRS) and fault.has(Effect.RESTARTS):
+        return f", and cuts the power at {seconds(fault.end_ns)}"
+    if not fault.has(Effect.RESTARTS):
+        return f", until {seconds(fault.end_ns)}" if fault.description.undo else ""
+    nodes = nodes_of(fault)
+    if killed := fault.resolved.get("killed_after_grace"):
+        return f", and kills {joined(killed)} at {seconds(fault.start_ns)}"
+    if "signal" in fault.resolved:
+        return f"; {'it has' if len(nodes) == 1 else 'they have'} exited by {seconds(fault.start_ns)}"
+    return f", and restarts {'it' if len(nodes) == 1 else 'them'} at {seconds(fault.end_ns)}"

@@ -1,0 +1,102 @@
+"""The steps for the operations of a proof."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from splitbrain.harness._explaining.story.calls import LATE_NS, TASK_NS
+from splitbrain.harness._explaining.story.case import Case
+from splitbrain.harness._explaining.story.steps import Step
+from splitbrain.harness._explaining.story.subject import Cited, change_of
+from splitbrain.harness._explaining.story.words import capitalized
+from splitbrain.harness.contracts.faults import phases
+from splitbrain.harness.running._timeline.accesses import Access, accesses_before
+from splitbrain.harness.running._timeline.entries import seconds
+from splitbrain.harness.running._timeline.packets import CLIENT
+
+_WAIT = re.compile(r"splitbrain waited (\d+ s) for the system to settle")
+
+
+def proof_steps(case: Case, message: str) -> Iterator[Step]:
+    """Yields the write in question, and the operations without which the violation with `message` is not proven."""
+    if write := case.subject.write:
+        yield _outcome(case, write)
+    wait = _WAIT.search(message)
+    for cited in case.subject.cited:
+        if cited.is_needed:
+            yield _cited_step(case, cited, wait[1] if wait else "")
+
+
+def surrounding_steps(case: Case) -> Iterator[Step]:
+    """Yields the start of a slow write, the reads that narrow the harm down, and a concurrent write."""
+    write = case.subject.write
+    if write and write.end_ns - write.start_ns > LATE_NS and (write.is_ok or write.has_failed):
+        yield Step(write.start_ns, f"{capitalized(change_of(write))} begins on {write.node}.", CLIENT, write.node)
+    for cited in case.subject.cited:
+        if not cited.is_needed:
+            yield Step(cited.end_ns, f"{cited.sentence}.", cited.node, CLIENT)
+    if not case.has_faults:
+        yield from _concurrent_writes(case)
+
+
+def _outcome(case: Case, write: Access) -> Step:
+    change, node = change_of(write), write.node
+    if (size := case.records.value_size) and write.value is not None:
+        change += f" (a value padded to {size:,} bytes)"
+    if write.has_failed:
+        return Step(write.end_ns, f"{node} reports that {change} has failed.", node, CLIENT)
+    if not write.is_ok:
+        sentence = f"{capitalized(change)} begins on {node}, and is not acknowledged in time."
+        return Step(write.start_ns, sentence, CLIENT, node)
+    is_read_elsewhere = any(cited.is_wrong and cited.node != node for cited in case.subject.cited)
+    return Step(
+        write.end_ns, f"{node} acknowledges {change}{_solitude(case, write) * is_read_elsewhere}.", node, CLIENT
+    )
+
+
+def _cited_step(case: Case, cited: Cited, wait: str) -> Step:
+    sentence = cited.sentence
+    final = phases(case.records.history).get("final")
+    if final and cited.start_ns >= final.time and sentence.startswith("A read"):
+        sentence = f"The final{sentence.removeprefix('A')}"
+        sentence += f", after splitbrain has waited {wait}" if wait else ""
+    elif cited.is_read and cited.is_wrong:
+        is_slow = cited.end_ns - cited.start_ns > LATE_NS
+        sentence += _solitude(case, cited) if case.subject.is_missed else ""
+        sentence += f"; the read began at {seconds(cited.start_ns)}" if is_slow else ""
+    return Step(cited.end_ns, f"{sentence}.", cited.node, CLIENT, cited.is_wrong)
+
+
+def _solitude(case: Case, operation: Cited | Access) -> str:
+    """Says that a node answered on its own, if the complete record of its messages shows that."""
+    node = operation.node
+    own = [call for call in case.records.calls if node in (call.node, call.peer) and call.is_internal]
+    if case.records.has_gaps or not own:
+        return ""
+    # An exchange may consist of several packets, and only the arrival of the last one is known.
+    begun = [call for call in own if call.time_ns <= operation.end_ns]
+    during = [
+        call for call in begun if max(call.end_ns, call.time_ns + TASK_NS * call.entry.is_error) >= operation.start_ns
+    ]
+    if not any(call.node == node and (call.entry.is_error or call.effect_ns >= operation.start_ns) for call in during):
+        return ", without sending a request to another node"
+    has_heard = any(call.entry.arrived_ns if call.peer == node else call.entry.answered_ns for call in during)
+    return "" if has_heard else ", without hearing from another node"
+
+
+def _concurrent_writes(case: Case) -> Iterator[Step]:
+    """Yields a write that overlaps the missed one, or else the first two overlapping writes to the subject's key."""
+    subject = case.subject
+    if subject.key is None or (subject.write and not subject.is_missed):
+        return
+    accesses = accesses_before(case.records.history, subject.key, subject.bad_ns)
+    writes = [write for write in accesses if not write.is_read and write.is_ok and write.end_ns >= case.begun_ns]
+    for first in [subject.write] if subject.write else writes:
+        overlapping = (other for other in writes if other.start_ns < first.end_ns and first.start_ns < other.end_ns)
+        if second := next(
+            (other for other in overlapping if other.value != first.value or other.start_ns != first.start_ns), None
+        ):
+            sentence = f"{second.node} acknowledges {change_of(second)}, which overlapped {change_of(first)}."
+            yield Step(second.end_ns, sentence, second.node, CLIENT)
+            return
