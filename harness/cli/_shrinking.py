@@ -26,7 +26,7 @@ from splitbrain.harness.cli._failed_runs import show_run
 from splitbrain.harness.cli._linux.stored_runs import announce_needs
 from splitbrain.harness.cli._other_versions import note_other_version
 from splitbrain.harness.cli.live import Live, replay_for_messages
-from splitbrain.harness.cli.output import echo
+from splitbrain.harness.cli.output import echo, say
 from splitbrain.harness.cli.shrink_progress import ShrinkProgress
 from splitbrain.harness.clusters.linux.interruption import termination_as_interrupt
 from splitbrain.harness.contracts._checker_names import printed_expectation
@@ -173,11 +173,11 @@ class Shrinker:
                 document["exit_code"] = 128 + signal.SIGINT
             echo(json.dumps(document))
         elif self._has_recurred:
-            echo("stopped before a run of the smallest plan was saved")
+            say("stopped before a run of the smallest plan was saved")
             self._show_lines()
         else:
             advice = "" if is_interrupted else ": give it a larger budget"
-            echo(f"stopped before a try had repeated the failure{advice}")
+            say(f"stopped before a try had repeated the failure{advice}")
         if self._has_recurred:
             echo(f"the smallest failing plan so far: splitbrain run --plan {file}", err=True)
 
@@ -209,10 +209,10 @@ class Shrinker:
 
     def _show_lines(self) -> None:
         for line in self._lines():
-            echo(f"  {line}")
+            say(f"  {line}")
         if errors := self._errors:
             first = show.bare(errors[0].partition("\n")[0])
-            echo(f"  {len(errors)} of the tries ended with an error, so a smaller run may exist; the first: {first}")
+            say(f"  {len(errors)} of the tries ended with an error, so a smaller run may exist; the first: {first}")
 
     def _lines(self) -> list[str]:
         """Returns a summary with one line for each setting that was reduced, followed by the number of attempts."""

@@ -13,7 +13,7 @@ import click
 from splitbrain.harness.cli._options.batch_options import batch_options, limit_s
 from splitbrain.harness.cli._options.options import json_option, runs_option
 from splitbrain.harness.cli._options.run_argument import failure_and_target_arguments
-from splitbrain.harness.cli.output import echo
+from splitbrain.harness.cli.output import echo, say
 from splitbrain.harness.contracts._checker_names import printed
 
 if TYPE_CHECKING:
@@ -110,7 +110,7 @@ def command(
         except KeyboardInterrupt:
             verification.obstacle = verification.obstacle or "the command was interrupted"
             document = verification.to_json() | {"exit_code": 128 + signal.SIGINT}
-            echo(json.dumps(document) if as_json else _text(document))
+            _show(document, as_json)
             raise
         regression = _add(claims, verification, named, others) if claims else ""
         failing = verification.failing if verification.new.runs else None
@@ -122,7 +122,7 @@ def command(
             document["regression"] = regression
         if report:
             document["report"] = report
-    echo(json.dumps(document) if as_json else _text(document))
+    _show(document, as_json)
     return verification.verdict.exit_code
 
 
@@ -133,6 +133,13 @@ def _report(failing: Plan, pool: Attempts, runs_root: Path) -> str:
     pool.budget.release()
     outcome = final_runs.saved(failing, pool.budget, runs_root)
     return str(outcome.folder.report) if outcome else ""
+
+
+def _show(document: VerifyDocument, as_json: bool) -> None:
+    if as_json:
+        echo(json.dumps(document))
+    else:
+        say(_text(document))
 
 
 def _text(document: VerifyDocument) -> str:

@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 from cli.conftest import Splitbrain, wait_until
 
-from splitbrain.harness._explaining.finding import update
 from splitbrain.harness.batch._known_failures.attempts import attempts
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch.explain.experiments import Experiments
@@ -53,22 +52,21 @@ def test_explain_names_the_necessary_faults_and_the_reports_open_with_them(split
     history = Path(splitbrain.folder, run, "history.arrow").read_bytes()
     found = splitbrain.json("explain", run, "--budget", "1h")
     assert (found["injected"], found["needed"]) == (["pause-1", "kill-1", "pause-2"], ["pause-1", "kill-1"])
-    assert found["without_faults"] == {"failed": 0, "runs": 16}
+    assert found["without_faults"] == {"failed": 0, "runs": 1}
     assert found["is_complete"] and found["continuations"][0]["at_s"] == 0
-    assert found["sentences"][1] == "Without faults, 0 of 16 runs failed."
-    assert found["sentences"][3].startswith("The cause is confirmed: 5 of 5 replays with only kill-1 and pause-1")
+    assert found["cause"]["standing"] == "confirmed" and set(found["cause"]["without"]) == {"pause", "kill"}
     assert found["sentences"][0].startswith("Of the 3 faults, pause-1 (n1, 0.20 to 0.90 s) and kill-1 (n2, 0.70 to")
     assert found["without"]["kill-1"]["failed"] == 0 < found["with_needed"]["failed"]
     for report in (found["report"], found["finding"]):
-        assert "are enough to cause the failure" in Path(splitbrain.folder, report).read_text(encoding="utf-8")
+        assert "are enough for the failure" in Path(splitbrain.folder, report).read_text(encoding="utf-8")
     assert Path(splitbrain.folder, run, "history.arrow").read_bytes() == history
+    assert splitbrain.json("explain", run, "--budget", "1h")["runs"] == found["runs"], "no replay is repeated"
 
     build(splitbrain, "")
     assert splitbrain.json("verify", run, "--budget", "1h")["conclusion"] == "fixed", "explain stored the old rate"
 
 
 def test_a_small_budget_goes_to_the_necessary_faults(splitbrain: Splitbrain) -> None:
-    """One of the runs tries the kill alone, which the story blames."""
     (splitbrain.folder / "plan.yaml").write_text(PLAN.replace("mine:make", "{name: outbox, bug: forgets-queue}"))
     folder = RunFolder(splitbrain.folder / splitbrain.json("run", "--plan", "plan.yaml")["run"])
     failure = KnownFailure.of(folder, None, "explain")
@@ -77,11 +75,9 @@ def test_a_small_budget_goes_to_the_necessary_faults(splitbrain: Splitbrain) -> 
         experiments.run(pool)
     assert (experiments.found.needed, experiments.found.runs) == (["pause-1", "kill-1"], 5)
 
-    update(folder, experiments.found.cause)
     without_budget = Experiments(folder, failure, budget_s=3600, runs_max=0, jobs=1)
     without_budget.store()
-    assert (without_budget.found.needed, without_budget.found.untested) == (["pause-1", "kill-1"], ["kill-1"])
-    assert "It remains to be tested whether the failure needs kill-1." in without_budget.found.sentences
+    assert (without_budget.found.needed, without_budget.found.runs) == (["pause-1", "kill-1"], 5)
 
 
 def test_verify_tells_a_fix_from_another_change_and_the_gate_keeps_watching(splitbrain: Splitbrain, run: str) -> None:
@@ -114,10 +110,11 @@ def test_without_the_old_build_or_its_rate_nothing_is_called_fixed(splitbrain: S
     build(splitbrain, "")
     told = splitbrain("verify", run, "--budget", "20s")
     assert told.returncode == 3, told.stderr
-    assert "the rate of the old build is unknown" in told.stdout
+    assert "mine.py has changed since the run, so the rate of the old build is unknown" in told.stdout
+    assert not (splitbrain.folder / run / "failures.json").exists(), "the new build is not measured as the old one"
 
 
-@pytest.mark.parametrize(("command", "kept"), [("explain", "failure-rate.json"), ("shrink", "shrunk.yaml")])
+@pytest.mark.parametrize(("command", "kept"), [("explain", "shrunk.yaml"), ("shrink", "shrunk.yaml")])
 def test_an_interrupt_keeps_the_best_result(splitbrain: Splitbrain, run: str, command: str, kept: str) -> None:
     folder = splitbrain.folder / run
     with splitbrain.started(command, run) as running:
@@ -125,12 +122,12 @@ def test_an_interrupt_keeps_the_best_result(splitbrain: Splitbrain, run: str, co
         running.send_signal(signal.SIGINT)
         printed, told = running.communicate(timeout=120)
     assert "Traceback" not in told
-    assert ("smallest of" if command == "shrink" else "are enough to cause the failure") in printed
+    assert ("smallest of" if command == "shrink" else "are enough for the failure") in printed
     if command == "shrink":
         assert splitbrain("run", "--plan", str(folder / kept)).returncode == 1
     else:
         assert json.loads((folder / "explanation.json").read_text())["needed"] == ["pause-1", "kill-1"]
-        assert "are enough to cause the failure" in (folder / "report.html").read_text(encoding="utf-8")
+        assert "are enough for the failure" in (folder / "report.html").read_text(encoding="utf-8")
 
 
 def test_a_spent_budget_begins_no_run_and_leaves_an_answer(splitbrain: Splitbrain, run: str) -> None:

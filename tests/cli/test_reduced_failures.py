@@ -1,13 +1,14 @@
-"""The commands that find a failure test its cause by replays, and `explain` updates the finding later."""
+"""The commands that find a failure reduce it by replays, and `explain` continues where they have stopped."""
 
 from __future__ import annotations
 
 import json
+import signal
 from pathlib import Path
 from typing import Any
 
 import pytest
-from cli.conftest import Splitbrain
+from cli.conftest import Splitbrain, wait_until
 
 PLAN = """\
 target: {name: quorum, bug: timestamps-by-clock}
@@ -40,14 +41,27 @@ def test_a_run_confirms_its_cause(splitbrain: Splitbrain) -> None:
     finding = answer["finding"]
     assert (finding["cause"]["standing"], finding["cause"]["faults"]) == ("confirmed", ["clock-1"])
     assert finding == stored_finding(splitbrain, answer["run"])
-    assert "Confirmed cause" in Path(splitbrain.folder, answer["run"], "report.html").read_text(encoding="utf-8")
+    report = Path(splitbrain.folder, answer["run"], "report.html").read_text(encoding="utf-8")
+    assert "Cause: " in report and 'href="./smallest/report.html"' in report
+    smallest = Path(splitbrain.folder, answer["run"], "smallest")
+    assert [json.loads(line)["id"] for line in (smallest / "faults.jsonl").read_text().splitlines()] == ["clock-1"]
+    assert stored_finding(splitbrain, str(smallest))["next"] == finding["next"] == f"splitbrain verify {answer['run']}"
+
+
+def test_the_violation_comes_first_and_an_interrupt_keeps_what_is_known(splitbrain: Splitbrain) -> None:
+    with splitbrain.started("run", "--plan", "plan.yaml") as running:
+        wait_until(lambda: any(splitbrain.folder.glob("runs/*/*/shrunk.yaml")))
+        running.send_signal(signal.SIGINT)
+        printed, told = running.communicate(timeout=120)
+    assert running.returncode == 1 and told.startswith("found a violation: ") and "Traceback" not in told
+    assert "reduced the 2 faults to 1" in printed
 
 
 def test_explain_confirms_what_a_run_had_no_budget_for(splitbrain: Splitbrain, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("SPLITBRAIN_CAUSE_BUDGET", "0")
     run = splitbrain.json("run", "--plan", "plan.yaml")["run"]
     before = stored_finding(splitbrain, run)["cause"]
-    assert before["standing"] in ("suspected", "unknown") and not before["trials"]
+    assert before == {"standing": "unknown", "faults": [], "trials": []}
 
     explained = splitbrain.json("explain", run, "--budget", "1h")["cause"]
     assert (explained["standing"], explained["faults"]) == ("confirmed", ["clock-1"])
@@ -62,6 +76,7 @@ def test_a_gate_shows_a_tested_cause(splitbrain: Splitbrain) -> None:
     [case] = splitbrain.json("gate", "claims.yaml", "--jobs", "1")["cases"]
     finding = case["shown"]["finding"]
     assert (finding["cause"]["standing"], finding["cause"]["faults"]) == ("confirmed", ["clock-1"])
+    assert finding["story"] == stored_finding(splitbrain, f"{case['shown']['run']}/{finding['smallest']}")["story"]
 
 
 def test_a_search_shows_a_tested_cause(splitbrain: Splitbrain) -> None:
@@ -69,4 +84,5 @@ def test_a_search_shows_a_tested_cause(splitbrain: Splitbrain) -> None:
     answer = splitbrain.json("test", *search, "--jobs", "1", "--cpu-budget", "1h")
     [failure] = answer["failures"]
     assert failure["finding"]["cause"]["standing"] == "confirmed"
-    assert failure["finding"] == stored_finding(splitbrain, str(Path("runs", failure["run"])))
+    smallest = stored_finding(splitbrain, str(Path("runs", failure["run"], "smallest")))
+    assert failure["finding"] == smallest | {"smallest": "smallest"}

@@ -37,6 +37,12 @@ COMMANDS = {
     "manual": ["bugs", "docs --search partition", "gate --help"],
     "setup": ["lint plan.yaml", "new target kv{width} --from compose.yaml", "rnu", "run raft --fault x"],
     "run": [RUN, "replay", "check", "export -o {width}.zip", "clean --keep 0 --dry-run"],
+    "explain": [
+        RUN,
+        "explain --cpu-budget 2s --jobs 1",
+        "verify --cpu-budget 2s --jobs 1",
+        "shrink --tries 2 --jobs 1",
+    ],
     "gate": ["gate stores.claims.yaml --jobs 1"],
     "compare": [f"compare quorum multi-leader {_SMALL} --seed 1 --seeds 1 --jobs 1"],
     "campaign": ["campaign multi-leader --nodes 3 --cpu-budget 2s --jobs 1 --name at-{width}"],

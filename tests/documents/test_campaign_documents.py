@@ -17,7 +17,7 @@ from splitbrain.harness.batch.campaign._recording.observations import Derivation
 from splitbrain.harness.batch.campaign._recording.record import CHARS_MAX, Record, Run
 from splitbrain.harness.batch.campaign._results.findings import document
 from splitbrain.harness.batch.campaign._situations.circumstances import Circumstances
-from splitbrain.harness.contracts._documents import campaign, campaign_record, experiments, listings, reading
+from splitbrain.harness.contracts._documents import campaign, campaign_record, experiments, finding, listings, reading
 from splitbrain.harness.contracts._documents.campaign import CampaignDocument
 from splitbrain.harness.contracts._documents.campaign_record import RecordLine, RunEntry
 from splitbrain.harness.contracts._documents.experiments import ProfileDocument
