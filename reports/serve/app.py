@@ -7,6 +7,7 @@ as a page with a one-sentence message.
 from __future__ import annotations
 
 import math
+import re
 import time
 from typing import Any
 
@@ -16,6 +17,7 @@ from starlette.requests import Request
 from starlette.responses import RedirectResponse, Response
 from starlette.routing import Route
 
+from splitbrain.harness.contracts._documents.failures import SMALLEST_RUN
 from splitbrain.harness.contracts.errors import SplitbrainError
 from splitbrain.reports._campaign.page import context as campaign_context
 from splitbrain.reports._gate.page import context as gate_context
@@ -76,6 +78,7 @@ class Site:
             Route(f"{run}/history.{{format}}", self.history),
             Route(f"{run}/folder.zip", self.archive),
             Route("/files/{target}/{run}/report.html", self.report),
+            Route("/files/{target}/{run}/{smallest}/report.html", self.smallest_report),
             Route("/files/{page}", self.comparison),
         ]
         return Starlette(
@@ -153,6 +156,13 @@ class Site:
         name = _name(request)
         stored = self.store.read(name.target, name.run, "report.html", bytes_max=REPORT_BYTES_MAX)
         return file(current_report(self.store, name, stored))
+
+    def smallest_report(self, request: Request) -> Response:
+        """Serves the report of the smallest failing run, to which that of the recorded run links."""
+        name, smallest = _name(request), request.path_params["smallest"]
+        if not re.fullmatch(SMALLEST_RUN, smallest):
+            raise Missing("there is no run, gate or page of that name")
+        return file(self.store.read(name.target, name.run, smallest, "report.html", bytes_max=REPORT_BYTES_MAX))
 
     def comparison(self, request: Request) -> Response:
         name = named(request.path_params["page"])

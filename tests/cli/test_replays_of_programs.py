@@ -15,8 +15,9 @@ from splitbrain.harness.batch._reducing.stored_reduction import StoredReduction
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
+from tests.supervised import needs_namespaces
 
-pytestmark = pytest.mark.needs_namespaces
+pytestmark = needs_namespaces
 
 SERVER = """\
 import os
@@ -100,7 +101,7 @@ def test_a_plan_that_waits_for_a_removal_tests_a_fix_that_removes_nothing(splitb
     assert splitbrain.json("verify", run)["conclusion"] == "still failing"
 
     write_system(splitbrain.folder, IN_ONE_STEP)
-    fixed = splitbrain.json("verify", run, "kv.yaml", "--add-to", "claims.yaml")
+    fixed = splitbrain.json("verify", run, "--add-to", "claims.yaml")
     assert fixed["conclusion"] == "fixed" and any("did not always do" in line for line in fixed["lines"])
     assert splitbrain.json("verify", run, "kv.yaml", "--cpu-budget", "1ms")["conclusion"] == "fixed", "it is stored"
     assert splitbrain("gate", "claims.yaml").returncode == 0

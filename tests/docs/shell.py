@@ -13,8 +13,8 @@ import pages
 _ROOT = Path(__file__).parents[2]
 _TIMEOUT_S = 1800
 
-_TESTED_CAUSE = re.compile("Confirmed cause|No fault is needed")
-"""Only a command whose page shows this pays for the replays that test a cause."""
+_TESTED_CAUSE = re.compile("Cause: |No fault is needed|cause is not confirmed")
+"""Only a command whose page shows this pays for the replays that reduce a failure."""
 
 _ORDINARY_STEP = re.compile(r"\d+\.\d{3} s (?!✗)")
 """A step of a story that is not marked. The history of real programs, and so these steps, depend on the machine."""

@@ -26,6 +26,12 @@ TESTS_OF_SUBJECTS = {
     "harness/batch/_known_failures/": ["harness/batch/gate/", "runners/"],
     "harness/batch/_overload/": ["overload/"],
     "harness/batch/_selftest/": ["cli/test_selftest_"],
+    "harness/batch/_reducing/": [
+        "harness/batch/reducing/",
+        "cli/test_reduced_",
+        "cli/test_fixing_",
+        "cli/test_explain_",
+    ],
     "harness/batch/_shrink/": ["harness/batch/shrink/", "cli/test_shrink.py"],
     "harness/batch/_verify/": ["cli/test_explain_", "cli/test_verify_"],
     "harness/batch/campaign/": ["situations/", "cli/test_campaign.py", "cli/test_findings_"],

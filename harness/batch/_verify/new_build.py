@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Collection, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -24,7 +24,7 @@ from splitbrain.harness.running.planning._secrets import secret_references
 from splitbrain.harness.running.planning._targets import given_options, target_files
 from splitbrain.harness.running.planning._targets.protocol_options import ISOLATION
 from splitbrain.harness.running.planning._targets.stand_ins import StandIns
-from splitbrain.harness.running.planning._targets.target_files import COMPOSE, definition
+from splitbrain.harness.running.planning._targets.target_files import COMPOSE, PROGRAM, definition
 from splitbrain.harness.running.planning.inputs import Inputs
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from splitbrain.harness.running.planning.variations import with_faults
@@ -50,9 +50,9 @@ def target_to_test(plan: Plan, named: str | None, *, is_portable: bool) -> Any:
 def _system_to_test(plan: Plan, named: str | None, *, is_portable: bool) -> Any:
     options = plan.target.options
     if not named and COMPOSE not in options:
-        if is_portable and definition(options):
-            raise UsageError("--add-to needs the target file: splitbrain verify RUN TARGET --add-to CLAIMS.yaml")
-        return plan.target.plain()
+        if not (is_portable and definition(options)):
+            return plan.target.plain()
+        named = _target_file(plan.target)
     name, new_options = _parsed(named) if named else (compose_files(plan)[-1], {})
     if definition(options):
         is_described = target_files.is_file(name) or "/" in name
@@ -63,6 +63,17 @@ def _system_to_test(plan: Plan, named: str | None, *, is_portable: bool) -> Any:
     name, version = _release(new if _release(new)[1] else plan.target)
     kept = {key: value for key, value in options.items() if key != "bug"} | new_options
     return spellings.written(name, kept | ({"version": version} if version else {}))
+
+
+def _target_file(target: PluginSpec) -> str:
+    """Returns the file in the folder of a target that has its name, and still describes it. Raises `UsageError`."""
+    program = target.options.get(PROGRAM, {})
+    for suffix in target_files.SUFFIXES if "folder" in program else ():
+        file = Path(program["folder"], target.name + suffix)
+        with suppress(UsageError):
+            if file.is_file() and target_files.expanded(str(file), Path.cwd()).get(PROGRAM) == program:
+                return str(file)
+    raise UsageError("--add-to needs the target file: splitbrain verify RUN TARGET --add-to CLAIMS.yaml")
 
 
 def _parsed(named: str) -> tuple[str, dict[str, Any]]:

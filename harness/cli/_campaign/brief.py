@@ -9,7 +9,6 @@ from pathlib import Path
 
 from splitbrain.harness._explaining import finding_text
 from splitbrain.harness._explaining.cause import is_ready_for_a_fix
-from splitbrain.harness.batch._verify.verification import Verification
 from splitbrain.harness.batch.campaign._overview.sentences import missing_failovers
 from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.batch.campaign._search.account import State
@@ -35,11 +34,11 @@ _Row = tuple[str, str]
 
 
 def show_brief(
-    found: CampaignDocument, runs_root: Path, target: str, passes: Sequence[Run], retests: Sequence[Verification] = ()
+    found: CampaignDocument, runs_root: Path, target: str, passes: Sequence[Run], fix_rows: Iterable[_Row] = ()
 ) -> None:
     """Prints the answer of a campaign that stops at its first failure.
 
-    `passes` are the passing runs of this invocation, and `retests` the tests of its earlier failures.
+    `passes` are the passing runs of this invocation, and `fix_rows` tell of its earlier failures.
     """
     out = show.console()
     failures = [failure for failure in found["failures"] if failure["here"]]
@@ -52,7 +51,7 @@ def show_brief(
             out.print(f"  {show.plain(line)}")
     rows = _of_failures(found, failures, runs_root) if failures else _of_search(found, runs_root, passes)
     out.print()
-    _print_rows([*fixes.rows(found, retests), *rows])
+    _print_rows([*fix_rows, *rows])
     if not failures and (table := list(tables.table_lines(found, runs_root))):
         out.print()
         for line in table:

@@ -213,7 +213,8 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         echo(json.dumps(found))
     elif is_brief:
         with saving():
-            show_brief(found, runs_root, specs[0].name, _passes(record, found["call"]), earlier.verifications)
+            fix_rows = fixes.rows(found, earlier.verifications, targets[0])
+            show_brief(found, runs_root, specs[0].name, _passes(record, found["call"]), fix_rows)
     else:
         show = campaign_table.show_answer if given.get("verbose", True) else show_summary
         with saving():

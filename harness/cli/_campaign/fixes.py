@@ -106,8 +106,11 @@ def conclusion(found: CampaignDocument) -> str:
     )
 
 
-def rows(found: CampaignDocument, verifications: Sequence[Verification]) -> Iterator[tuple[str, str]]:
-    """Yields a label and a text for each line about the earlier failures: the counts before and after the change."""
+def rows(found: CampaignDocument, verifications: Sequence[Verification], target: str) -> Iterator[tuple[str, str]]:
+    """Yields a label and a text for each line about the earlier failures: the counts before and after the change.
+
+    `target` is the argument of the command.
+    """
     for fix, verification in zip(found.get("fixes", ()), verifications, strict=True):
         old = fix["old"]
         yield "before", f"{old['failed']} of {old['runs']} runs of the reduced plan violated {printed(fix['claim'])}"
@@ -115,7 +118,7 @@ def rows(found: CampaignDocument, verifications: Sequence[Verification]) -> Iter
         if fix["conclusion"] == _UNDECIDED:
             yield from (("", line) for line in verification.consequences())
         elif fix["conclusion"] == _FIXED and found["verdict"] == Verdict.PASS.value:
-            command = ["splitbrain", "verify", str(verification.folder.path), "--add-to", "claims.yaml"]
+            command = ["splitbrain", "verify", str(verification.folder.path), target, "--add-to", "claims.yaml"]
             yield "keep", shlex.join(command)
 
 

@@ -14,6 +14,9 @@ VARIATIONS_MAX = 1000
 UNRECORDED_REVISION = 3
 """The revision of the simulators in the only release that stored rates without one."""
 
+SMALLEST_RUN = r"^smallest(-\d+)?$"
+"""Matches the name of the directory in which a run keeps the smallest failing run of one of its failures."""
+
 
 class PlanSize(TypedDict):
     faults: list[str] | Literal["all"]
@@ -157,7 +160,7 @@ class FailureRecord(TypedDict):
     """A hash of each smaller plan that was tried."""
     cause: NotRequired[Cause]
     smallest: NotRequired[FailingRunDocument]
-    run: NotRequired[Annotated[str, matching(r"^smallest(-\d+)?$")]]
+    run: NotRequired[Annotated[str, matching(SMALLEST_RUN)]]
     """The directory of the smallest failing run, inside that of the recorded run."""
     rate: NotRequired[FailureRateDocument]
     """A plan that fails reliably, and how often."""
