@@ -42,10 +42,8 @@ def wrong_answers(history: History, anomaly: Anomaly, subject: Subject, *, is_li
     if cycle_steps(history, anomaly):
         return list(_of_cycle(history, anomaly))
     proof = sorted(invocations_of(history, anomaly))
-    answers = []
-    for cited in subject.cited:
-        if cited.is_wrong and (told := _read_of(history, cited, subject.key, proof)):
-            answers.append(_answer(*told, cited.permitted))
+    wrong = [(cited, _read_of(history, cited, subject.key, proof)) for cited in subject.cited if cited.is_wrong]
+    answers = [_answer(*read, cited.permitted) for cited, read in wrong if read]
     if is_linearizable:
         answers = [_with_register_values(history, answer, subject) for answer in answers]
     return [answer for answer in answers if answer.permitted or proof == [answer.row]]

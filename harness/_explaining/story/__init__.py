@@ -16,7 +16,6 @@ What the run has recorded about that subject:
 
 records.py        the faults, exchanges, disk calls and log lines of a run
 calls.py          the exchanges, each with the fault that hit it
-mentions.py       the calls that mean an ID, and not just the same number
 trail.py          the calls that concern the subject
 case.py           the subject with its trail, its nodes, and the faults to tell of
 copies.py         the copies of a value in a node's files
@@ -30,6 +29,7 @@ loss_steps.py     what faults did to files
 disk_steps.py     what a node wrote, synced, removed and opened again
 race_steps.py     the calls that acted on outdated data
 message_steps.py  the calls that went wrong, and the usual ones
+comparison.py     the stage that usually follows one of those calls
 log_steps.py      the log lines
 
 The words are in `call_steps.py` and `quoting.py` for a call, `disk_work.py` for disk calls, `fault_names.py` for

@@ -14,7 +14,7 @@ from splitbrain.harness.contracts.faults import Effect
 from splitbrain.harness.running._timeline.entries import seconds
 from splitbrain.harness.running._timeline.packets import CLIENT
 
-REQUEST_CHARS_MAX, _REPLY_CHARS_MAX = 72, 44
+_REQUEST_CHARS_MAX, _REPLY_CHARS_MAX = 72, 44
 """A request, its reply and what became of them fit two rows."""
 
 _EMPTY_REPLIES = ("", "ok", "OK", "200 OK", "204 No Content", "one row", "200 OK true", "200 OK null")
@@ -44,7 +44,7 @@ def _told(case: Case, call: Call, *, is_at_reply: bool) -> tuple[int, str]:
     entry, peer, end_ns = call.entry, call.peer, case.subject.end_ns
     node = ("the test" if case.subject.is_test else "a client") if call.node == CLIENT else call.node
     opening = capitalized(node) if call.node == CLIENT else node
-    request = quoted(call.text, REQUEST_CHARS_MAX, case.wanted)
+    request = quoted(call.text, _REQUEST_CHARS_MAX, case.wanted)
     reply = quoted(call.reply, _REPLY_CHARS_MAX, case.wanted)
     sending, sent = f"{opening} sends {peer} {request}", seconds(call.time_ns)
     if call.text == CONNECT:
@@ -65,7 +65,7 @@ def _told(case: Case, call: Call, *, is_at_reply: bool) -> tuple[int, str]:
     result = f", and gets {reply}" if _has_result(case, call) and entry.answered_ns else ""
     if call.is_stalled:
         stalling = f"{sending}, and its thread stalls until {seconds(call.end_ns)}"
-        return call.time_ns, stalling + f"; the reply is {reply}" * bool(result)
+        return call.time_ns, f"{stalling}; the reply is {reply}" if result else stalling
     is_long_poll = _brings_subject(case, call) and call.end_ns - call.time_ns > TASK_NS
     if entry.answered_ns and (is_at_reply or is_long_poll or (call.is_delayed and (call.hit or not call.is_change))):
         return entry.answered_ns, f"{opening} gets {reply} from {peer}, in reply to {request} of {sent}"
@@ -87,11 +87,9 @@ def _closing(call: Call) -> str:
 
 def _brings_subject(case: Case, call: Call) -> bool:
     """Returns whether only the reply of a call contains the subject."""
-    return (
-        call in case.trail.carriers
-        and not token_pattern(case.wanted[0]).search(call.text)
-        and case.wanted[0] in call.reply
-    )
+    if call not in case.trail.carriers:
+        return False
+    return case.wanted[0] in call.reply and not token_pattern(case.wanted[0]).search(call.text)
 
 
 def _has_result(case: Case, call: Call) -> bool:

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from operator import attrgetter
 
-from splitbrain.harness._explaining.story.clues import stem, token_pattern, values_in, words_in
+from splitbrain.harness._explaining.story.clues import token_pattern, values_in, words_in
 from splitbrain.harness._explaining.story.fault_names import nodes_of
 from splitbrain.harness.contracts.dependencies import CLIENTS
 from splitbrain.harness.contracts.faults import Effect, FaultSpan
@@ -38,9 +38,7 @@ CONNECT = "(connect)"
 RECORDING_NS = 1_000_000
 """A stalled thread resumes up to this long before the end of its fault is recorded."""
 
-_TABLE = re.compile(r'\b(?:FROM|INTO|UPDATE) ["`]?(\w+)', re.IGNORECASE)
-_RESOURCE = re.compile(r"^\w+ (?:/api)?(?:/v\d+)?\W*([A-Za-z_]+)")
-_READ = re.compile(r"(?:[HM]?GET|HGETALL|EXISTS|HEAD|SELECT|XREAD\w*) |\W+type\W+(?:read|get)", re.IGNORECASE)
+_READ = re.compile(r"(?i)(?:[HM]?GET|HGETALL|SMEMBERS|[LZ]RANGE|EXISTS|HEAD|SELECT|XREAD\w*) |\W+type\W+(?:read|get)")
 _WORD = re.compile(r"\W*\w*\W*")
 _ERROR = re.compile(r"5\d\d [A-Z]|ERR")
 _REFUSAL = re.compile(r"4\d\d [A-Z]")
@@ -89,12 +87,6 @@ class Call:
     def kind(self) -> tuple[str, str]:
         """A key that is equal for requests that differ only in their values and bodies."""
         return self.request[0], outline(_BODY.split(self.request[1][:_KIND_CHARS], maxsplit=1)[0] or self.text)
-
-    @cached_property
-    def subject(self) -> str:
-        """The table, resource or kind of key that the request addresses."""
-        found = _TABLE.search(self.text) or _RESOURCE.match(self.text)
-        return stem(found[1]) if found else ""
 
     @property
     def target(self) -> tuple[str, ...]:

@@ -100,8 +100,7 @@ class Case:
         """Returns whether a fault was active during the write, the wrong answer, or the first disturbed call."""
         if "request" in fault.resolved:
             return any(call.hit is fault for call in self.trail.calls)
-        operations = [*filter(None, [self.subject.write]), *(cited for cited in self.subject.cited if cited.is_wrong)]
-        periods = [(operation.start_ns, operation.end_ns) for operation in operations]
+        periods = [(operation.start_ns, operation.end_ns) for operation in self.subject.main_operations]
         periods += [(call.time_ns, call.end_ns) for call in self.trail.calls if call.is_disturbed][:1]
         is_only_one = len(self.active_faults) == 1
         return is_only_one or any(fault.injected_at_ns <= end and start <= fault.end_ns for start, end in periods)

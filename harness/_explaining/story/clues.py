@@ -26,14 +26,13 @@ _FILLERS = frozenset({"the", "and", "are", "not", "for", "but", "from", "with", 
 
 @dataclass(frozen=True, slots=True)
 class Clue:
-    """A possible ID, with the other `values` and the `words` of its failure.
+    """A possible ID, with the `words` of its failure.
 
-    A number in a sentence counts as an ID only where the traffic calls it by the same `noun`, as in "order 17".
+    A number in a sentence counts as an ID only in calls that have the same `noun`, as in "order 17".
     """
 
     id: str
     noun: str
-    values: frozenset[str]
     words: frozenset[str]
 
     @property
@@ -74,13 +73,11 @@ def _clues_in(line: str) -> Iterator[Clue]:
         is_id = is_quoted or values_in(token[0]) or RANDOM_WORD.match(line, token.start())
         if not is_id or _MEASURE.match(line, token.start()):
             continue
-        record = re.split(r"[)}]", after)[0]  # the rest of a list concerns other things
-        values = frozenset(value for value in values_in(record) if len(value) > 2 and value != token[0])
-        clue = Clue(token[0], "", values, words_in(line) - _FILLERS)
+        clue = Clue(token[0], "", words_in(line) - _FILLERS)
         if not clue.is_serial or is_quoted or before.endswith(("[", "(", "{")):
             yield clue
         elif (noun := _NOUN.search(before)) and not _COUNT.search(before):
-            yield Clue(clue.id, stem(noun[1]), values, clue.words)
+            yield Clue(clue.id, stem(noun[1]), clue.words)
 
 
 def token_pattern(token: str) -> re.Pattern[str]:

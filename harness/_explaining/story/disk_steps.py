@@ -20,18 +20,19 @@ _REMOVALS = ("rename", "remove", "truncate")
 
 
 def disk_steps(storage: Storage) -> Iterator[Step]:
-    yield from _storing(storage)
     yield from _upkeep(storage)
     yield from _recovery(storage)
+    yield from _storing(storage)
 
 
 def _storing(storage: Storage) -> Iterator[Step]:
     """Yields how a node stored the subject, or that it wrote nothing at all until it stopped."""
     records, name, stop_ns = storage.records, storage.case.name, storage.stop.start_ns
     if storage.copies:
-        first = [copy for copy in storage.copies if copy.made in storage.handling] or storage.copies[:1]
+        first = [copy for copy in storage.copies if copy.made.action == "write" and copy.made in storage.handling]
+        first = first or storage.copies[:1]
         copy = max(first, key=lambda copy: copy.ended.time_ns if copy.ended else storage.case.subject.end_ns)
-        what = f"{name} " * storage.is_found
+        what = f"{name} " if storage.is_found else ""
         yield storage.step(copy.made.time_ns, f"writes {what}to {named(copy.made.file)}{_syncing(storage, copy)}")
     elif storage.node in storage.case.reached_ns and storage.node in records.storing_nodes:
         is_idle = not any(call.action == "write" for call in storage.during(storage.reached_ns, stop_ns))
@@ -63,37 +64,38 @@ def _syncing(storage: Storage, copy: Copy) -> str:
 
 
 def _upkeep(storage: Storage) -> Iterator[Step]:
-    """Yields the work in which a node last moved or removed a copy, and the work that its stop has interrupted."""
+    """Yields the replacement of files that matters most, or else the work that the stop has interrupted."""
     stop_ns = storage.stop.start_ns
-    before = [call for call in storage.calls if call.time_ns <= stop_ns and call.action != "loss"]
-    moves = [call for copy in storage.copies for call in (copy.ended, *copy.renames) if call and call.action != "loss"]
-    moves = [call for call in moves if call.time_ns <= stop_ns]
-    copyings = [copy.made for copy in storage.older_copies if storage.reached_ns < copy.made.time_ns <= stop_ns]
-    nameless = {copy.file.removesuffix(NAMELESS) for copy in storage.copies if copy.file.endswith(NAMELESS)}
-    removals = [call for call in before if call.action in _REMOVALS]
-    renewals = [call for call in removals if (call.new_name or call.file) in nameless | storage.named_files]
-    events = sorted(moves, key=lambda call: call.time_ns)[-1:] or copyings[:1] or renewals[-1:]
-    if not storage.is_found and all(copy.exists_at(stop_ns - 1) for copy in storage.copies):
-        events += [call for call in removals[-1:] if stop_ns - call.time_ns <= _UPKEEP_NS]
-    if storage.is_found and not (events or storage.unrecovered):  # a checkpoint may have passed over the copy
-        events = [call for call in removals if call.time_ns > storage.reached_ns][:1]
-    told: list[DiskCall] = []
-    for event in (event for event in events if event.action != "loss"):
-        if event not in told:
-            is_usual = event in storage.handling and not storage.contents.ended_by(event)
-            told = [event] if is_usual else _around(before, event)
-            age = _outdated(storage, told) if storage.contents.ended_by(event) else ""
-            yield storage.step(told[-1].time_ns, storage.work(told, is_ending=True) + age)
-    recent = [call for call in before if stop_ns - call.time_ns <= _UPKEEP_NS and call.action != "open"]
-    if recent and not (events or storage.copies):
+    before = [call for call in storage.calls if call.time_ns <= stop_ns and call.action not in ("loss", "open")]
+    if event := _decisive_call(storage, before):
+        has_ended_copy = bool(storage.contents.ended_by(event))
+        calls = [event] if event in storage.handling and not has_ended_copy else _around(before, event)
+        age = _outdated(storage, calls) if has_ended_copy else ""
+        yield storage.step(calls[-1].time_ns, storage.work(calls, is_ending=True) + age)
+    elif not storage.copies and (recent := [call for call in before if stop_ns - call.time_ns <= _UPKEEP_NS]):
         yield storage.step(recent[-1].time_ns, storage.work(recent, is_ending=True))
+
+
+def _decisive_call(storage: Storage, calls: Sequence[DiskCall]) -> DiskCall | None:
+    """Returns the last call that moved or ended a copy. Without one, it returns the likeliest of the other removals."""
+    moves = {id(call) for copy in storage.copies for call in (copy.ended, *copy.renames)}
+    if moving := [call for call in calls if id(call) in moves]:
+        return moving[-1]
+    removals = [call for call in calls if call.action in _REMOVALS]
+    if storage.is_found and not storage.unrecovered:  # a checkpoint may have passed over the copy
+        return next((call for call in removals if call.time_ns > storage.reached_ns), None)
+    files = {copy.file.removesuffix(NAMELESS) for copy in storage.copies if copy.file.endswith(NAMELESS)}
+    if not storage.is_found:
+        files |= {loss.file for loss in storage.records.losses if loss.fault == storage.stop.id}
+        files |= {call.new_name or call.file for call in removals if storage.stop.start_ns - call.time_ns <= _UPKEEP_NS}
+    return next((call for call in reversed(removals) if (call.new_name or call.file) in files), None)
 
 
 def _around(calls: Sequence[DiskCall], event: DiskCall) -> list[DiskCall]:
     """Returns one round of making new files and removing old ones around a call, without the usual writes."""
-    near = [call for call in calls if abs(call.time_ns - event.time_ns) <= _UPKEEP_NS and call.action != "open"]
+    near = [call for call in calls if abs(call.time_ns - event.time_ns) <= _UPKEEP_NS]
     at = next(place for place, call in enumerate(near) if call is event)
-    seen = {(event.action, event.new_name or event.file)}
+    seen: set[tuple[str, str]] = {(event.action, event.new_name or event.file)}
     before, after = _one_round(near[:at][::-1], seen)[::-1], _one_round(near[at + 1 :], seen)
     made = {call.file for call in (*before, event, *after) if call.action in ("rename", "create")}
     renamed = event.file if event.action == "rename" else ""  # later calls with that name concern the next file
@@ -134,9 +136,7 @@ def _recovery(storage: Storage) -> Iterator[Step]:
         if call.action in ("open", "create", *_REMOVALS) and not is_new and (call.action, call.file) not in seen:
             calls.append(call)
         seen.add((call.action, call.file))
-    telling = [
-        call for call in calls if call.file in former_files | storage.named_files or storage.contents.held_in(call)
-    ]
+    telling = [call for call in calls if call.file in former_files or storage.contents.held_in(call)]
     if not calls:
         return
     phrases = storage.work((telling if len(calls) > _OPENS_MAX and telling else calls)[:_OPENS_MAX])

@@ -80,7 +80,7 @@ def _changes_of_role(case: Case, announcements: Sequence[Entry], lines: Sequence
     last_lines = {line.node: line for line in lines}
     for line in dict.fromkeys([recent[-1], *(latest[node] for node in actors if node in latest), *recent[-2:]]):
         is_outdated = line is not recent[-1] and line is last_lines[line.node] and line.node in case.answering
-        yield _step(case, line, remark=f", and then nothing until {seconds(subject.end_ns)}" * is_outdated)
+        yield _step(case, line, remark=f", and then nothing until {seconds(subject.end_ns)}" if is_outdated else "")
 
 
 def _about_subject(case: Case, lines: Sequence[Entry]) -> list[Entry]:
@@ -102,7 +102,7 @@ def _reactions(case: Case, kinds: Sequence[Sequence[Entry]]) -> list[Entry]:
     callers = {call.node for call in case.trail.calls if call.is_disturbed}
     since_ns = min([case.begun_ns, *(fault.injected_at_ns for fault in case.faults)])
     healed_ns = max((fault.healed_at_ns or fault.end_ns for fault in case.records.faults), default=sys.maxsize)
-    found = []
+    found: list[Entry] = []
     for lines in kinds:
         is_new_warning = looks_like_error(lines[0]) and _time(lines[0]) >= since_ns
         reactions = [line for line in lines if _follows_fault(case, line, callers)]

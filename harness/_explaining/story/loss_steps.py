@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import chain
 
 from splitbrain.harness._explaining.diagnosis.disk_losses import DiskLoss
 from splitbrain.harness._explaining.story.case import Case
@@ -22,16 +23,10 @@ _FILES_MAX = 2
 def subject_losses(storage: Storage) -> Iterator[Step]:
     """Yields what faults did to the files of the subject."""
     records, stop = storage.records, storage.stop
-    yield from [failure_step(records, call) for call in storage.handling if _has_failed(call)][:1]
-    takers = [
-        copy.ended for copy in storage.copies if copy.ended and copy.ended in _remains(records, storage.node, stop)
-    ]
-    for left in list(dict.fromkeys(reversed(takers)))[:_FILES_MAX]:
-        yield _loss_step(records, stop, _loss_behind(records, stop, left), storage.contents.ended_by(left))
+    yield from _first_failure(records, storage.handling)
+    for left in _takers(storage)[:_FILES_MAX]:
+        yield _loss_step(storage.case, stop, _loss_behind(records, stop, left), storage.contents.ended_by(left))
     yield from _lasting_damage(storage)
-    named_losses = [loss for loss in records.losses if loss.node == storage.node and loss.file in storage.named_files]
-    for loss in [loss for loss in named_losses if loss.time_ns <= storage.stops[-1].start_ns][-1:]:
-        yield from (_loss_step(records, one, loss) for one in storage.stops if one.id == loss.fault and not takers)
 
 
 def fault_losses(case: Case, fault: FaultSpan, told: Sequence[Step]) -> Iterator[Step]:
@@ -39,76 +34,73 @@ def fault_losses(case: Case, fault: FaultSpan, told: Sequence[Step]) -> Iterator
     records = case.records
     troubles_ns = [step.time_ns for step in told if step.is_trouble and step.node and not step.peer]
     if fault.has(Effect.IMPAIRS) and not any(fault.injected_at_ns <= time_ns < fault.end_ns for time_ns in troubles_ns):
-        during = (
-            call for node in nodes_of(fault) for call in records.disk_calls(node, fault.injected_at_ns, fault.end_ns)
-        )
-        yield from [failure_step(records, call) for call in during if _has_failed(call)][:1]
+        during = (records.disk_calls(node, fault.injected_at_ns, fault.end_ns) for node in nodes_of(fault))
+        yield from _first_failure(records, chain.from_iterable(during))
     losses = [loss for loss in records.losses if loss.fault == fault.id and loss.time_ns not in troubles_ns]
     losses.sort(key=lambda loss: loss.node not in case.answering)
     files_max = 1 if case.subject.write else _FILES_MAX
-    yield from (_loss_step(records, fault, loss) for loss in losses[:files_max] if loss.file or loss is losses[0])
+    yield from (_loss_step(case, fault, loss) for loss in losses[:files_max] if loss.file or loss is losses[0])
 
 
-def failure_step(records: Records, failed: DiskCall) -> Step:
-    """Tells of a failed call. A second sync succeeds without writing the data that the first has dropped."""
+def _first_failure(records: Records, calls: Iterable[DiskCall]) -> Iterator[Step]:
+    """Yields the first call that failed. A second sync succeeds without the data that a failed one has dropped."""
+    if (failed := next((call for call in calls if call.error not in ("", "ENOENT")), None)) is None:
+        return
     later = records.disk_calls(failed.node, failed.time_ns, sys.maxsize)
     following = next((call for call in later[later.index(failed) + 1 :] if call.file == failed.file), None)
     is_retried = following is not None and following.action == failed.action == "sync" and not following.error
     ending = ", and then syncs it again without a new write" if is_retried else ""
-    return Step(failed.time_ns, f"{failed.node} {work([failed], Contents({}))}{ending}.", failed.node, is_trouble=True)
+    yield Step(failed.time_ns, f"{failed.node} {work([failed], Contents({}))}{ending}.", failed.node, is_trouble=True)
 
 
-def _has_failed(call: DiskCall) -> bool:
-    return bool(call.error) and call.error != "ENOENT"
+def _takers(storage: Storage) -> list[DiskCall]:
+    """Returns the losses in which the stop ended a copy, the newest copy first.
+
+    If another copy has survived, only the files that once had a synced one count. The others are scratch files.
+    """
+    remains = _remains(storage.records, storage.node, storage.stop)
+    taken = [copy for copy in reversed(storage.copies) if copy.ended in remains]
+    if any(copy.exists_at(storage.stop.start_ns) for copy in storage.copies):
+        durable_files = {copy.synced.file for copy in storage.copies if copy.synced}
+        taken = [copy for copy in taken if copy.synced or copy.file in durable_files]
+    return list(dict.fromkeys(copy.ended for copy in taken if copy.ended))
 
 
 def _lasting_damage(storage: Storage) -> Iterator[Step]:
-    """Yields the first damage that lay before a copy of the subject at the stop, and the next write behind it."""
-    records, stop_ns = storage.records, storage.stop.start_ns
-    places = {copy.file_at(stop_ns): copy.offset for copy in storage.copies if copy.exists_at(stop_ns)}
-    for file, place in (places or dict.fromkeys(storage.named_files, sys.maxsize)).items():
-        calls = [call for call in storage.calls if call.time_ns <= stop_ns and file in (call.file, call.new_name)]
-        damage = [(start, origin) for start, origin in _unrepaired(calls) if start <= place]
-        for start, origin in damage[:1]:
-            if origin.error:
-                yield failure_step(records, origin)
-            elif stop := records.stop_at(storage.node, origin.time_ns):
-                yield _loss_step(records, stop, _loss_behind(records, stop, origin))
-            writes = (call for call in calls if call.action == "write" and call.time_ns > origin.time_ns)
-            for write in [call for call in writes if call.offset >= start and not call.error][:1]:
-                yield storage.step(write.time_ns - 1, f"writes on behind the damage at byte {start:,} of {named(file)}")
+    """Yields the last torn write in front of the subject's first synced copy, unless the node has repaired it."""
+    records = storage.records
+    copy = next((copy for copy in storage.copies if copy.synced and copy.made.action == "write"), None)
+    if copy is None:
+        return
+    calls = [call for call in storage.calls if copy.made.file in (call.file, call.new_name)]
+    calls = calls[: calls.index(copy.made) + 1]
+    for place in reversed(range(len(calls))):
+        tear = calls[place]
+        if tear.action in ("create", "rename", "truncate"):
+            return
+        if (end := _torn_at(calls[:place], tear)) is not None:
+            later = (call for call in calls[place + 1 :] if call.action == "write" and not call.error)
+            write = next((call for call in later if call.end > end), copy.made)
+            is_completed = tear.error and (write.offset, write.size) == (tear.offset, tear.size)
+            if write.offset < end or is_completed:
+                return
+            if tear.error:
+                yield from _first_failure(records, [tear])
+            elif stop := records.stop_at(storage.node, tear.time_ns):
+                yield _loss_step(storage.case, stop, _loss_behind(records, stop, tear))
+            yield storage.step(write.time_ns - 1, f"writes on behind the torn write, at byte {end:,}")
             return
 
 
-def _unrepaired(calls: Sequence[DiskCall]) -> list[tuple[int, DiskCall]]:
-    """Returns the places at which the calls on one file have left a torn write or a hole, each with its origin."""
-    damage: list[tuple[int, DiskCall]] = []
-    writes: list[DiskCall] = []
-    for call in calls:
-        damage = [(start, origin) for start, origin in damage if not _repairs(call, start, origin)]
-        if call.action == "write" and call.error and call.size:  # only a short write has a size
-            damage.append((call.offset, call))
-        elif call.action == "write":
-            writes.append(call)
-        elif call.action == "loss" and call.size is not None:
-            damage += [(start, call) for start, _ in call.lost]
-            damage += [(call.size, call)] * any(write.offset < call.size < write.end for write in writes)
-            writes = []
-    return sorted(damage, key=lambda pair: pair[0])
-
-
-def _repairs(call: DiskCall, start: int, origin: DiskCall) -> bool:
-    if call.error:
-        return False
-    if call.action == "write":
-        is_rest_of_write = bool(origin.error) and (call.offset, call.size) == (origin.offset, origin.size)
-        is_hole = any(start == hole for hole, _ in origin.lost)
-        return is_rest_of_write or call.offset < start < call.end or (is_hole and call.offset == start)
-    if call.action == "truncate":
-        return (call.size or 0) <= start
-    if call.action == "loss":
-        return (call.size or 0) < start
-    return call.action in ("create", "remove", "rename")
+def _torn_at(earlier: Sequence[DiskCall], call: DiskCall) -> int | None:
+    """Returns the byte at which a full disk or a power loss has cut a write short, if `call` is such an event."""
+    if call.action == "write" and call.error and call.size:  # only a short write has a size
+        return call.offset
+    if call.action != "loss" or call.size is None:
+        return None
+    writes = (write for write in reversed(earlier) if write.action == "write" and write.file == call.file)
+    last = next((write for write in writes if not write.error and write.offset <= call.size < write.end), None)
+    return call.size if last and last.offset < call.size else None
 
 
 def _remains(records: Records, node: str, stop: FaultSpan) -> list[DiskCall]:
@@ -125,11 +117,12 @@ def _loss_behind(records: Records, stop: FaultSpan, left: DiskCall) -> DiskLoss:
     return next((loss for loss in own if left.file.rstrip("/") in loss.names), unlisted)
 
 
-def _loss_step(records: Records, stop: FaultSpan, loss: DiskLoss, taken: Sequence[str] = ()) -> Step:
+def _loss_step(case: Case, stop: FaultSpan, loss: DiskLoss, taken: Sequence[str] = ()) -> Step:
     """Tells of the loss in one file, which included the `taken` values."""
     if not loss.file:
         return Step(loss.time_ns, f"{loss.what}.", loss.node, is_trouble=True)
-    earlier = [call for call in records.disk_calls(loss.node, -sys.maxsize, loss.time_ns) if not call.error]
+    records = case.records
+    earlier = records.disk_calls(loss.node, -sys.maxsize, loss.time_ns)
     remains = [call for call in _remains(records, loss.node, stop) if call.file == loss.file]
     file = f"{named(loss.file)} on {loss.node}"
     if taken and loss.is_name_lost:
@@ -137,9 +130,9 @@ def _loss_step(records: Records, stop: FaultSpan, loss: DiskLoss, taken: Sequenc
     elif taken:
         sentence = f"{file} {loss.changes}, including {taken[0]}"
     else:
-        sentence = f"{file} {_unevenness(earlier, remains[0]) if remains else ''}".rstrip()
-        sentence += f" {loss.changes}" * (sentence == file)
-    if records.has_disk_calls(0, loss.time_ns):
+        unevenness = _unevenness(earlier, remains[0]) if remains else ""
+        sentence = f"{file} {unevenness or loss.changes}"
+    if (taken or not case.subject.write) and records.has_disk_calls(0, loss.time_ns):  # not for a scratch file
         sentence += _missing_sync(earlier, loss)
     return Step(loss.time_ns, f"{sentence}.", loss.node, is_trouble=True)
 
@@ -151,9 +144,8 @@ def _missing_sync(calls: Sequence[DiskCall], loss: DiskLoss) -> str:
     is_written = any(call.action == "write" and call.file in names for call in calls)
     if is_written and not any(sync.file in names for sync in syncs):
         return f"; {loss.node} never synced it"
-    namings = [
-        call for call in calls if call.action in ("create", "rename") and loss.file == (call.new_name or call.file)
-    ]
+    own = (call for call in calls if loss.file == (call.new_name or call.file))
+    namings = [call for call in own if call.action in ("create", "rename")]
     if loss.is_name_lost and namings:
         since = [sync for sync in syncs if sync.is_on_directory and sync.time_ns >= namings[-1].time_ns]
         event = "rename" if namings[-1].new_name else "file's creation"
@@ -164,10 +156,9 @@ def _missing_sync(calls: Sequence[DiskCall], loss: DiskLoss) -> str:
 def _unevenness(calls: Sequence[DiskCall], left: DiskCall) -> str:
     """Describes a loss that kept a later write but not an earlier one, or that tore a write."""
     size = left.size or 0
-    writes = [call for call in calls if call.action == "write" and call.file == left.file]
+    writes = [call for call in calls if call.action == "write" and call.file == left.file and not call.error]
     is_last_kept = writes and not any(start < writes[-1].end and writes[-1].offset < end for start, end in left.lost)
     if left.lost and is_last_kept and writes[-1].end <= size:
         holes = joined(f"{start:,} to {end:,}" for start, end in left.lost[:2])
         return f"kept its last write, at byte {writes[-1].offset:,}, but lost earlier unsynced data, at bytes {holes}"
-    crossing = [write for write in writes if write.offset <= size < write.end]
-    return f"was cut off in the middle of a write, at byte {size:,}" if crossing and crossing[-1].offset < size else ""
+    return f"was cut off in the middle of a write, at byte {size:,}" if _torn_at(writes, left) else ""

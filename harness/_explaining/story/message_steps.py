@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from itertools import islice
 
-from splitbrain.harness._explaining.story.call_steps import REQUEST_CHARS_MAX, call_step
+from splitbrain.harness._explaining.story.call_steps import call_step
 from splitbrain.harness._explaining.story.calls import CONNECT, CUT, LATE_NS, TASK_NS, Call, between, with_key
 from splitbrain.harness._explaining.story.case import Case
-from splitbrain.harness._explaining.story.clues import values_in
+from splitbrain.harness._explaining.story.comparison import comparison_steps
 from splitbrain.harness._explaining.story.fault_names import nodes_of
-from splitbrain.harness._explaining.story.quoting import quoted
 from splitbrain.harness._explaining.story.steps import Step
 from splitbrain.harness._explaining.story.trail import POLL_NS
 from splitbrain.harness.contracts.faults import Effect, FaultSpan
@@ -19,14 +18,9 @@ from splitbrain.harness.running._timeline.entries import seconds
 from splitbrain.harness.running._timeline.packets import CLIENT
 
 _DISTURBED_MAX = 2
-_EXAMPLES_MAX = 20
-_EXAMPLE_CHARS_MAX = 36
 
 _PROMPT_NS = 10_000_000
 """A node reacts to a message within this time. Equal messages within it are a broadcast, and no retries."""
-
-_SEQUEL_NS = 1_000_000_000
-"""The time within which the next stage of some work is looked for."""
 
 
 def troubled_steps(case: Case) -> Iterator[Step]:
@@ -36,7 +30,8 @@ def troubled_steps(case: Case) -> Iterator[Step]:
         yield call_step(case, call)
         if repeat := _repeat_of(case, call):
             is_equal = repeat.text == call.text and not call.text.endswith(CUT)
-            yield call_step(case, repeat, remark=f"; it is the same request as at {seconds(call.time_ns)}" * is_equal)
+            remark = f"; it is the same request as at {seconds(call.time_ns)}" if is_equal else ""
+            yield call_step(case, repeat, remark=remark)
         if reuse := _reuse_of(case, call):
             yield call_step(case, reuse, remark=f", on the same connection as at {seconds(call.time_ns)}")
 
@@ -52,7 +47,7 @@ def answer_steps(case: Case) -> Iterator[Step]:
     if subject.is_test:
         during = between(case.records.calls, subject.start_ns, subject.end_ns)
         own = [call for call in during if call.node == (subject.node or CLIENT)]
-        about = [call for call in own if not case.name or case.wanted[0] in call.values or call in case.trail.calls]
+        about = [call for call in own if not case.name or case.wanted[0] in call.values or call in case.trail]
         yield from (call_step(case, call) for call in about[-1:])
 
 
@@ -60,7 +55,8 @@ def path_steps(case: Case) -> Iterator[Step]:
     """Yields the other calls of the subject, the closest to the trouble first, and what usually follows."""
     troubled = _troubled(case)
     calls = [*case.trail.calls] if case.name or case.subject.is_test else []
-    calls += (other for call in troubled if call not in case.trail.carriers for other in _same_task(case, call))
+    unnamed = [call for call in troubled if call not in case.trail.carriers and not call.is_among_replicas]
+    calls += (other for call in unnamed for other in _same_task(case, call))
     focus_ns = troubled[0].time_ns if troubled else case.begun_ns
     counts = Counter(call.kind for call in troubled)
     first_changes, others = list[Step](), list[Step]()
@@ -69,7 +65,8 @@ def path_steps(case: Case) -> Iterator[Step]:
             is_first_change = not call.is_read and not counts[call.kind]
             (first_changes if is_first_change else others).append(call_step(case, call))
             counts[call.kind] += 1
-    yield from (*first_changes, *islice(_comparisons(case, troubled), 1), *others)
+    comparisons = comparison_steps(case, troubled, calls)
+    yield from (*first_changes, *islice(comparisons, 1), *others)
 
 
 def _calls_of_kind_max(case: Case, call: Call) -> int:
@@ -115,7 +112,7 @@ def _remoteness(case: Case, call: Call) -> tuple[bool, ...]:
 def _last_inputs(case: Case) -> Iterator[Call]:
     """Yields the message on which a node ended the wrong answer or the write, if that message or the write was slow."""
     subject = case.subject
-    for operation in (*(cited for cited in subject.cited if cited.is_wrong), *filter(None, [subject.write])):
+    for operation in subject.main_operations:
         is_slow_write = operation is subject.write and operation.end_ns - operation.start_ns > LATE_NS
         inputs = []
         for call in between(case.records.calls, operation.start_ns - POLL_NS, operation.end_ns):
@@ -160,43 +157,7 @@ def _same_task(case: Case, call: Call) -> list[Call]:
     at_start = [other for other in near if other.time_ns <= call.time_ns <= other.end_ns + TASK_NS]
     at_end = [other for other in near if other.time_ns >= call.end_ns]
     own = [other for other in (*at_start, *at_end) if call.node in (other.node, other.peer) and other.kind != call.kind]
-    if call.is_among_replicas:
-        return []
     if case.subject.key is not None:
         return with_key(own, case.subject.key)
     shown = (other for other in own if other.is_internal or case.subject.is_test)
     return [other for other in shown if other.values & call.values or not call.values]
-
-
-def _comparisons(case: Case, troubled: Sequence[Call]) -> Iterator[Step]:
-    """Yields an example of the next stage of other work, if the subject's trail does not go on with that stage."""
-    stages = [call for call in case.trail.carriers if call.is_change and not call.is_among_replicas]
-    for last in dict.fromkeys(
-        [*(call for call in troubled if call.is_change and not call.is_among_replicas), *stages[-1:]]
-    ):
-        alike = [call for call in case.records.calls if call.kind == last.kind and not call.is_disturbed]
-        alike = [call for call in alike if call not in case.trail.calls and call is not last]
-        alike = [call for call in alike if call.reply == last.reply] or alike
-        alike.sort(key=lambda call: (call.time_ns < last.time_ns, abs(call.time_ns - last.time_ns)))
-        pairs = [(call, sequel) for call in alike[:_EXAMPLES_MAX] if (sequel := _sequel(case, call, last))]
-        followed = {call.kind for call in case.trail.calls if call.time_ns > last.time_ns}
-        for kind, count in Counter(sequel.kind for _, sequel in pairs).most_common(1):
-            if case.name and kind not in followed and 2 * count > len(alike[:_EXAMPLES_MAX]):
-                call, sequel = next(pair for pair in pairs if pair[1].kind == kind)
-                own = sorted(values_in(call.text) - values_in(last.text), key=len, reverse=True)
-                first, second = quoted(call.text, _EXAMPLE_CHARS_MAX, own), quoted(sequel.text, REQUEST_CHARS_MAX, own)
-                sentence = f"For comparison: after {first}, {sequel.node} sends {sequel.peer} {second}"
-                sentence += "." if sequel.is_change else f", and gets {quoted(sequel.reply, _EXAMPLE_CHARS_MAX, own)}."
-                yield Step(sequel.time_ns, sentence, sequel.node, sequel.peer)
-
-
-def _sequel(case: Case, call: Call, model: Call) -> Call | None:
-    """Returns the next change or poll that has most of the values in which a call differs from `model`."""
-    own = values_in(call.text) - values_in(model.text)
-    for other in between(case.records.calls, call.time_ns + 1, min(call.end_ns + _SEQUEL_NS, case.subject.end_ns)):
-        asked = own & values_in(other.text)
-        is_poll = not (other.is_change or asked)
-        shared = own & other.values if is_poll else asked
-        if 2 * len(shared) > len(own) and (other.is_change or is_poll) and other.kind != call.kind:
-            return other
-    return None

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from itertools import pairwise
 
 from splitbrain.harness._explaining.story.calls import LATE_NS, TASK_NS
 from splitbrain.harness._explaining.story.case import Case
@@ -50,9 +51,8 @@ def _outcome(case: Case, write: Access) -> Step:
         sentence = f"{capitalized(change)} begins on {node}, and is not acknowledged in time."
         return Step(write.start_ns, sentence, CLIENT, node)
     is_read_elsewhere = any(cited.is_wrong and cited.node != node for cited in case.subject.cited)
-    return Step(
-        write.end_ns, f"{node} acknowledges {change}{_solitude(case, write) * is_read_elsewhere}.", node, CLIENT
-    )
+    solitude = _solitude(case, write) if is_read_elsewhere else ""
+    return Step(write.end_ns, f"{node} acknowledges {change}{solitude}.", node, CLIENT)
 
 
 def _cited_step(case: Case, cited: Cited, wait: str) -> Step:
@@ -76,9 +76,8 @@ def _solitude(case: Case, operation: Cited | Access) -> str:
         return ""
     # An exchange may consist of several packets, and only the arrival of the last one is known.
     begun = [call for call in own if call.time_ns <= operation.end_ns]
-    during = [
-        call for call in begun if max(call.end_ns, call.time_ns + TASK_NS * call.entry.is_error) >= operation.start_ns
-    ]
+    recently_lost = [call for call in begun if call.entry.is_error and call.time_ns + TASK_NS >= operation.start_ns]
+    during = [*recently_lost, *(call for call in begun if call.end_ns >= operation.start_ns)]
     if not any(call.node == node and (call.entry.is_error or call.effect_ns >= operation.start_ns) for call in during):
         return ", without sending a request to another node"
     has_heard = any(call.entry.arrived_ns if call.peer == node else call.entry.answered_ns for call in during)
@@ -92,11 +91,10 @@ def _concurrent_writes(case: Case) -> Iterator[Step]:
         return
     accesses = accesses_before(case.records.history, subject.key, subject.bad_ns)
     writes = [write for write in accesses if not write.is_read and write.is_ok and write.end_ns >= case.begun_ns]
-    for first in [subject.write] if subject.write else writes:
-        overlapping = (other for other in writes if other.start_ns < first.end_ns and first.start_ns < other.end_ns)
-        if second := next(
-            (other for other in overlapping if other.value != first.value or other.start_ns != first.start_ns), None
-        ):
+    missed = subject.write
+    pairs = [(missed, other) for other in writes if other.value != missed.value] if missed else pairwise(writes)
+    for first, second in pairs:
+        if second.start_ns < first.end_ns and first.start_ns < second.end_ns:
             sentence = f"{second.node} acknowledges {change_of(second)}, which overlapped {change_of(first)}."
             yield Step(second.end_ns, sentence, second.node, CLIENT)
             return

@@ -31,6 +31,10 @@ _CONDITION_WORDS = 4
 _PART_CHARS_MIN = 24
 """A shorter excerpt of a field says nothing."""
 
+_DEPTH_MAX = 5
+
+_Patterns = Sequence[re.Pattern[str]]
+
 
 class _Rank(IntEnum):
     """What a word or a field shows, the most important first."""
@@ -54,19 +58,21 @@ def quoted(text: str, chars_max: int, wanted: Sequence[str] = ()) -> str:
     return f"`{_abridged(text, chars_max, patterns)}`"
 
 
-def _abridged(text: str, room: int, wanted: Sequence[re.Pattern[str]]) -> str:
+def _abridged(text: str, room: int, wanted: _Patterns, depth: int = 0) -> str:
     if len(text) <= room:
         return text
+    if depth > _DEPTH_MAX:
+        return "…"
     group = _GROUP.fullmatch(text)
     if group and len(_split(text[len(group[1]) - 1 :], " ")) == 1:
         opening, inner, closing = group.groups()
-        return opening + _selected(_split(inner, ","), ", ", room - len(opening) - 1, wanted) + closing
+        return opening + _selected(_split(inner, ","), ", ", room - len(opening) - 1, wanted, depth) + closing
     if len(words := _split(text, " ")) > 1:
-        return _selected(words, " ", room, wanted)
+        return _selected(words, " ", room, wanted, depth)
     return f"{text[: room // 2]}…{text[-(room // 2 - 1) :]}"
 
 
-def _selected(parts: Sequence[str], separator: str, room: int, wanted: Sequence[re.Pattern[str]]) -> str:
+def _selected(parts: Sequence[str], separator: str, room: int, wanted: _Patterns, depth: int) -> str:
     """Joins the most important parts that fit the room, in their original order."""
     chosen: dict[int, str] = {}
     ranks = [_rank(parts, place, separator, wanted) for place in range(len(parts))]
@@ -80,14 +86,14 @@ def _selected(parts: Sequence[str], separator: str, room: int, wanted: Sequence[
                 break
             if room < _PART_CHARS_MIN and not is_required:
                 continue
-            part = _abridged(part, max(room, _PART_CHARS_MIN), wanted)
+            part = _abridged(part, max(room, _PART_CHARS_MIN), wanted, depth + 1)
         chosen[place] = part
         room -= len(part) + len(separator)
     shown = [chosen.get(place, "…") for place in range(len(parts)) if place in chosen or place - 1 in (*chosen, -1)]
     return separator.join(shown)
 
 
-def _rank(parts: Sequence[str], place: int, separator: str, wanted: Sequence[re.Pattern[str]]) -> _Rank:
+def _rank(parts: Sequence[str], place: int, separator: str, wanted: _Patterns) -> _Rank:
     part = parts[place]
     is_word = separator == " " and not part.startswith(("[", "{"))
     if (is_word and place < _LEADING_WORDS) or _NAMING_FIELD.match(part):

@@ -16,7 +16,7 @@ from splitbrain.harness.contracts.faults import Effect, FaultSpan
 from splitbrain.harness.running._timeline.entries import seconds
 
 _CALLS_MAX = 400
-"""The search for a race compares all pairs of calls, so it takes only those that are closest to the harm."""
+"""The search for a race compares all pairs of calls, so it takes only this many."""
 
 
 class _Race(NamedTuple):
@@ -30,8 +30,7 @@ class _Race(NamedTuple):
 def race_steps(case: Case) -> Iterator[Step]:
     """Yields the most telling race, or else how the older state came to the node that answered."""
     if race := min(_races(case), key=_obscurity, default=None):
-        is_after_pause = _pause_before(case, race.change) is not None
-        yield call_step(case, race.change, remark=", just after its pause" * is_after_pause)
+        yield call_step(case, race.change, remark=", just after its pause" if _pause_before(case, race.change) else "")
         others = [] if case.subject.write else [call for call in _contenders(case)[1] if call is not race.read]
         rivals_read = _read_before(case, others, race.rival)
         yield from (call_step(case, call) for call in (race.rival, race.read, rivals_read) if call)
@@ -47,12 +46,12 @@ def race_steps(case: Case) -> Iterator[Step]:
 
 def _races(case: Case) -> Iterator[_Race]:
     rivals, calls = _contenders(case)
-    for change in calls:
-        earlier = [rival for rival in rivals if rival.effect_ns < change.effect_ns <= case.subject.bad_ns]
-        if earlier and change.is_change and change.is_handled:
-            read = _read_before(case, calls, change)
-            races = (_Race(read, rival, change) for rival in earlier)
-            yield from (race for race in races if _is_race(race))
+    since_ns = min((rival.effect_ns for rival in rivals), default=case.subject.bad_ns)
+    later = (call for call in calls if since_ns < call.effect_ns <= case.subject.bad_ns)
+    for change in [call for call in later if call.is_change and call.is_handled][:_CALLS_MAX]:
+        read = _read_before(case, calls, change)
+        races = (_Race(read, rival, change) for rival in rivals if rival.effect_ns < change.effect_ns)
+        yield from filter(_is_race, races)
 
 
 def _contenders(case: Case) -> tuple[list[Call], list[Call]]:
@@ -63,17 +62,16 @@ def _contenders(case: Case) -> tuple[list[Call], list[Call]]:
     if write is None:
         return changes[-_CALLS_MAX:], own[-_CALLS_MAX:]
     on_key = with_key(between(case.records.calls, write.start_ns - POLL_NS, write.end_ns + POLL_NS), subject.key)
-    others = [call for call in on_key if call not in own]
+    others = [call for call in on_key if call not in case.trail]
     first_of_kinds = {call.kind: call for call in reversed(changes)}
     return list(first_of_kinds.values()) if subject.is_missed else [], others
 
 
 def _pool(case: Case) -> Sequence[Call]:
     """Returns the subject's calls. A test that names no ID and fails without faults may have met a race anywhere."""
-    is_unexplained = case.subject.is_test and not (case.name or case.has_faults)
-    return (
-        between(case.records.calls, case.subject.start_ns, case.subject.end_ns) if is_unexplained else case.trail.calls
-    )
+    if case.subject.is_test and not (case.name or case.has_faults):
+        return between(case.records.calls, case.subject.start_ns, case.subject.end_ns)
+    return case.trail.calls
 
 
 def _is_race(race: _Race) -> bool:
@@ -83,9 +81,10 @@ def _is_race(race: _Race) -> bool:
         is_retry = rival.request == change.request
         is_overtaken = change.is_disturbed and change.time_ns <= rival.effect_ns
         return is_overtaken and rival.kind == change.kind and rival.peer == change.peer and not is_retry
-    is_alike = rival.kind == change.kind and rival.target == change.target and read.subject == change.subject
-    is_passed_on = read.peer == rival.peer != change.peer and read.subject == rival.subject
-    return (is_alike or is_passed_on) and read.effect_ns <= rival.effect_ns
+    is_alike = rival.kind == change.kind and rival.target == change.target
+    is_passed_on = read.peer == rival.peer != change.peer
+    is_same_data = bool(read.words & rival.words)
+    return (is_alike or is_passed_on) and is_same_data and read.effect_ns <= rival.effect_ns
 
 
 def _obscurity(race: _Race) -> tuple[bool, int]:
@@ -124,7 +123,7 @@ def _overtaken_read(case: Case) -> Call | None:
     if write is None or not subject.is_missed or any(case.made_for(cited) for cited in subject.cited if cited.is_wrong):
         return None
     begun = with_key(between(case.records.calls, write.start_ns - POLL_NS, write.end_ns), subject.key)
-    reads = (call for call in begun if call.is_read and call.node in case.answering and call not in case.trail.calls)
+    reads = (call for call in begun if call.is_read and call.node in case.answering and call not in case.trail)
     overlapping = [read for read in reads if read.entry.answered_ns and write.start_ns < read.end_ns <= subject.end_ns]
     return max(overlapping, key=lambda read: read.end_ns, default=None)
 

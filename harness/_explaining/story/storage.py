@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import posixpath
-import re
 from functools import cached_property
 
 from splitbrain.harness._explaining.story.calls import between
@@ -12,11 +10,9 @@ from splitbrain.harness._explaining.story.copies import Copy, assumed_copies, co
 from splitbrain.harness._explaining.story.disk_work import Contents, work
 from splitbrain.harness._explaining.story.fault_names import nodes_of
 from splitbrain.harness._explaining.story.steps import Step
-from splitbrain.harness.contracts.faults import FaultSpan
+from splitbrain.harness.contracts.faults import Effect, FaultSpan
 from splitbrain.harness.running._timeline.disk_calls import DiskCall
 from splitbrain.harness.running._timeline.entries import seconds
-
-_WORD = re.compile(r"""([/'"`]?)([\w.-]+)""")
 
 
 class Storage:
@@ -35,7 +31,6 @@ class Storage:
         self.is_found = bool(found) and found[0].made.time_ns <= stops[0].start_ns
         self.copies = found if self.is_found else self._assumed_copies()
         self.older_copies = copies_in(self.calls, older.sought.name) if older else []
-        self._end_copies_at_erasures()
         names = {case.name: self.copies} if self.is_found else {}
         if self.copies and not self.is_found:
             names = {f"the write of {seconds(copy.made.time_ns)}": [copy] for copy in self.copies}
@@ -45,7 +40,7 @@ class Storage:
     def stop(self) -> FaultSpan:
         """The first stop from which the node did not recover the subject, or else the closest one with a step."""
         told = [stop for stop in self.stops if any(stop.id == fault.id for fault in self.case.faults)] or self.stops
-        return self.unrecovered or told[0 if self.case.name else -1]
+        return self.unrecovered or told[0 if self.case.name and not self.case.needed else -1]
 
     @cached_property
     def unrecovered(self) -> FaultSpan | None:
@@ -64,14 +59,6 @@ class Storage:
             periods = [(self.reached_ns, write.end_ns)]
         periods += [(cited.start_ns, cited.end_ns) for cited in reversed(subject.cited) if cited.end_ns <= stop_ns]
         return self.during(periods[0][0], min(periods[0][1], stop_ns)) if periods else []
-
-    @cached_property
-    def named_files(self) -> set[str]:
-        """The files that the failure names. An ordinary word, such as "log", counts only in a path or in quotes."""
-        words = ((mark, word.rstrip(".")) for mark, word in _WORD.findall(self.case.subject.text))
-        names = {name for mark, name in words if name and (mark or not (name.isalpha() and name.islower()))}
-        lost = {loss.file for loss in self.records.losses if loss.node == self.node}
-        return {file for file in lost | {call.file for call in self.calls} if posixpath.basename(file) in names}
 
     def during(self, start_ns: int, end_ns: int) -> list[DiskCall]:
         return self.records.disk_calls(self.node, start_ns, end_ns)
@@ -98,11 +85,11 @@ class Storage:
     def _recovers(self, stop: FaultSpan) -> bool:
         """Returns whether a copy has outlasted a restart, and the node opened its file or had no time to."""
         started_ns = max([stop.start_ns, *(call.time_ns for call in self.restart(stop))])
-        if not any(copy.exists_at(started_ns) for copy in self.copies):
-            return False
-        opens = (call for call in self.life_after(stop) if call.action == "open")
-        is_opened = any(copy.is_in(call.file, call.time_ns) for call in opens for copy in self.copies)
-        return is_opened or self.is_interrupted(stop)
+        lasting = [copy for copy in self.copies if copy.exists_at(started_ns)]
+        opens = [call for call in self.life_after(stop) if call.action == "open"]
+        is_missing = any(call.error and call.file == copy.made.file for call in opens for copy in lasting)
+        is_opened = any(copy.is_in(call.file, call.time_ns) for call in opens for copy in lasting)
+        return is_opened or (bool(lasting) and self.is_interrupted(stop) and not is_missing)
 
     def _served_ns(self, stop: FaultSpan) -> int | None:
         received = between(self.records.calls, stop.end_ns, self._next_stop_ns(stop))
@@ -113,17 +100,15 @@ class Storage:
         end_ns = self.case.subject.end_ns
         return next((later.start_ns for later in self.records.stops(self.node, stop.start_ns + 1, end_ns)), end_ns)
 
-    def _end_copies_at_erasures(self) -> None:
-        """An erasure changes the files from outside, so no call of the node shows it."""
-        for stop in self.stops:
-            if self.node in stop.nodes and "erased_files" in stop.nodes[self.node].measured:
-                for copy in (copy for copy in (*self.copies, *self.older_copies) if copy.exists_at(stop.start_ns)):
-                    copy.ended = DiskCall(stop.start_ns, self.node, "loss", copy.file)
-
     def _assumed_copies(self) -> list[Copy]:
         writes = {call.file: call for call in self.handling if call.action == "write" and not call.error}
         new = {call.file for call in self.handling if call.action in ("create", "rename")}
         return assumed_copies(self.calls, [writes[file] for file in writes.keys() - new] or writes.values())
+
+
+def _changes_files(stop: FaultSpan, node: str) -> bool:
+    """Returns whether a fault has changed files from outside. The disk log does not show that."""
+    return stop.has(Effect.DAMAGES) or (node in stop.nodes and "erased_files" in stop.nodes[node].measured)
 
 
 def storage_of(case: Case) -> Storage | None:
@@ -136,7 +121,8 @@ def storage_of(case: Case) -> Storage | None:
         since_ns = max(0 if is_seen_elsewhere else subject.good_ns, case.reached_ns.get(node, case.begun_ns))
         if not case.name:  # the effect of a needed stop may show much later
             since_ns = min([since_ns, *(fault.start_ns for fault in case.faults if fault.id in case.needed)])
-        if stops := records.stops(node, since_ns, subject.bad_ns):
+        stops = records.stops(node, since_ns, subject.bad_ns)
+        if stops and not any(_changes_files(stop, node) for stop in stops):
             storage = Storage(case, node, stops)
             is_intact = storage.is_found and storage.unrecovered is None
             if not is_intact or node in stopped or not case.faults:

@@ -83,6 +83,11 @@ class Subject:
         return self.end_ns if self.first_sign_ns is None else self.first_sign_ns
 
     @property
+    def main_operations(self) -> list[Cited | Access]:
+        """The wrong answers, and then the write."""
+        return [*(cited for cited in self.cited if cited.is_wrong), *filter(None, [self.write])]
+
+    @property
     def older(self) -> Access | None:
         """The write of the value that a register has returned in place of the subject."""
         is_replaced = self.write and self.write.replaces and self.kept and self.kept.value is not None

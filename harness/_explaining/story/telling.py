@@ -61,7 +61,7 @@ class Stories:
         subject = case.subject
         label = subject.label if subject.write else case.name or subject.label
         proof = list(proof_steps(case, anomaly.message))
-        if self._unconnected and self._unconnected.may_explain(anomaly):
+        if self._unconnected and self._unconnected.may_explain(anomaly) and not needed:
             # Nodes that never talk disagree under any fault, or none.
             return Story(label, _fitting(proof, []), subject.headline, remedy=self._unconnected.remedy)
         faults = [fault_step(case, fault) for fault in case.faults]

@@ -5,13 +5,14 @@ A search can miss a value, as in a binary or compressed message. A trail therefo
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from itertools import islice
 
 from splitbrain.harness._explaining.story.calls import TASK_NS, Call, between, nested_in, with_key
-from splitbrain.harness._explaining.story.clues import values_in
-from splitbrain.harness._explaining.story.mentions import mentions
+from splitbrain.harness._explaining.story.clues import Clue, values_in
 from splitbrain.harness._explaining.story.records import Records
 from splitbrain.harness._explaining.story.subject import Subject
 from splitbrain.harness.contracts.faults import phases
@@ -23,6 +24,7 @@ from splitbrain.harness.running._timeline.value_search import Form, Sought, Valu
 POLL_NS = 30_000_000_000
 """A request that concerns a value, such as a long poll, may have been sent this long before the value was written."""
 
+_STATUS = re.compile(r"^\d{3} (?=[A-Z])")
 _SIMILAR_WRITES = 4
 
 _FOLLOWED_MAX = 200
@@ -32,7 +34,7 @@ _HANDLE_CHARS_MIN = 8
 """A token of this length, such as the receipt of a job, does not occur in another call by chance."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Trail:
     """The calls that concern a subject, in order. `name` is empty unless the subject is one value or ID.
 
@@ -46,6 +48,13 @@ class Trail:
     sought: Sought | None = None
     older: Sequence[Call] = ()
 
+    def __contains__(self, call: Call) -> bool:
+        return call in self._all
+
+    @cached_property
+    def _all(self) -> set[Call]:
+        return set(self.calls)
+
 
 def trail_of(records: Records, subject: Subject) -> Trail:
     if subject.write:
@@ -54,12 +63,12 @@ def trail_of(records: Records, subject: Subject) -> Trail:
     before_check = _before_final_check(records, subject, traffic)
     last_requests = _of_last_request(between(traffic, subject.start_ns, subject.end_ns), subject)
     for clue in subject.clues:
-        meant, found = mentions(before_check, clue)
-        is_node = any(call.peer == meant.id for call in traffic)
+        found = _mentions(before_check, clue)
+        is_node = any(call.peer == clue.id for call in traffic)
         if found and not is_node:
             check = [] if set(last_requests).isdisjoint(found) else [call for call in last_requests if call.is_read]
             calls = _in_order([*found, *_followers(traffic, found), *check])
-            return Trail(calls, meant.label, found, None if meant.is_serial else Sought(None, meant.id, 0))
+            return Trail(calls, clue.label, found, None if clue.is_serial else Sought(None, clue.id, 0))
     if subject.is_test:
         return Trail(last_requests)
     return Trail(with_key(between(traffic, subject.good_ns, subject.bad_ns), subject.key))
@@ -75,6 +84,22 @@ def similar_writes(history: History, subject: Subject) -> list[Access]:
         alike = (other for other in others if other.f == write.f and other.value != write.value)
         similar += islice(alike, _SIMILAR_WRITES)
     return list(dict.fromkeys(similar))
+
+
+def _mentions(calls: Sequence[Call], clue: Clue) -> list[Call]:
+    """Returns the calls with an ID. A small number must also come with a word of the failure, if any call has both."""
+    pattern = clue.pattern
+    containing = (call for call in calls if clue.id in call.text or clue.id in call.reply)
+    found = [call for call in containing if pattern.search(f"{call.text} {_STATUS.sub('', call.reply)}")]
+    if not clue.is_serial:
+        return found
+    words = {clue.noun} if clue.noun else clue.words
+    meant = [call for call in found if words & call.words]
+    if not (meant or clue.noun):
+        return found
+    # A callee may pass the ID on under another name.
+    passed_on = (inner for call in meant if pattern.search(call.text) for inner in nested_in(call, found))
+    return _in_order([*meant, *passed_on])
 
 
 def _of_value(records: Records, subject: Subject, write: Access) -> Trail:

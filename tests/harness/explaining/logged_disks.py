@@ -68,6 +68,7 @@ def told(
     disk: Disk | None = None,
     messages: Sequence[Entry] = (),
     anomaly: Anomaly | None = None,
+    needed: Sequence[str] = (),
 ) -> Story:
     """Returns the story of an anomaly, by default of a stale read that cites the script's first two operations."""
     run, history = RunFolder(path), script.history()
@@ -76,11 +77,16 @@ def told(
         query = DiskQuery(ns(100), sought_values(history, [anomaly]))
         disk_calls.write(run, disk_calls_in(io.BytesIO(disk.log), 0, query))
     exchanges.write(run, messages, [])
-    return Stories(run, history).of(anomaly)
+    return Stories(run, history).of(anomaly, needed)
 
 
 def text(story: Story) -> str:
     return "\n".join(step.sentence for step in story.steps)
+
+
+def faults(story: Story) -> list[str]:
+    """Returns the IDs of the faults that have a step."""
+    return [step.fault for step in story.steps if step.fault]
 
 
 def message(at_s: float, route: str, text: str, reply: str = "ok", **fields: Any) -> Entry:

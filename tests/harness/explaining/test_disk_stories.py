@@ -16,8 +16,8 @@ from splitbrain.harness._explaining.story.steps import Story
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.running._timeline.disk_calls import DiskCall, Mark
 from splitbrain.nemeses.disk import _OF_FAILED_CALL
-from tests.harness.explaining.logged_disks import Disk, text, told
-from tests.histories import Script, applied
+from tests.harness.explaining.logged_disks import Disk, faults, message, text, told
+from tests.histories import Script, applied, ns
 
 OLD, NEW, OTHER = b"put 4 31\n", b"put 4 57\n", b"put 7 44\n"
 
@@ -45,16 +45,16 @@ def snapshot(disk: Disk, data: bytes) -> Disk:
 
 
 FLAWS: dict[str, tuple[Callable[[], Disk], str]] = {
-    "no write": (begun, "n1 has written nothing to its files since it got 57."),
+    "no write": (begun, "n1 has written nothing to its files since it first handled 57."),
     "no sync": (lambda: begun().at(5.001).write(NEW).at(9).lose(9), "n1 writes 57 to `log`, without a sync."),
     "late write": (lambda: begun().at(6).write(NEW).at(9).lose(9), "to key 4.\nn1 writes 57 to `log`, without"),
     "sync of another file": (
         lambda: begun().at(5.001).write(NEW).sync("old").at(9).lose(9),
-        "n1 writes 57 to `log`, but syncs only `old`.",
+        "n1 writes 57 to `log`, and syncs `old` but not this file.",
     ),
     "sync that began too early": (
         lambda: begun().at(5.001).call("begin-sync", id=2).write(NEW).call("sync", id=2).at(9).lose(9),
-        "during a sync that had begun earlier",
+        "during a sync that began at 5.001 s, and does not sync it again.",
     ),
     "retried sync": (
         lambda: begun().at(5.001).write(NEW).call("sync", error=errno.EIO).sync().at(9).lose(18, hole=(9, 18)),
@@ -63,7 +63,7 @@ FLAWS: dict[str, tuple[Callable[[], Disk], str]] = {
     "ignored write": (lambda: begun().at(5.001).call("write", error=errno.ENOSPC), "fails to write `log` (ENOSPC)"),
     "no sync of the directory": (
         lambda: begun().at(5.001).call("create", "2").write(NEW, "2").sync("2").at(9).lose(None, "2"),
-        "`2` on n1 vanished, including 57; the file was synced, but its directory was not.",
+        "`2` on n1, which had 57, vanished; n1 had not synced the directory since the file's creation.",
     ),
     "removal before the sync": (
         lambda: snapshot(stored().at(8), NEW).rename("tmp", "db").call("remove").at(9).lose(0, "db"),
@@ -77,7 +77,7 @@ FLAWS: dict[str, tuple[Callable[[], Disk], str]] = {
         lambda: (
             snapshot(begun().at(4.99), OLD).sync("tmp").rename("tmp", "db").at(5.001).write(NEW).at(5.01).truncate(0)
         ),
-        "to `db`; it wrote `tmp` at 4.990 s, before it got 57.\nn1 writes 57 to `log`, without a sync.",
+        "to `db` and empties `log` (which had 57); it wrote `tmp` at 4.990 s, before it got 57.",
     ),
     "removal before the rename": (
         lambda: snapshot(stored().at(8).truncate(0), NEW).sync("tmp").at(9.2).call("open"),
@@ -91,11 +91,11 @@ FLAWS: dict[str, tuple[Callable[[], Disk], str]] = {
         lambda: (
             begun().at(1).write(b"put").call("write", offset=12, size=6, error=errno.ENOSPC).at(5.001).write(NEW).sync()
         ),
-        "n1 writes only a part of a record to `log` (ENOSPC).\nn1 cuts nothing off `log`",
+        "n1 writes only a part of a record to `log` (ENOSPC).\nn1 writes on behind the torn write, at byte 12.",
     ),
     "hole of a failed sync": (
         lambda: begun().write(OTHER).call("sync", error=errno.EIO).at(5.001).write(NEW).at(9).lose(27, hole=(9, 18)),
-        "kept its last write, at byte 18, but lost earlier unsynced data, at 9.",
+        "kept its last write, at byte 18, but lost earlier unsynced data, at bytes 9 to 18.",
     ),
     "discarded at the start": (
         lambda: stored().at(9.2).call("open").truncate(9),
@@ -103,7 +103,7 @@ FLAWS: dict[str, tuple[Callable[[], Disk], str]] = {
     ),
     "file not opened": (
         lambda: begun().at(5.001).write(NEW, "2").sync("2").at(9.2).call("open"),
-        "n1 opens `log` (which has the older 31), but not `2`, which has 57.",
+        "n1 opens `log` (which has the older 31), but does not open `2`, which has 57.",
     ),
     "wrong order": (
         lambda: begun().at(5.001).write(NEW, "10").sync("10").at(9.2).call("open", "10").call("open"),
@@ -116,16 +116,15 @@ FLAWS: dict[str, tuple[Callable[[], Disk], str]] = {
 def test_the_steps_show_each_flaw(tmp_path: Path, disk: Callable[[], Disk], expected: str) -> None:
     story = told(tmp_path, power(stale(), 1, 9), disk())
     assert expected in text(story)
-    assert story.suspects == ("power-1",)
+    assert faults(story) == ["power-1"]
 
 
 def test_the_whole_story_of_a_missing_sync(tmp_path: Path) -> None:
     story = told(tmp_path, power(stale(), 1, 9), FLAWS["no sync"][0]())
-    assert story.suspicion == "power-1 took 57 from `log` on n1."
-    assert [(step.sentence, step.is_trouble) for step in story.steps[1:]] == [
+    assert [(step.sentence, step.is_trouble) for step in story.steps] == [
         ("n1 writes 57 to `log`, without a sync.", False),
         ("n1 acknowledges the write of 57 to key 4.", False),
-        ("splitbrain cuts the power of n1, until 9.100 s (power-1).", True),
+        ("splitbrain cuts the power of n1, and restarts it at 9.100 s.", True),
         ("`log` on n1 lost 9 of its 99 bytes, including 57.", True),
         ("A read of key 4 on n1 returns the older 31.", True),
     ]
@@ -140,33 +139,31 @@ def test_a_file_that_a_restart_has_created_is_not_told_as_a_leftover(tmp_path: P
 def test_a_failed_call_is_told_with_the_power_loss_that_ends_it(tmp_path: Path) -> None:
     script = stale().fault("disk-1", 4, 9, ["n1"], description=_OF_FAILED_CALL)
     story = told(tmp_path, script, stored().at(9.2).call("open").truncate(9))
-    assert "splitbrain fails one disk call of n1, and cuts the power at 9.000 s (disk-1)." in text(story)
+    assert "splitbrain fails one disk call of n1, and cuts the power at 9.000 s." in text(story)
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_harmless_losses_never_change_the_best_suspect(tmp_path: Path, seed: int) -> None:
+def test_harmless_losses_never_displace_the_one_that_took_the_value(tmp_path: Path, seed: int) -> None:
     random, script = Random(seed), power(stale(), 1, 9)
     for number in range(2, 9):
         power(script, number, random.uniform(0, 25), **random.choice([{"node": "n2"}, {"file": "cache"}]))
     story = told(tmp_path, script, FLAWS["no sync"][0]())
-    assert story.suspicion == "power-1 took 57 from `log` on n1."
+    assert "including 57" in text(story) and "power-1" in faults(story)
     assert "cache" not in text(story)
 
 
-def test_a_loss_leads_only_if_it_reaches_the_value(tmp_path: Path) -> None:
-    disk = begun().at(5.001).write(NEW).write(OTHER).at(9).lose(18).at(12).lose(9)
-    assert told(tmp_path, power(power(stale(), 1, 9), 2, 12), disk).suspects[0] == "power-2"
+def test_only_the_loss_that_reaches_the_value_is_told(tmp_path: Path) -> None:
+    disk = begun().at(5.001).write(NEW).write(OTHER).at(9).lose(18).at(9.2).call("open").at(12).lose(9)
+    story = told(tmp_path, power(power(stale(), 1, 9), 2, 12), disk)
+    assert [step.time_ns // ns(1) for step in story.steps if " lost " in step.sentence] == [12]
 
 
-def test_a_checkpoint_that_skips_a_deletion_is_shown_and_a_later_scratch_file_is_not(tmp_path: Path) -> None:
+def test_a_checkpoint_that_skips_a_deletion_is_shown(tmp_path: Path) -> None:
     script = Script().op(5, f="write", key="4").op(20, key="4", value=31).op(0.5, f="write", key="4", value=31)
     disk = snapshot(begun().at(5.001).write(b"del 4\n").sync().at(6), OLD).sync("tmp").rename("tmp", "db")
     snapshot(snapshot(disk, b"").sync("tmp").rename("tmp", "log").at(11.99), OTHER)
     story = told(tmp_path, power(power(script, 1, 9, file="x"), 2, 12, file="tmp"), disk.at(12).lose(None, "tmp"))
-    assert "(which has the older 31) to `db` and renames the synced `tmp` to `log` (which had the deletion)" in text(
-        story
-    )
-    assert story.suspects == ("power-1",) and "had itself discarded the deletion with `log`" in story.suspicion
+    assert "older 31) to `db` and renames the synced `tmp` to `log` (which had the write of 5.001 s)" in text(story)
 
 
 def test_a_value_that_the_search_misses_is_not_said_to_be_unwritten(tmp_path: Path) -> None:
@@ -182,7 +179,7 @@ def test_the_sync_before_the_load_is_not_credited_to_the_program(tmp_path: Path,
     disk = Disk().at(-0.000002).sync("/").at(0.501).write(OLD)
     (disk.sync() if has_synced else disk).at(5.001).write(NEW).at(9).lose(9)
     story = told(tmp_path, power(stale(), 1, 9, ever_synced=True), disk)
-    assert ("the program never synced it" in text(story)) != has_synced
+    assert ("n1 never synced it" in text(story)) != has_synced
 
 
 REPAIRS: dict[str, tuple[int, Callable[[Disk], Disk], bool]] = {
@@ -194,24 +191,20 @@ REPAIRS: dict[str, tuple[int, Callable[[Disk], Disk], bool]] = {
 }
 
 
-@pytest.mark.parametrize(("left", "repair", "is_blamed"), REPAIRS.values(), ids=REPAIRS)
-def test_an_earlier_tear_counts_unless_it_was_repaired(
-    tmp_path: Path, left: int, repair: Callable[[Disk], Disk], is_blamed: bool
+@pytest.mark.parametrize(("left", "repair", "is_told"), REPAIRS.values(), ids=REPAIRS)
+def test_an_earlier_tear_is_told_unless_it_was_repaired(
+    tmp_path: Path, left: int, repair: Callable[[Disk], Disk], is_told: bool
 ) -> None:
     disk = repair(begun().write(OTHER).at(1).lose(left).at(1.2)).at(5.001).write(NEW).sync().at(9.2).call("open")
     story = told(tmp_path, power(power(power(stale(), 1, 1), 2, 4.8, file="cache"), 3, 9), disk)
-    assert story.suspects == (("power-1", "power-3") if is_blamed else ("power-3",))
-
-
-def test_a_tear_is_cleared_by_a_value_that_was_recovered_from_behind_it(tmp_path: Path) -> None:
-    disk = Disk().write(OTHER).at(0.1).lose(4).at(0.501).write(b"\n" + OLD).at(5.001).write(NEW).sync()
-    assert told(tmp_path, power(power(stale(), 1, 0.1), 2, 9), disk).suspects == ("power-2",)
+    assert ("behind the torn write, at byte 13" in text(story)) == is_told
 
 
 def test_a_compressed_snapshot_is_not_said_to_lack_the_value(tmp_path: Path) -> None:
     disk = snapshot(stored().at(6), zlib.compress(NEW * 9)[::-1]).sync("tmp").rename("tmp", "db").truncate(0)
     story = told(tmp_path, power(stale(), 1, 9, file="cache"), disk)
-    assert story.suspicion == "power-1 stopped n1 after it had got 57."
+    assert "n1 renames the synced `tmp` to `db` and empties `log` (which had 57)." in text(story)
+    assert "lacks" not in text(story) and "without" not in text(story)
 
 
 def test_without_the_value_in_the_bytes_the_story_has_the_calls_around_the_restart(tmp_path: Path) -> None:
@@ -219,7 +212,7 @@ def test_without_the_value_in_the_bytes_the_story_has_the_calls_around_the_resta
     story = told(tmp_path, stale().fault("kill-1", 9, 10, ["n1"]), disk.call("remove").at(10).call("open", "new"))
     assert [step.sentence for step in story.steps if step.node and not step.peer] == [
         "n1 writes to `log` and syncs it.",
-        "n1 writes to `new` and removes `log`.",
+        "n1 writes to `new` and removes `log` (which had the write of 5.001 s).",
         "After its restart, n1 opens `new`.",
     ]
 
@@ -229,29 +222,11 @@ def crash(tmp_path: Path, script: Script, disk: Disk | None, error: str) -> Stor
     return told(tmp_path, script, disk, anomaly=anomaly)
 
 
-@pytest.mark.parametrize(("error", "best"), [("cannot parse /data/state.json", "power-1"), ("no port", "power-2")])
-def test_a_failed_restart_suspects_the_loss_of_the_file_that_its_error_names(
-    tmp_path: Path, error: str, best: str
-) -> None:
-    story = crash(tmp_path, power(power(Script(), 1, 1, file="state.json"), 2, 3, file="cache"), None, error)
-    assert story.suspects[0] == best and "cache" not in story.suspicion
-
-
-@pytest.mark.parametrize(
-    ("error", "disk", "is_suspected"),
-    [
-        ("cannot parse data/log", None, True),
-        ("cannot parse 'log'", None, True),
-        ("cannot log in", None, False),
-        ("cannot parse data/log", Disk().at(2).call("create").write(OLD).sync(), False),
-        ("the port is in use", begun().at(3.15).call("open"), False),
-    ],
-)
-def test_a_crash_is_not_connected_to_a_mere_word_or_to_a_loss_that_was_overcome(
-    tmp_path: Path, error: str, disk: Disk | None, is_suspected: bool
-) -> None:
-    story = crash(tmp_path, power(Script(), 1, 1).fault("kill-1", 3, 3.1, ["n1"]), disk, error)
-    assert ("`log`" in story.suspicion) == is_suspected
+def test_a_failed_restart_tells_what_its_needed_fault_took(tmp_path: Path) -> None:
+    script = power(power(Script(), 1, 1, file="state.json"), 2, 3, file="cache")
+    anomaly = Anomaly("failed-restart", "cannot parse", details={"node": "n1", "time_s": 3.2})
+    steps = text(told(tmp_path, script, anomaly=anomaly, needed=["power-1"]))
+    assert "`state.json` on n1 lost 9 of its 99 bytes." in steps and "`cache`" not in steps
 
 
 @pytest.mark.parametrize(
@@ -265,11 +240,48 @@ def test_a_failed_restart_tells_how_its_file_was_made(tmp_path: Path, disk: Disk
     assert expected in text(crash(tmp_path, power(Script(), 1, 3), disk, "cannot parse 'log'"))
 
 
-@pytest.mark.parametrize(("end", "suspects"), [(b"put 7", ("kill-1", "kill-2")), (b"", ("kill-2",))])
-def test_a_kill_that_tore_a_record_between_two_writes_is_suspected(tmp_path: Path, end: bytes, suspects: Any) -> None:
-    disk = (begun().write(end) if end else begun()).at(5.001).write(NEW).sync().at(9.2).call("open")
-    script = stale().fault("kill-1", 1, 1.1, ["n1"]).fault("kill-2", 9, 9.1, ["n1"])
-    assert told(tmp_path, script, disk).suspects == suspects
+def test_a_short_write_is_told_although_many_kills_follow(tmp_path: Path) -> None:
+    """The simulator logs the error of a short write before its first part."""
+    disk = begun().at(1).call("write", offset=12, size=6, error=errno.ENOSPC).write(b"put")
+    disk.at(5.001).write(NEW).sync().at(6.2).call("open").truncate(9)
+    script = stale()
+    for number in range(1, 9):
+        script.fault(f"kill-{number}", 5 + number, 5.1 + number, ["n1"])
+    story = told(tmp_path, script, disk)
+    assert "n1 writes only a part of a record to `log` (ENOSPC).\nn1 writes on behind the torn write" in text(story)
+    assert "opens `log` (which has 57) and cuts it to 9 bytes" in text(story)
+    assert faults(story) == ["kill-1"] and "Also active between now and 13.100 s: 7 kills of n1." in text(story)
+
+
+def test_a_truncation_in_the_second_recovery_is_told_and_the_interrupted_first_is_not(tmp_path: Path) -> None:
+    disk = stored().at(9.15).write(b"1", "lock").call("open", "lock").at(9.4).call("open").truncate(9)
+    steps = text(told(tmp_path, power(power(stale(), 1, 9, file="x"), 2, 9.2, file="x"), disk))
+    assert "After its restart, n1 opens `log` (which has 57) and cuts it to 9 bytes." in steps
+    assert "does not open" not in steps
+
+
+def test_the_loss_of_a_scratch_file_is_not_told_beside_that_of_a_compacted_log(tmp_path: Path) -> None:
+    disk = stored().write(NEW, "scratch").at(6).lose(0, "scratch").at(6.2).call("open").write(NEW, "scratch")
+    snapshot(disk.at(8), NEW).rename("log", "backup").rename("tmp", "log")
+    disk.at(9).lose(0).lose(0, "scratch").at(9.2).call("open")
+    script = power(power(stale(), 1, 6, file="scratch"), 2, 9)
+    steps = text(told(tmp_path, script, disk, [message(6.3, "client n1", "GET /")]))
+    assert "renames the unsynced `tmp` (which has 57) to `log`" in steps
+    assert "`log` on n1 lost 9 of its 99 bytes, including 57." in steps and "`scratch` on n1" not in steps
+
+
+def test_a_stop_between_two_renames_is_told_with_the_file_that_the_restart_misses(tmp_path: Path) -> None:
+    disk = snapshot(stored().at(8.999), NEW).rename("log", "log.old").at(9).lose(0, "tmp")
+    disk.at(9.2).call("open", error=errno.ENOENT).call("create")
+    steps = text(told(tmp_path, power(stale(), 1, 9, file="tmp"), disk))
+    assert "renames `log` (which has 57) to `log.old`" in steps and "never synced" not in steps
+    assert "n1 does not find `log` and creates it, but does not open `log.old`, which has 57." in steps
+
+
+def test_a_checkpoint_is_told_if_the_node_reopened_the_value_and_still_lacks_it(tmp_path: Path) -> None:
+    disk = snapshot(stored().at(5.2), b"applied 2").sync("tmp").rename("tmp", "checkpoint").at(9.2).call("open")
+    steps = text(told(tmp_path, stale().fault("kill-1", 9, 9.1, ["n1"]), disk))
+    assert "n1 renames the synced `tmp` to `checkpoint`." in steps and "opens `log` (which has 57)" in steps
 
 
 def test_of_many_copies_in_a_file_only_the_first_and_the_latest_are_followed() -> None:

@@ -8,13 +8,12 @@ from typing import Any
 import pytest
 
 from splitbrain.harness._explaining.story.steps import Story
-from splitbrain.harness._explaining.story.telling import Stories
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.operation import Type
-from splitbrain.harness.running._timeline import exchanges
 from splitbrain.harness.running._timeline.entries import Entry
+from splitbrain.harness.running._timeline.unframing.reader import CHARS_MAX
 from splitbrain.harness.running.run_directory import Epoch, RunFolder
-from tests.harness.explaining.logged_disks import LOST, Disk, late, message, text, told
+from tests.harness.explaining.logged_disks import LOST, Disk, faults, late, message, text, told
 from tests.histories import Script, applied, ns
 
 BOOKINGS = [
@@ -50,22 +49,14 @@ def log(path: Path, node: str, words: str, times_s: range) -> None:
     folder.output.write_text("".join(f"{ns(at_s)}\t{node}\tlog\t{words}\n" for at_s in times_s))
 
 
-@pytest.mark.parametrize("error", ["FAILED tickets add up: 1, e.g. [7]", "ticket 7 was paid 2 times", "twice: [7]"])
+@pytest.mark.parametrize("error", ["FAILED tickets add up: 1, e.g. [7]", "ticket 7 was paid 2 times"])
 def test_the_id_is_told_from_other_things_with_its_number(tmp_path: Path, error: str) -> None:
-    assert story(tmp_path, error, BOOKINGS).subject == "ticket 7"
-    assert steps(tmp_path, error, BOOKINGS) == [
+    calls = [message(0.5, "web db", "UPDATE rooms SET free = 7"), *BOOKINGS[1:]]
+    assert steps(tmp_path, error, calls) == [
         "web sends db `INSERT INTO tickets (seat) VALUES (5) RETURNING id`, and gets `id=7`.",
-        "web sends bank `POST /pay?ticket=7`; bank handles it, but the reply is lost.",
-        "web sends bank the same request as at 3.000 s.",
+        "web sends bank `POST /pay?ticket=7`; bank replies `ok`, but web does not get that.",
+        "web sends bank `POST /pay?ticket=7`; it is the same request as at 3.000 s.",
     ]
-
-
-def test_a_bare_number_means_an_issued_id_rather_than_a_common_value(tmp_path: Path) -> None:
-    calls = [
-        message(1, "web db", "INSERT INTO tickets (seat) VALUES (7) RETURNING id", "id=7"),
-        message(2, "user web", "GET /seats/7", **LOST),
-    ]
-    assert story(tmp_path, "unfinished: [7]", calls).subject == "ticket 7"
 
 
 @pytest.mark.parametrize(("error", "id"), [("lost order-3f2a.", "order-3f2a"), ("no seat for 'ann'", "ann")])
@@ -91,7 +82,7 @@ def test_a_late_request_stands_out_among_many_and_arrives_in_its_turn(tmp_path: 
     writes = [late(1, "web cache", "SET user:u1 old", 9), message(5, "job cache", "DEL user:u1")]
     assert [step for step in steps(tmp_path, "u1 is stale", reads + writes) if "GET" not in step] == [
         "job sends cache `DEL user:u1`.",
-        "cache only now gets `SET user:u1 old`, which web sent at 1.000 s.",
+        "cache only now gets `SET user:u1 old`, sent by web at 1.000 s.",
     ]
 
 
@@ -99,12 +90,12 @@ def test_a_long_poll_follows_the_message_that_it_returns(tmp_path: Path) -> None
     poll = message(1, "job queue", "BLPOP jobs", "order-17", answered_ns=ns(1.06))
     assert steps(tmp_path, "lost order-17", [poll, message(1.05, "web queue", "RPUSH jobs order-17")]) == [
         "web sends queue `RPUSH jobs order-17`.",
-        "job sends queue `BLPOP jobs`, and gets `order-17`.",
+        "job gets `order-17` from queue, in reply to `BLPOP jobs` of 1.000 s.",
     ]
 
 
 def test_an_id_and_an_error_are_followed_through_a_service(tmp_path: Path) -> None:
-    log(tmp_path, "web", "ERROR cannot resolve bank", range(2, 3))
+    log(tmp_path, "web", "ERROR cannot pay back trip 7", range(2, 3))
     calls = [
         message(1, "user web", "DELETE /trips/7", "500 Error", answered_ns=ns(3)),
         message(1.01, "user web", "GET /news"),
@@ -114,8 +105,8 @@ def test_an_id_and_an_error_are_followed_through_a_service(tmp_path: Path) -> No
     assert steps(tmp_path, "trip 7 was not paid back", calls) == [
         "user sends web `DELETE /trips/7`, and gets `500 Error`.",
         "web sends db `DELETE FROM seats WHERE ticket = 7`.",
-        "web sends bank `POST /credit`; bank handles it, but the reply is lost.",
-        "web logs `ERROR cannot resolve bank`.",
+        "web sends bank `POST /credit`; bank replies `ok`, but web does not get that.",
+        "web logs `ERROR cannot pay back trip 7`.",
     ]
 
 
@@ -124,14 +115,6 @@ def test_an_error_that_outlasts_the_faults_is_a_step(tmp_path: Path, healed_s: f
     log(tmp_path, "web", "ERROR closed", range(3, 20))
     script = Script().fault("kill-1", 2.5, healed_s, ["db"])
     assert ("web logs `ERROR closed`." in steps(tmp_path, "ticket 7", BOOKINGS[:2], script)) == is_shown
-
-
-def test_a_row_of_a_result_is_read_by_the_columns_of_the_first(tmp_path: Path) -> None:
-    rows = enumerate(["3, 7", "7, 3"])
-    calls = [message(at_s, "web db", "SELECT * FROM tickets", f"id=1, seat=2; {row}") for at_s, row in rows]
-    assert steps(tmp_path, "ticket 7", calls) == [
-        "web sends db `SELECT * FROM tickets`, and gets `id=1, seat=2; 7, 3`."
-    ]
 
 
 def test_a_race_stands_out_among_harmless_faults(tmp_path: Path) -> None:
@@ -145,15 +128,11 @@ def test_a_race_stands_out_among_harmless_faults(tmp_path: Path) -> None:
     assert [step.time_ns for step in shown[:3]] == [call.time_ns for call in race] and len(shown) <= 5
 
 
-def test_a_request_that_other_ids_got_is_missed_unless_the_recording_has_gaps(tmp_path: Path) -> None:
-    calls = [message(id, "web db", f"DELETE FROM tickets WHERE id = {id}") for id in (5, 6, 7)]
-    calls += [message(id + 0.1, "web bank", f"POST /credit?ticket={id}") for id in (5, 6)]
-    assert "no request" not in text(story(tmp_path, "ticket 6", calls))
-    missing = "web has sent bank no request for ticket 7 like `POST /credit?ticket=5` for ticket 5."
-    assert steps(tmp_path, "ticket 7", calls)[-1] == missing
-    exchanges.write(RunFolder(tmp_path), calls, ["9 messages exceed the limit."])
-    anomaly = failure(script := Script(), "ticket 7")
-    assert missing not in text(Stories(RunFolder(tmp_path), script.history()).of(anomaly))
+def test_a_request_that_other_ids_got_is_shown_only_if_this_one_lacks_it(tmp_path: Path) -> None:
+    calls = [message(id, "web db", f"DELETE FROM tickets WHERE id = {id}") for id in (4, 5, 6, 7)]
+    calls += [message(id + 0.1, "web bank", f"POST /credit?ticket={id}") for id in (4, 5, 6)]
+    assert "For comparison" not in text(story(tmp_path, "ticket 6", calls))
+    assert steps(tmp_path, "ticket 7", calls)[0].endswith("id = 6`, web sends bank `POST /credit?ticket=6`.")
 
 
 @pytest.mark.parametrize("id", ["5MKZQNGI", "LLQMDOUM"])
@@ -167,7 +146,7 @@ def test_a_repeat_shows_what_differs_and_other_ids_are_left_out(tmp_path: Path, 
     ]
     script = Script().fault("kill-1", 1.01, 2, ["job"])
     first, fault, second = steps(tmp_path, f"books_test.go:32: order {id} was charged 2 times", calls, script)
-    assert "a1" in first and "kill-1" in fault and second.endswith(" a2 instead of a1.")
+    assert "a1" in first and "kills job" in fault and "a2" in second and "same request" not in second
 
 
 def test_a_second_charge_shows_the_disturbed_step_that_lacks_the_id(tmp_path: Path) -> None:
@@ -177,7 +156,7 @@ def test_a_second_charge_shows_the_disturbed_step_that_lacks_the_id(tmp_path: Pa
         calls.append(message(at_s + 0.01, "job bank", f"POST /charges/a17 (Idempotency-Key: k{attempt})"))
     calls.append(late(1.03, "job db", "PREPARE delete from outbox where key = $1", 4))
     found = story(tmp_path, "a17 was charged 2 times", calls, Script().cut("partition-1", 1.02, 3, [["job"], ["db"]]))
-    assert "k2 instead of k1" in text(found) and found.suspicion.startswith("partition-1 delayed `PREPARE delete")
+    assert all(part in text(found) for part in ("Key: k1", "db only now gets `PREPARE delete", "Key: k2"))
 
 
 @pytest.mark.parametrize(("connection", "is_reused"), [("#1", True), ("#2", False)])
@@ -190,24 +169,54 @@ def test_an_id_is_followed_into_the_files(tmp_path: Path) -> None:
     calls = [message(1, "tests n1", "POST /orders/order-17"), message(9, "tests n1", "GET /orders/order-17", "404")]
     script, disk = Script().fault("power-1", 3, 4, ["n1"]), Disk().at(1.0000005).write(b"order-17\n").at(3).lose(0)
     found = story(tmp_path, "order-17 is unpaid", calls, script, disk)
-    assert found.suspicion == "power-1 took order-17 from `log` on n1."
+    assert "`log` on n1 lost unsynced data, including order-17; n1 never synced it." in text(found)
 
 
-def test_a_stop_between_two_steps_of_a_task_is_suspected(tmp_path: Path) -> None:
+def test_a_stop_between_two_steps_of_a_task_is_told_with_the_usual_second_step(tmp_path: Path) -> None:
     calls = [message(at_s, "web db", f"INSERT order-{at_s}") for at_s in (1, 5, 9)]
     calls += [message(at_s + 0.01, "web queue", f"RPUSH jobs order-{at_s}") for at_s in (1, 5)]
     script = Script().fault("kill-1", 3, 4, ["web"]).fault("kill-2", 9.001, 10, ["web"])
     found = story(tmp_path, "order-9 was not sent", calls, script)
-    assert found.suspects == ("kill-2",) and "web has sent queue no request for order-9" in text(found)
+    assert "kill-2" in faults(found)
+    assert "For comparison: after `INSERT order-5`, web sends queue `RPUSH jobs order-5`." in text(found)
 
 
-def test_a_failure_without_an_id_has_the_last_request_if_that_went_wrong(tmp_path: Path) -> None:
+def test_a_failure_without_an_id_has_the_last_request_and_the_calls_behind_it(tmp_path: Path) -> None:
     calls = [message(1, "tests web", "GET /", "500 Error", answered_ns=ns(2)), message(1.1, "web db", "PING", **LOST)]
-    assert [step.peer for step in story(tmp_path, "status 500", calls).steps] == ["web", "db"]
-    assert story(tmp_path, "the sum is wrong", [message(1, "tests web", "GET /")]) is None
+    assert [step.peer for step in story(tmp_path, "status 500", calls).steps] == ["db", "web"]
 
 
-def test_a_sweep_is_blamed_for_its_own_request_if_the_load_starts_late(tmp_path: Path) -> None:
+def test_a_scenario_tells_of_the_unsynced_write_its_power_loss_and_the_empty_read(tmp_path: Path) -> None:
+    calls = [message(1, "tests n1", "PUT /kv/x 7", "200 OK"), message(5, "tests n1", "GET /kv/x", "404 Not Found")]
+    script, disk = Script().fault("power-1", 3, 4, ["n1"]), Disk().at(1.0000005).write(b"x 7\n").at(3).lose(0)
+    assert text(story(tmp_path, "assert '' == '7'", calls, script, disk)).splitlines() == [
+        "tests sends n1 `PUT /kv/x 7`.",
+        "n1 writes to `log`, without a sync.",
+        "splitbrain cuts the power of n1, and restarts it at 4.000 s.",
+        "`log` on n1 lost unsynced data, including the write of 1.000 s; n1 never synced it.",
+        "tests sends n1 `GET /kv/x`, and gets `404 Not Found`.",
+    ]
+
+
+def test_a_failure_without_an_id_or_a_fault_shows_a_lost_update(tmp_path: Path) -> None:
+    calls = [message(at_s, "web db", "GET /stock", "50") for at_s in (1, 1.001)]
+    calls += [message(at_s, "web db", "PUT /stock 49") for at_s in (1.003, 1.004)]
+    assert [step.time_ns for step in story(tmp_path, "the stock is wrong", calls).steps] == [c.time_ns for c in calls]
+
+
+def test_two_requests_for_one_thing_are_said_to_overlap(tmp_path: Path) -> None:
+    calls = [message(at_s, "user web", "POST /seats/a5", answered_ns=ns(at_s + 0.02)) for at_s in (1, 1.01)]
+    assert steps(tmp_path, "a5 was sold twice", calls)[1].endswith("the request of 1.000 s was still in progress.")
+
+
+def test_requests_that_were_recorded_only_in_part_are_not_called_the_same(tmp_path: Path) -> None:
+    beginning = "POST /orders/a5 ".ljust(CHARS_MAX, "x")
+    calls = [message(1, "web db", beginning, **LOST), message(2, "web db", beginning)]
+    first, second = steps(tmp_path, "lost a5", calls)
+    assert "does not get that" in first and "same request" not in second
+
+
+def test_a_sweep_is_told_with_its_own_request_if_the_load_starts_late(tmp_path: Path) -> None:
     hit = {"request": "LREM jobs order", "caller": "job", "callee": "queue", "behaviour": "lose-reply"}
     fault: dict[str, Any] = {"fault": "sweep-1", "draw": {"at_s": 1}, "resolved": hit, "nodes": {"queue": applied()}}
     script = Script().phase("load", 0.002).nemesis(1.005, "start-sweep", fault, done=1.005)

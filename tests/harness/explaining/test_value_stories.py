@@ -1,4 +1,4 @@
-"""The stories of values, counters and cycles show what hit them, and claim an absence only with proof."""
+"""The stories of values, counters and cycles show what was recorded, and never infer an absence from a search."""
 
 from __future__ import annotations
 
@@ -10,13 +10,19 @@ import pytest
 
 from splitbrain.harness._explaining.story.telling import ROW_CHARS, ROWS_MAX, Stories
 from splitbrain.harness.contracts.checker import Anomaly
+from splitbrain.harness.contracts.faults import Effect, FaultDescription, spans
 from splitbrain.harness.contracts.operation import Type
-from splitbrain.harness.running._timeline.entries import Entry
+from splitbrain.harness.judging.messages import Fate
+from splitbrain.harness.running._replay.recording import KeepingTap
+from splitbrain.harness.running._timeline import exchanges
+from splitbrain.harness.running.planning import plan_file
+from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run_directory import Epoch, RunFolder
-from tests.harness.explaining.logged_disks import LOST, late, message, text, told
+from tests.harness.explaining.logged_disks import LOST, faults, late, message, text, told
 from tests.histories import Script, applied, ns, record
 
 SIDES = [["n1"], ["n2"]]
+UNDELIVERED: dict[str, Any] = LOST | {"outcome": "never arrived", "arrived_ns": None}
 
 
 def stale(reader: str = "n1") -> Script:
@@ -34,23 +40,82 @@ def citing(script: Script, *processes: int, says: str = "", type: str = "a-plugi
     return Anomaly(type, says, tuple(op.index for op in script.history() if op.process in processes))
 
 
-def test_the_last_read_that_had_the_value_clears_earlier_restarts(tmp_path: Path) -> None:
-    script = stale().fault("kill-1", 6, 7, ["n1"]).fault("kill-2", 12, 13, ["n1"])
-    assert told(tmp_path, script).suspects == ("kill-1", "kill-2")
-    assert told(tmp_path, script.op(8, key="4", value=57)).suspects == ("kill-2",)
+def many_kills(script: Script) -> Script:
+    for number, at_s in enumerate((1, 2, 6, 12), 1):
+        script.fault(f"kill-{number}", at_s, at_s + 0.5, ["n1"])
+    return script
+
+
+def test_of_many_restarts_the_first_after_the_last_read_that_had_the_value_is_told(tmp_path: Path) -> None:
+    assert faults(told(tmp_path, many_kills(stale()))) == ["kill-3"]
+    assert faults(told(tmp_path, many_kills(stale()).op(8, key="4", value=57))) == ["kill-4"]
+
+
+def test_a_sighting_on_another_node_does_not_clear_a_restart(tmp_path: Path) -> None:
+    assert faults(told(tmp_path, many_kills(stale()).op(19, "n2", key="4", value=57))) == ["kill-3"]
+
+
+def test_each_needed_fault_has_a_step_and_the_others_are_only_listed(tmp_path: Path) -> None:
+    script = stale("n2").fault("clock-1", 1, 2, ["n3"]).fault("pause-1", 6, 7, ["n3"])
+    story = told(tmp_path, script, needed=["clock-1"])
+    assert faults(story) == ["clock-1"] and "Also active between now and 7.000 s: a pause of n3." in text(story)
 
 
 def test_a_register_is_followed_to_its_latest_value(tmp_path: Path) -> None:
-    script = stale().op(8, f="write", key="4", value=58).fault("kill-1", 6, 7, ["n1"]).fault("kill-2", 12, 13, ["n1"])
-    story = told(tmp_path, script)
-    assert (story.subject, story.suspects) == ("the value 58 of key 4", ("kill-2",))
+    story = told(tmp_path, many_kills(stale().op(8, f="write", key="4", value=58)))
+    assert (story.subject, faults(story)) == ("the value 58 of key 4", ["kill-4"])
     assert "57" not in text(story)
 
 
-def test_a_partition_that_was_in_the_way_comes_before_one_that_was_not(tmp_path: Path) -> None:
-    script = stale("n2").cut("partition-1", 4, 6, [["n2"], ["n1", "n3"]])
-    story = told(tmp_path, script.cut("partition-2", 7, 21, [["n3"], ["n1", "n2"]]))
-    assert (story.suspects, story.suspicion) == (("partition-1", "partition-2"), "partition-1 separated n1 from n2.")
+def test_a_lost_element_is_told_with_the_final_read_and_the_wait(tmp_path: Path) -> None:
+    script = Script().op(1, f="add", key="4", value=57).op(95, key="4", value=[]).op(1.2, key="4", value=[])
+    says = "57 is missing; splitbrain waited 90 s for the system to settle"
+    story = told(tmp_path, script.phase("final", 94), anomaly=citing(script, 0, 1, says=says, type="lost"))
+    assert text(story).splitlines()[1:] == ["The final read of key 4 on n1 lacks 57, after splitbrain has waited 90 s."]
+
+
+def test_a_padded_value_is_said_to_be_padded(tmp_path: Path) -> None:
+    plan_file.write(RunFolder(tmp_path), Plan.build({"target": "raft", "value_size": 5120}))
+    assert "the write of 57 to key 4 (a value padded to 5,120 bytes)." in text(told(tmp_path, stale()))
+
+
+def test_a_signal_is_told_when_it_is_sent(tmp_path: Path) -> None:
+    description = FaultDescription({Effect.RESTARTS}, "Stop {nodes} with {signal}", "start again").to_json()
+    resolved = {"nodes": ["n1"], "signal": "SIGTERM"}
+    fault = {"fault": "restart-1", "description": description, "resolved": resolved, "nodes": {"n1": applied()}}
+    script = stale().nemesis(6, "start-restart", fault, done=10).nemesis(10, "stop-restart", fault, done=10.1)
+    [step] = [step for step in told(tmp_path, script).steps if step.fault]
+    assert (step.time_ns, step.sentence) == (ns(6), "splitbrain stops n1 with SIGTERM; it has exited by 10.000 s.")
+
+
+def test_an_old_reply_that_arrives_during_the_wrong_read_is_told(tmp_path: Path) -> None:
+    heartbeat = late(17, "n1 n2", '{"type":"appended","term":1}', 20.005)._replace(reply="", plain_reply="")
+    steps = text(told(tmp_path, stale("n2"), messages=[heartbeat, message(20.001, "n2 n1", "append", **UNDELIVERED)]))
+    assert "n2 only now gets `{type: appended, term: 1}`, sent by n1 at 17.000 s." in steps
+    assert "without" not in steps.splitlines()[-1]
+
+
+def test_a_message_to_a_paused_node_waits_there(tmp_path: Path) -> None:
+    tap = KeepingTap([], ns(30), lambda body: body)
+    tap.epoch_ns = 0
+    held = tap.sent("n1", "n2", {"key": 4, "value": 57}, ns(5.001))
+    tap.ended(held, ns(5.002), Fate.HELD)
+    story = told(tmp_path, stale("n2").fault("pause-1", 4, 7, ["n2"]), messages=list(tap.entries(["n1", "n2"])))
+    assert "n1 sends n2 `{key: 4, value: 57}`, which waits there until n2 resumes at 7.000 s." in text(story)
+
+
+@pytest.mark.parametrize(
+    ("outcome", "ending"),
+    [
+        ("dropped by partition-1", ", which is lost."),
+        ("never arrived", ", which has not arrived by 20.010 s."),
+        ("the node was down", ", but n2 is down."),
+        ("held at a paused node", "."),
+    ],
+)
+def test_an_undelivered_message_has_only_its_recorded_fate(tmp_path: Path, outcome: str, ending: str) -> None:
+    undelivered = message(5.001, "n1 n2", "SET 4 57", **UNDELIVERED | {"outcome": outcome})
+    assert f"n1 sends n2 `SET 4 57`{ending}\n" in text(told(tmp_path, stale("n2"), messages=[undelivered]))
 
 
 @pytest.mark.parametrize(
@@ -63,7 +128,7 @@ def test_a_partition_that_was_in_the_way_comes_before_one_that_was_not(tmp_path:
     ],
 )
 def test_a_message_carries_the_value_only_with_its_key(tmp_path: Path, request_text: str, is_found: bool) -> None:
-    story = told(tmp_path, stale("n2"), messages=[late(5.005, "n1 n2", request_text, 21)])
+    story = told(tmp_path, stale("n2"), messages=[late(6, "n1 n2", request_text, 21)])
     assert ("which arrives only at 21.000 s" in text(story)) == is_found
 
 
@@ -80,42 +145,29 @@ def test_of_two_concurrent_writes_the_story_follows_that_of_the_proof(tmp_path: 
     assert story.subject == f"the value {new} of key x"
 
 
-@pytest.mark.parametrize(
-    ("messages", "is_proven"),
-    [
-        ([message(4.001, "n1 n2", "SET 4 31")], True),
-        ([], False),
-        ([message(4.001, "n1 n2", "SET in another format")], False),
-        ([message(4.001, "n1 n2", "SET 4 31"), message(6, "n1 n2", "SNAPSHOT ".ljust(1000, "x"))], False),
-    ],
-    ids=["another value is found", "no messages", "no value is found", "a message is cut off"],
-)
-def test_a_value_was_never_sent_only_if_the_search_would_have_found_it(
-    tmp_path: Path, messages: list[Entry], is_proven: bool
-) -> None:
-    story = told(tmp_path, outdated().fault("kill-1", 5.02, 30, ["n1"]), messages=messages)
-    assert ("no message had brought 57 to n2" in text(story)) == is_proven
-    assert story.suspects == ("kill-1",)
-
-
-@pytest.mark.parametrize(("arrived_s", "is_alone"), [(5.002, False), (5.9, True)])
-def test_an_acknowledgement_says_if_no_other_node_has_the_value(
-    tmp_path: Path, arrived_s: float, is_alone: bool
-) -> None:
-    messages = [message(4.001, "n1 n2", "SET 4 31"), late(5.001, "n1 n2", "SET 4 57", arrived_s)]
-    assert ("which no other node has" in text(told(tmp_path, outdated(), messages=messages))) == is_alone
+def test_a_value_that_the_search_misses_is_not_said_to_be_unsent(tmp_path: Path) -> None:
+    """The search finds the older value on its way, but the newer one travels in a compressed batch."""
+    messages = [
+        message(4.001, "n1 n2", "SET 4 31"),
+        message(5.001, "n1 n2", "BATCH x9f"),
+        message(20.001, "n2 n1", "?"),
+    ]
+    assert text(told(tmp_path, outdated(), messages=messages)).splitlines() == [
+        "n1 acknowledges the write of 57 to key 4.",
+        "A read of key 4 on n2 returns the older 31.",
+    ]
 
 
 def test_an_older_value_that_arrives_later_is_shown(tmp_path: Path) -> None:
     messages = [late(4.001, "n1 n2", "SET 4 31", 6), message(5.001, "n1 n2", "SET 4 57")]
-    assert "n2 only now gets `SET 4 31`, which n1 sent at 4.001 s." in text(told(tmp_path, outdated(), None, messages))
+    assert "n2 only now gets `SET 4 31`, sent by n1 at 4.001 s." in text(told(tmp_path, outdated(), None, messages))
 
 
 def test_under_a_wrong_clock_both_timestamps_are_shown(tmp_path: Path) -> None:
     messages = [message(4.001, "n1 n2", "SET 4 31 1767225609000"), message(5.001, "n1 n2", "SET 4 57 1767225605000")]
     story = told(tmp_path, outdated().fault("clock-1", 3, 4.5, ["n1"]), messages=messages)
     assert "1767225609000" in text(story) and "1767225605000" in text(story)
-    assert story.suspects == ("clock-1",)
+    assert faults(story) == ["clock-1"]
 
 
 def test_a_read_of_an_unfinished_write_is_a_step(tmp_path: Path) -> None:
@@ -124,19 +176,19 @@ def test_a_read_of_an_unfinished_write_is_a_step(tmp_path: Path) -> None:
         "The write of 57 to key 4 begins on n1, and is not acknowledged in time.",
         "n1 sends n2 `SET 4 57`, which arrives only at 5.900 s.",
         "A read of key 4 on n1 returns 57.",
-        "A read of key 4 on n2 returns null.",
+        "A read of key 4 on n2 returns null, without sending a request to another node.",
     ]
 
 
-def test_a_stage_that_similar_values_passed_is_missed(tmp_path: Path) -> None:
+def test_the_next_stage_of_similar_values_is_shown_for_comparison(tmp_path: Path) -> None:
     script = Script().op(5, "api", f="add", key="4", value=57).op(20, "api", key="4", value=[])
     messages = [message(5.001, "api db", "INSERT 4 57", source="#1"), late(5.002, "api db", "COMMIT", 7, source="#1")]
     for at_s, value in ((5.5, 58), (6, 59)):
         script.op(at_s, "api", f="add", key="6", value=value)
         messages += [message(at_s, "api db", f"INSERT 6 {value}"), message(at_s + 0.1, "job view", f"SADD 6 {value}")]
     steps = text(told(tmp_path, script, messages=messages)).splitlines()
-    assert "job sends view `SADD 6 58` for 58, but no such request for 57." in steps
-    assert "db only now gets `COMMIT`, which api sent at 5.002 s." in steps
+    assert "For comparison: after `INSERT 6 58`, job sends view `SADD 6 58`." in steps
+    assert "db only now gets `COMMIT`, sent by api at 5.002 s." in steps
 
 
 def test_an_invalidation_before_the_commit_is_shown(tmp_path: Path) -> None:
@@ -149,7 +201,7 @@ def test_an_invalidation_before_the_commit_is_shown(tmp_path: Path) -> None:
 
 
 def test_changes_of_leader_and_new_warnings_are_steps_but_echoes_and_usual_lines_are_not(tmp_path: Path) -> None:
-    lines = [(1, "n2", "became leader in term 1"), (4.5, "n1", "became leader in term 2"), (9, "n2", "WARN no space")]
+    lines = [(1, "n2", "became leader in term 1"), (4.5, "n1", "became leader in term 2"), (4.7, "n2", "WARN no space")]
     lines += [(at_s, "n2", words) for at_s in range(1, 20) for words in ("WARN slow disk", "ERROR connection refused")]
     folder = RunFolder(tmp_path)
     folder.write_epoch(Epoch(0, 0))
@@ -169,18 +221,22 @@ def counter(last: int) -> Script:
 
 
 @pytest.mark.parametrize(("last", "total"), [(3, "at least 7"), (11, "at most 7")])
-def test_a_counter_suspects_the_restart_since_its_last_possible_value(tmp_path: Path, last: int, total: str) -> None:
+def test_a_counter_is_told_from_its_last_possible_value(tmp_path: Path, last: int, total: str) -> None:
     script = counter(last).fault("kill-1", 1.5, 1.6, ["n1"]).fault("kill-2", 6, 7, ["n1"])
     story = told(tmp_path, script, anomaly=citing(script, 0))
-    assert (story.subject, story.suspects) == ("counter 0", ("kill-2",))
+    assert story.subject == "counter 0" and "A read of key 0 on n1 returns 3, which is possible." in text(story)
     assert story.headline == f"Counter 0 was {last}, although its additions came to {total}."
 
 
-@pytest.mark.parametrize(("second", "ending"), [("[[0, 4]]", "."), ("[[0, 4], [2, 1]]", ", but with more data.")])
+@pytest.mark.parametrize(
+    ("second", "ending"),
+    [("[[0, 4]]", "; it is the same request as at 3.001 s."), ("[[0, 4], [2, 1]]", ".")],
+    ids=["same", "longer"],
+)
 def test_a_counter_that_is_too_high_shows_a_repeated_request(tmp_path: Path, second: str, ending: str) -> None:
     messages = [message(3.001, "n1 db", "POST /add [[0, 4]]", **LOST), message(4, "n1 db", f"POST /add {second}")]
     story = told(tmp_path, counter(11), messages=messages, anomaly=citing(counter(11), 0))
-    assert f"n1 sends db the same request as at 3.001 s{ending}" in text(story)
+    assert f"n1 sends db `POST /add {second}`{ending}" in text(story)
 
 
 @pytest.mark.parametrize("f", ["add", "order", "a-plugins-change"])
@@ -189,7 +245,7 @@ def test_a_doubled_value_shows_the_lost_reply_and_the_repeat_whatever_its_type(t
     messages = [message(3.001, "n1 db", "ADD 4 57", **LOST), message(4, "n1 db", "ADD 4 57")]
     story = told(tmp_path, script, messages=messages, anomaly=citing(script, 0, says="57 appears 2 times"))
     assert story.headline == "The value 57 of key 4 was written once, but returned twice."
-    assert "db handles it, but the reply is lost.\nn1 sends db the same request as at 3.001 s." in text(story)
+    assert "but n1 does not get that.\nn1 sends db `ADD 4 57`; it is the same request as at 3.001 s." in text(story)
 
 
 def test_a_message_to_two_replicas_is_no_repeated_request(tmp_path: Path) -> None:
@@ -199,11 +255,11 @@ def test_a_message_to_two_replicas_is_no_repeated_request(tmp_path: Path) -> Non
     assert story.subject == "the value 57 of key 4" and "same request" not in text(story)
 
 
-def test_a_message_that_is_taken_twice_suspects_the_restart_in_between(tmp_path: Path) -> None:
+def test_a_message_that_is_taken_twice_shows_both_deliveries(tmp_path: Path) -> None:
     script = Script().op(3, f="dequeue", value=57).op(9, f="dequeue", value=57).op(1, f="enqueue", value=57)
     script.fault("kill-1", 2, 2.5, ["n1"]).fault("kill-2", 6, 7, ["n1"])
     story = told(tmp_path, script, anomaly=citing(script, 0, 1, says="57 was delivered twice"))
-    assert story.suspects == ("kill-2",) and story.steps[-1].sentence.endswith("returns 57 again.")
+    assert "returns 57 once." in text(story) and story.steps[-1].sentence.endswith("returns 57 again.")
 
 
 @pytest.mark.parametrize(
@@ -228,40 +284,30 @@ def test_an_unexpected_value_is_traced_to_its_write(tmp_path: Path, key: str, ou
 def test_a_message_of_a_log_is_followed(tmp_path: Path, type: str, later: dict[str, Any]) -> None:
     script = Script().op(5, f="send", key=None, value=[["send", 4, [7, 57]]]).op(9, key=None, **later)
     story = told(tmp_path, script.fault("kill-1", 6, 7, ["n1"]), anomaly=citing(script, 0, 1, type=type))
-    assert (story.subject, story.suspects) == ("the value 57 of key 4", ("kill-1",))
+    assert (story.subject, faults(story)) == ("the value 57 of key 4", ["kill-1"])
 
 
-@pytest.mark.parametrize(
-    ("sides", "suspicion"),
-    [
-        (SIDES, "partition-1 separated n1 from n2."),
-        ([["n1", "n2"], ["n3"]], "partition-1 was active meanwhile, but no record shows how it did harm."),
-        (None, ""),
-    ],
-)
-def test_a_cycle_names_its_transactions_and_the_partition_between_them(
-    tmp_path: Path, sides: Any, suspicion: str
-) -> None:
+def test_a_cycle_names_its_transactions_and_the_partition_between_them(tmp_path: Path) -> None:
     script = Script()
     for node, read, written in (("n1", 1, 2), ("n2", 2, 1)):
         script.op(5, node, f="txn", key=None, value=[["r", read, []], ["append", written, 9]])
-    history = (script.cut("partition-1", 4, 6, sides) if sides else script).history()
+    history = script.cut("partition-1", 4, 6, SIDES).history()
     first, second = (op.index for op in history if op.f == "txn" and op.type is Type.INVOKE)
     cycle = [{"from": first, "to": second}, {"from": second, "to": first}]
     story = told(tmp_path, script, anomaly=Anomaly("G2-item", "", (first, second), details={"cycle": cycle}))
-    assert story.suspicion == suspicion
+    assert story.steps[0].sentence == "splitbrain cuts n1 off from n2, until 6.000 s."
     assert story.steps[-2].sentence == "n1 commits T1, begun at 5.000 s: `[[r, 1, []], [append, 2, 9]]`."
 
 
-def test_a_second_holder_of_a_lock_suspects_the_restart_of_its_own_node_first(tmp_path: Path) -> None:
+def test_a_second_holder_of_a_lock_is_told_with_the_restarts_in_between(tmp_path: Path) -> None:
     script = Script().op(1, f="acquire", value=7).op(5, f="acquire", value=8)
     script.fault("kill-1", 2, 3, ["n1"]).fault("kill-2", 3.5, 4, ["n2"])
     story = told(tmp_path, script, anomaly=citing(script, 0, 1))
-    assert (story.subject, story.suspects) == ("the operations of the proof", ("kill-1", "kill-2"))
+    assert (story.subject, faults(story)) == ("the operations of the proof", ["kill-1", "kill-2"])
 
 
 @pytest.mark.parametrize("seed", range(40))
-def test_any_proof_gets_a_short_story_in_order_whose_suspects_are_steps(tmp_path: Path, seed: int) -> None:
+def test_any_proof_gets_a_short_story_in_order_with_its_needed_faults(tmp_path: Path, seed: int) -> None:
     random, script, nodes = Random(seed), Script(), ["n1", "n2", "db"]
     values = [None, 7, 57, "a17", [], [57, 57], [7, [57]], [["r", 4, None], ["append", 4, 57]], {"a": 1}]
     for _ in range(12):
@@ -279,12 +325,13 @@ def test_any_proof_gets_a_short_story_in_order_whose_suspects_are_steps(tmp_path
         for words in random.choices(["SET 4 57", "GET 4", "SET 4 7", "COMMIT", "POST /a17"], k=30)
     ]
     anomaly = citing(script, *random.sample(range(12), random.randint(1, 6)), says=random.choice(["57", "a17", ""]))
-    story = told(tmp_path, script, messages=messages, anomaly=anomaly)
+    needed = [fault.id for fault in random.sample(spans(script.history()), random.randint(0, 2))]
+    story = told(tmp_path, script, messages=messages, anomaly=anomaly, needed=needed)
     times_ns = [step.time_ns for step in story.steps]
     assert times_ns == sorted(times_ns)
     assert sum(-(-len(step.sentence) // ROW_CHARS) for step in story.steps) <= ROWS_MAX
     assert all(step.sentence.endswith(".") for step in story.steps)
-    assert set(story.suspects[:1]) <= {step.fault for step in story.steps}
+    assert set(needed) <= set(faults(story))
 
 
 def test_a_change_that_a_paused_node_sends_on_an_old_read_is_shown(tmp_path: Path) -> None:
@@ -306,15 +353,30 @@ def test_a_wrong_total_shows_the_last_requests_of_a_node_that_was_stopped_earlie
     script = Script().op(9, key=None, value={"a": 90, "b": 100}).fault("kill-1", 3, 4, ["coordinator"])
     messages = [message(2.999, "coordinator shard1", "POST /commit/t7")]
     story = told(tmp_path, script, messages=messages, anomaly=citing(script, 0))
-    assert story.suspects == ("kill-1",) and story.steps[0].sentence == "coordinator sends shard1 `POST /commit/t7`."
+    assert faults(story) == ["kill-1"] and story.steps[0].sentence == "coordinator sends shard1 `POST /commit/t7`."
 
 
 def test_a_one_way_request_counts_as_asking_another_node(tmp_path: Path) -> None:
     request = message(20, "client n2", "read 4")
     one_way = [message(20.001, "n2 n1", "read 4", "", answered_ns=None), message(20.002, "n1 n2", "null", "")]
-    assert "another node" not in text(told(tmp_path, stale("n2"), messages=[request, *one_way]))
+    assert text(told(tmp_path, stale("n2"), messages=[request, *one_way])).endswith("on n2 returns null.")
     alone = [request, message(3, "n2 n1", "hello")]
-    assert "without asking another node" in text(told(tmp_path, stale("n2"), messages=alone))
+    story = told(tmp_path, stale("n2"), messages=alone)
+    assert text(story).endswith("on n2 returns null, without sending a request to another node.")
+
+
+def test_a_recording_with_gaps_shows_no_absence(tmp_path: Path) -> None:
+    script = stale("n2")
+    exchanges.write(RunFolder(tmp_path), [message(3, "n2 n1", "hello")], [f"9 {exchanges.OMITTED}."])
+    story = Stories(RunFolder(tmp_path), script.history()).of(citing(script, 0, 1, type="stale-read"))
+    assert "without" not in text(story)
+
+
+def test_a_write_that_overlapped_the_lost_one_is_told_only_in_a_run_without_faults(tmp_path: Path) -> None:
+    script = stale().op(5.005, f="write", key="4", value=58).op(0.1, f="write", key="4", value=1)
+    overlap = "n1 acknowledges the write of 58 to key 4, which overlapped the write of 57 to key 4."
+    assert overlap in text(told(tmp_path, script))
+    assert "overlapped" not in text(told(tmp_path, script.fault("pause-1", 6, 7, ["n1"])))
 
 
 def differing(**copies: str | None) -> Anomaly:
@@ -336,7 +398,7 @@ def test_copies_that_differ_are_told_by_the_value_in_which_they_differ(
     script = Script().op(4, f=f, key="4", value=31).op(5, f=f, key="4", value=57).op(6, f=f, key="9", value=2)
     story = told(tmp_path, script.cut("partition-1", 3, 7, SIDES), anomaly=differing(**copies))
     assert story.headline.endswith(headline)
-    assert story.suspects == ("partition-1",)
+    assert faults(story) == ["partition-1"]
 
 
 @pytest.mark.parametrize("copies", [{"n1": "[31, 57]", "n2": "[57, 31]"}, {"n1": "a9f3", "n2": "77b0"}])
@@ -348,36 +410,22 @@ def test_no_value_is_said_to_be_missing_from_copies_that_differ_otherwise(
     assert (story.headline, "lacks" in text(story)) == ("", False)
 
 
-def holding(script: Script, id: str, at_s: float, request: str) -> Script:
-    """Adds a sweep's hit of the request that n1 sends db at `at_s`."""
-    hit = {"request": request, "caller": "n1", "callee": "db"}
-    fault: dict[str, Any] = {"fault": id, "draw": {}, "resolved": hit, "nodes": {"db": applied()}}
-    return script.nemesis(at_s, "start-sweep", fault, done=at_s)
+@pytest.mark.parametrize(("answered_s", "is_told"), [(7, True), (4, False)])
+def test_a_read_that_outlasts_the_write_is_told(tmp_path: Path, answered_s: float, is_told: bool) -> None:
+    read = message(3, "n1 db", "GET /prices/4", "null", answered_ns=ns(answered_s))
+    story = told(tmp_path, stale(), messages=[read, message(5.001, "n1 db", "PUT /prices/4 57")])
+    assert ("n1 gets `null` from db, in reply to `GET /prices/4` of 3.000 s." in text(story)) == is_told
 
 
-@pytest.mark.parametrize(("answered_s", "is_suspected"), [(7, True), (4, False)])
-def test_a_read_that_a_fault_made_outlast_the_write_is_suspected(
-    tmp_path: Path, answered_s: float, is_suspected: bool
-) -> None:
-    script = holding(holding(stale(), "sweep-1", 3, "GET prices"), "sweep-2", 9, "GET prices")
-    messages = [
-        message(3, "n1 db", "GET /prices/4", "null", answered_ns=ns(answered_s)),
-        message(5.001, "n1 db", "PUT /prices/4 57"),
-        message(9, "n1 db", "GET /prices/6", "null", answered_ns=ns(10)),
-    ]
-    story = told(tmp_path, script, messages=messages)
-    assert (story.suspicion == "sweep-1 delayed `GET /prices/4` from n1 to db.") == is_suspected
-
-
-def test_of_two_late_changes_the_one_like_the_lost_write_is_suspected_first(tmp_path: Path) -> None:
-    script = holding(holding(stale(), "sweep-1", 1, "POST locks"), "sweep-2", 3, "PUT guests")
+def test_of_two_late_changes_the_one_like_the_lost_write_is_told(tmp_path: Path) -> None:
     messages = [
         late(1, "n1 db", "POST /locks/4", 9),
         late(3, "n1 db", "PUT /guests/4 [12]", 8),
         message(5.001, "n1 db", "PUT /guests/4 [57]"),
         message(20.001, "n1 db", "GET /guests/4", "[12]"),
     ]
-    assert told(tmp_path, script, messages=messages).suspects[0] == "sweep-2"
+    steps = text(told(tmp_path, stale(), messages=messages))
+    assert "db only now gets `PUT /guests/4 [12]`, sent by n1 at 3.000 s." in steps and "locks" not in steps
 
 
 def test_a_read_is_told_on_the_node_that_answered_it(tmp_path: Path) -> None:
