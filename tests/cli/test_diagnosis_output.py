@@ -112,13 +112,13 @@ def test_a_lost_write_is_explained_and_its_messages_are_drawn(splitbrain: Splitb
     assert done.returncode == 1, done.stderr
     [run] = tmp_path.glob("runs/*/*")
 
-    loss = re.search(r"`log` on n1 lost all its [\d,]+ bytes", done.stdout)
-    assert loss and "the program never synced it" in done.stdout, done.stdout
+    loss = re.search(r"lost all its [\d,]+ bytes", done.stdout)
+    assert loss and "n1 never synced it" in done.stdout, done.stdout
     assert loss[0] in splitbrain("logs", str(run), "--errors").stdout
-    conclusion = re.search(r"cause: power-1 took \d+ from `log` on n1\.", done.stdout)
+    conclusion = re.search(r"a power loss on n1\.", done.stdout)
     assert conclusion and conclusion[0] in write_finding(run).read_text()
     page = parse((run / "report.html").read_text())
-    assert loss[0].replace("`", "") in page.one("section", id="verdict").text.replace("`", "")
+    assert loss[0] in page.one("section", id="verdict").text
     violation = page.one("article", id="violation-1")
     labels = [arrow.all("text", class_="said")[0].text for arrow in violation.all("a", class_="proof")]
     assert [label.partition(" /kv/")[0] for label in labels] == [

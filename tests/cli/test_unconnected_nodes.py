@@ -120,11 +120,13 @@ def test_any_packet_between_programs_is_a_contact(splitbrain: Splitbrain, cluste
 
 
 @needs_supervisor
-@pytest.mark.parametrize(("count", "nodes"), [(1, None), (2, ["store1", "store2"])])
-def test_a_node_that_runs_the_tests_is_a_client(splitbrain: Splitbrain, count: int, nodes: list[str] | None) -> None:
+@pytest.mark.parametrize(("count", "called", "nodes"), [(1, 1, None), (2, 2, ["store1", "store2"]), (2, 1, None)])
+def test_a_node_that_runs_the_tests_is_a_client_and_may_use_only_one_copy(
+    splitbrain: Splitbrain, count: int, called: int, nodes: list[str] | None
+) -> None:
     roles = {"store": {"count": count, "port": 8080, "command": peer("silent")}, "tests": {"idle": True}}
-    ask = "import socket; store = socket.create_connection(('store1', 8080)); store.sendall(b'?'); store.recv(1)"
-    connect = [sys.executable, "-S", "-c", ask]
+    ask = "store = socket.create_connection(('store{}', 8080)); store.sendall(b'?'); store.recv(1)"
+    connect = [sys.executable, "-S", "-c", "; ".join(["import socket", *map(ask.format, range(1, called + 1))])]
     result = result_of(splitbrain, {"roles": roles, "test": [{"node": "tests", "command": connect, "when": "once"}]})
     assert result.get("unconnected", {}).get("nodes") == nodes
 
@@ -206,6 +208,10 @@ def test_the_replicas_of_a_compose_service_are_copies(splitbrain: Splitbrain, tm
 )
 def test_a_fault_is_still_blamed_where_no_copies_can_disagree(are_copies: bool, type: str, expected: bool) -> None:
     assert Unconnected(("a", "b"), are_copies, "").may_explain(Anomaly(type, "", ())) is expected
+
+
+def test_copies_explain_no_violation_if_only_one_was_called() -> None:
+    assert not Unconnected(("a", "b"), True, "", is_one_called=True).may_explain(Anomaly("stale-read", "", ()))
 
 
 def test_a_damaged_finding_is_ignored(tmp_path: Path) -> None:

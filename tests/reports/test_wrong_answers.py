@@ -87,11 +87,19 @@ def test_what_was_permitted(operations: list[Timed], type: str, expect: str, sho
     assert [(answer.returned, answer.permitted) for answer in answers] == shown
 
 
-def test_the_reads_of_the_story_and_of_the_proof_are_both_marked() -> None:
+def test_only_the_read_of_the_proof_is_marked() -> None:
     made = recorded([*STALE, (9, 10, "read", 1, OK)])
     anomaly = Anomaly("stale-read", "", (0, 2, 8), "k")
     answers = wrong_answers(made, anomaly, subject_of(made, anomaly), is_linearizable=True)
-    assert [(answer.row, answer.permitted) for answer in answers] == [(6, "2 or 3"), (8, "2 or 3")]
+    assert [(answer.row, answer.permitted) for answer in answers] == [(8, "2 or 3")]
+
+
+def test_of_many_permitted_values_one_is_shown_and_the_others_are_folded() -> None:
+    unfinished = [(5, 6, "write", value, INFO) for value in range(3, 9)]
+    made = recorded([*STALE[:2], *unfinished, (7, 8, "read", 1, OK)])
+    anomaly = Anomaly("stale-read", "", (0, 2, made.invocation(len(made) - 1)), "k")
+    [answer] = wrong_answers(made, anomaly, subject_of(made, anomaly), is_linearizable=True)
+    assert (answer.permitted, answer.all_permitted) == ("2, or one of 6 other values", "2, 3, 4, 5, 6, 7 or 8")
 
 
 @pytest.mark.parametrize(("lagging", "permitted"), [(0, "at least 9"), ([], "a result with 7")], ids=["counter", "set"])

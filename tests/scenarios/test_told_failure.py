@@ -29,9 +29,9 @@ def test_pytest_and_the_terminal_print_the_same_story(project: Project) -> None:
     checked = project.splitbrain("check", str(run), "--verbose").stdout
     steps = json.loads((run / "verdict.json").read_text())["finding"]["story"]
     assert all(step["sentence"] in output and step["sentence"] in checked for step in steps), output
-    lost, repeated = (step["sentence"] for step in steps if step["peer"] == "db" and step["is_trouble"])
-    assert "PUT /kv/order-17 1" in lost and "reply is lost" in lost and "the same request as at" in repeated
-    assert "reply is lost" in (run / "report.html").read_text()
+    lost, repeated = (step["sentence"] for step in steps if step["peer"] == "db")
+    assert "PUT /kv/order-17 1" in lost and "does not get that" in lost and "the same request as at" in repeated
+    assert "does not get that" in (run / "report.html").read_text()
     assert "2 of 3 requests served" in checked
 
 

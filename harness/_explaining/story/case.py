@@ -12,7 +12,7 @@ from splitbrain.harness._explaining.story.trail import trail_of
 from splitbrain.harness.contracts.faults import FaultSpan, spans
 from splitbrain.harness.running._timeline.packets import CLIENT
 
-FEW_FAULTS = 3
+_FEW_FAULTS = 3
 """This many faults, with what they did, fill half of a story."""
 
 
@@ -31,9 +31,11 @@ class Case:
         """The faults that get a step: the needed ones, or else all, or else those closest to the subject."""
         if self.needed:
             return [fault for fault in spans(self.records.history) if fault.id in self.needed]
+        since_ns = min(self.subject.start_ns, self.begun_ns) if self.subject.is_test else 0
         begun = [fault for fault in self.records.faults if fault.injected_at_ns <= self.subject.end_ns]
+        recent = [fault for fault in begun if fault.end_ns >= since_ns]
         closest = [fault for fault in self.active_faults if self._is_close(fault)]
-        return begun if len(begun) <= FEW_FAULTS else closest[:FEW_FAULTS]
+        return recent if len(recent) <= _FEW_FAULTS else closest[:_FEW_FAULTS]
 
     @cached_property
     def active_faults(self) -> list[FaultSpan]:

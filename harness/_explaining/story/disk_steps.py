@@ -13,6 +13,9 @@ from splitbrain.harness.running._timeline.entries import seconds
 
 _OPENS_MAX = 4
 
+_LATER_CALLS_MAX = 2
+"""A sentence has the last four phrases, and the call that it is about must be among them."""
+
 _UPKEEP_NS = 50_000_000
 """A compaction writes its output within this time before it removes its input."""
 
@@ -69,7 +72,7 @@ def _upkeep(storage: Storage) -> Iterator[Step]:
     before = [call for call in storage.calls if call.time_ns <= stop_ns and call.action not in ("loss", "open")]
     if event := _decisive_call(storage, before):
         has_ended_copy = bool(storage.contents.ended_by(event))
-        calls = [event] if event in storage.handling and not has_ended_copy else _around(before, event)
+        calls = [event] if event in storage.handling and not has_ended_copy else _around(storage, before, event)
         age = _outdated(storage, calls) if has_ended_copy else ""
         yield storage.step(calls[-1].time_ns, storage.work(calls, is_ending=True) + age)
     elif not storage.copies and (recent := [call for call in before if stop_ns - call.time_ns <= _UPKEEP_NS]):
@@ -91,19 +94,21 @@ def _decisive_call(storage: Storage, calls: Sequence[DiskCall]) -> DiskCall | No
     return next((call for call in reversed(removals) if (call.new_name or call.file) in files), None)
 
 
-def _around(calls: Sequence[DiskCall], event: DiskCall) -> list[DiskCall]:
+def _around(storage: Storage, calls: Sequence[DiskCall], event: DiskCall) -> list[DiskCall]:
     """Returns one round of making new files and removing old ones around a call, without the usual writes."""
     near = [call for call in calls if abs(call.time_ns - event.time_ns) <= _UPKEEP_NS]
     at = next(place for place, call in enumerate(near) if call is event)
     seen: set[tuple[str, str]] = {(event.action, event.new_name or event.file)}
     before, after = _one_round(near[:at][::-1], seen)[::-1], _one_round(near[at + 1 :], seen)
-    made = {call.file for call in (*before, event, *after) if call.action in ("rename", "create")}
-    renamed = event.file if event.action == "rename" else ""  # later calls with that name concern the next file
-    after = [call for call in after if call.file != renamed and call.action != "create"]
-    steps = [*before, event, *after]
-    return [
-        call for call in steps if call is event or call.action in _REMOVALS or call.is_on_directory or call.file in made
-    ]
+    new_files = {call.file for call in (*before, event) if call.action in ("create", "rename")}
+    of_copies = [call for copy in storage.copies for call in (copy.made, copy.synced)]
+
+    def is_upkeep(call: DiskCall) -> bool:
+        return call.action in _REMOVALS or call.is_on_directory
+
+    kept_before = [call for call in before if is_upkeep(call) or call.file in new_files]
+    kept_after = [call for call in after if is_upkeep(call) or call in of_copies]
+    return [*kept_before, event, *kept_after[:_LATER_CALLS_MAX]]
 
 
 def _one_round(calls: Sequence[DiskCall], seen: set[tuple[str, str]]) -> list[DiskCall]:

@@ -32,6 +32,4 @@ class Story:
     subject: str
     steps: Sequence[Step]
     headline: str = ""
-    suspects: tuple[str, ...] = ()
-    suspicion: str = ""
     remedy: str = ""
