@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Collection, Iterator
 
 from splitbrain.harness._explaining.story.call_steps import call_step
@@ -35,8 +34,7 @@ def other_faults_step(case: Case, told: Collection[str]) -> Iterator[Step]:
         return
     listed = faults_in_words(others)
     if len(listed) > _LISTED_CHARS_MAX:
-        families = Counter(fault.family for fault in others)
-        listed = f"{len(others)} faults ({', '.join(f'{count} {family}' for family, count in families.items())})"
+        listed = f"{len(others)} other faults, which the report lists"
     until_ns = max(fault.end_ns for fault in others)
     yield Step(others[0].injected_at_ns, f"Also active between now and {seconds(until_ns)}: {listed}.")
 

@@ -76,25 +76,32 @@ def _obscurity(anomaly: Anomaly) -> tuple[bool, bool]:
 
 
 def _details(case: Case) -> Iterator[Step]:
-    """Yields the steps that may be left out, the most important first."""
-    told = {fault.id for fault in case.faults}
-    losses: list[Step] = []
-    if storage := storage_of(case):
-        told.add(storage.stop.id)
-        yield from (fault_step(case, fault) for fault in case.records.faults if fault.id == storage.stop.id)
-        yield from (losses := list(subject_losses(storage)))
-    is_told_by_disk = storage is not None and (bool(losses) or storage.node in case.answering[:1])
-    yield from disk_steps(storage) if storage and is_told_by_disk else ()
-    for fault in case.faults if case.needed or not losses else ():
-        yield from fault_losses(case, fault, losses)
+    """Yields the steps that may be left out, the most important first.
+
+    A node's own work on its files comes last if it lost nothing there, and the wrong answer came from elsewhere.
+    """
+    storage = storage_of(case)
+    stops = [fault for fault in case.records.faults if storage and fault.id == storage.stop.id]
+    losses = list(subject_losses(storage)) if storage else []
+    own_work = list(disk_steps(storage)) if storage else []
+    troubled = list(troubled_steps(case))
+    told = {fault.id for fault in (*case.faults, *stops)} | {step.fault for step in troubled}
+
+    yield from (fault_step(case, stop) for stop in stops)
+    yield from losses
+    if storage and (losses or storage.node in case.answering[:1]):
+        yield from own_work
+    if case.needed or not losses:
+        unexplained = [] if storage and storage.copies else stops
+        yield from (step for fault in (*case.faults, *unexplained) for step in fault_losses(case, fault, losses))
     yield from race_steps(case)
-    yield from (troubled := list(troubled_steps(case)))
+    yield from troubled
     yield from answer_steps(case)
-    yield from other_faults_step(case, told | {step.fault for step in troubled})
+    yield from other_faults_step(case, told)
     yield from log_steps(case)
     yield from path_steps(case)
     yield from surrounding_steps(case)
-    yield from disk_steps(storage) if storage and not is_told_by_disk else ()
+    yield from own_work
 
 
 def _fitting(required: Sequence[Step], optional: Sequence[Step]) -> list[Step]:

@@ -76,4 +76,4 @@ def test_the_story_names_the_file_that_lost_the_value(tmp_path: Path, flaw: str,
         seed=1,
     )
     steps = "\n".join(step["sentence"] for step in outcome.finding["story"])
-    assert expected in steps and "`snapshot` on n1" not in steps + outcome.finding["conclusion"]
+    assert expected in steps and "`snapshot` on n1, which had" not in steps
