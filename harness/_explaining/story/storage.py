@@ -14,6 +14,8 @@ from splitbrain.harness.contracts.faults import Effect, FaultSpan
 from splitbrain.harness.running._timeline.disk_calls import DiskCall
 from splitbrain.harness.running._timeline.entries import seconds
 
+_STOPS_MAX = 3
+
 
 class Storage:
     """The files of `node`, which has had the subject since `reached_ns`, and was then stopped by `stops`.
@@ -124,7 +126,8 @@ def storage_of(case: Case) -> Storage | None:
         stops = records.stops(node, since_ns, subject.bad_ns)
         if stops and not any(_changes_files(stop, node) for stop in stops):
             storage = Storage(case, node, stops)
-            is_intact = storage.is_found and storage.unrecovered is None
-            if not is_intact or node in stopped or not case.faults:
+            # Unless the files show which stop mattered, singling out one of many would be a guess.
+            is_obvious = not (storage.is_found and case.faults) and len(stops) <= _STOPS_MAX
+            if storage.unrecovered or node in stopped or is_obvious:
                 return storage
     return None

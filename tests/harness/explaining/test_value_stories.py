@@ -51,6 +51,14 @@ def test_of_many_restarts_the_first_after_the_last_read_that_had_the_value_is_to
     assert faults(told(tmp_path, many_kills(stale()).op(8, key="4", value=57))) == ["kill-4"]
 
 
+def test_without_disk_calls_none_of_many_restarts_is_singled_out(tmp_path: Path) -> None:
+    script = stale()
+    for at_s in range(6, 12):
+        script.fault(f"kill-{at_s}", at_s, at_s + 0.5, ["n1"])
+    story = told(tmp_path, script)
+    assert faults(story) == [] and "6 kills of n1" in text(story)
+
+
 def test_a_sighting_on_another_node_does_not_clear_a_restart(tmp_path: Path) -> None:
     assert faults(told(tmp_path, many_kills(stale()).op(19, "n2", key="4", value=57))) == ["kill-3"]
 
