@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 
 from splitbrain.harness._explaining.story.fault_names import faults_in_words
 from splitbrain.harness.contracts._documents.cause import Cause, FailingShare, Standing
-from splitbrain.harness.contracts.faults import FaultSpan
+from splitbrain.harness.contracts.faults import FaultSpan, family_of
 from splitbrain.harness.contracts.suggestions import listed
 
 _CHANCE_MAX = 0.01
@@ -95,7 +95,7 @@ def _comparison_in_words(cause: Cause) -> Iterator[str]:
         return
     with_faults = "with such faults" if cause.get("fewest") else "with other seeds"
     controls = {family: share for family, share in cause.get("without", {}).items() if share["runs"]}
-    has_one_family = len(cause.get("without", {})) == 1
+    has_one_family = len(set(map(family_of, cause.get("fewest", ())))) == 1
     counts = [f"{_share(cause['rate'])} failed {with_faults}"]
     for family, share in controls.items():
         counts.append(f"{_share(share)} without {'them' if has_one_family else f'the {family} faults'}")

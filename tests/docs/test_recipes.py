@@ -29,7 +29,7 @@ PLAIN_RACES = ("stale-cache",)
 SEEDS_MAX = 10
 """Every recipe needs at most one seed. The others allow for a build of Python with another history."""
 
-CONSTANT = re.compile(r"[✗✓] \w+ [^:]+|claim: [\w-]+|held .+|earlier .+ before")
+CONSTANT = re.compile(r"[✗✓] \w+ [^:]+|claim: [\w-]+|held .+|Cause: an? \w+|No fault is needed")
 """Matches the parts of an output that do not depend on the history, which differs between builds of Python."""
 
 pytestmark = [needs_namespaces, pytest.mark.timeout(1800)]

@@ -117,13 +117,18 @@ class FailingRun:
             script[id] = script[id].model_copy(update=fields)
         return plan.model_copy(update={"script": entries.with_ids(script)})
 
+    @property
+    def end_of_violation_s(self) -> float:
+        """The length of a load that ends soon after the violation. It is longer than the load if that came later."""
+        return self.violated_s + _MARGIN_S
+
     def end_of_first_faults_s(self, count: int) -> float:
         """Returns the length of load that should show the violation if it needs only the first faults.
 
         A violation that only the final reads have shown does not need the load after its faults, which might hide it.
         """
         if self.violated_s <= self.load_s:
-            return self.violated_s + _MARGIN_S
+            return self.end_of_violation_s
         next_due_s = [fault["injected_at_ns"] / 1e9 for fault in self.faults[count : count + 1]]
         return max([self.end_of_faults_s(self.ids[:count]), *next_due_s])
 

@@ -12,6 +12,7 @@ from collections.abc import Collection, Iterator
 from splitbrain.harness.batch._reducing.failing_run import FailingRun
 from splitbrain.harness.contracts._draws.points import ANY, TRIGGER
 from splitbrain.harness.contracts.faults import family_of
+from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning._script import entries
 from splitbrain.harness.running.planning._script.entries import Entry
 from splitbrain.harness.running.planning._script.single_hits import is_hit
@@ -41,6 +42,8 @@ def candidates(smallest: FailingRun, recorded: FailingRun, *, may_shorten: bool)
     else:
         alone = smallest.ending_at(alone, smallest.load_s).model_copy(update={"extend": _EXTENSION_S})
         yield alone
+        if not smallest.faults and (busier := _busier(alone)):
+            yield busier
         if not alone.nemeses:
             yield _repeated(alone)
     alike = [fault for fault in recorded.faults if fault["family"] in smallest.families]
@@ -48,6 +51,15 @@ def candidates(smallest: FailingRun, recorded: FailingRun, *, may_shorten: bool)
         yield with_families(recorded.plan, smallest.families)
     else:
         yield recorded.with_only([fault["id"] for fault in alike])
+
+
+def _busier(plan: Plan) -> Plan | None:
+    """Returns a plan with more requests a second, which makes a race likelier. Returns None if the load has no rate."""
+    rate = getattr(resolve(plan).workload, "rate", None)
+    if not isinstance(rate, int | float) or not rate:
+        return None
+    workload = plan.workload.model_copy(update={"options": {**plan.workload.options, "rate": rate * _REPEATS}})
+    return plan.model_copy(update={"workload": workload})
 
 
 def _repeated(plan: Plan) -> Plan:

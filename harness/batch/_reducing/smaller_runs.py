@@ -111,7 +111,7 @@ class FaultSearch:
         forms = [whole]
         if self._may_shorten and ids:
             short = run.ending_at(whole, run.end_of_faults_s(ids))
-            whole = run.ending_at(whole, run.end_of_first_faults_s(len(run.faults)))
+            whole = run.ending_at(whole, run.end_of_violation_s)
             forms = [short, whole] if short.time < whole.time else [whole]
         return list(islice(_with_other_loads(forms), number))
 

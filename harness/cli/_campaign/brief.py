@@ -9,6 +9,7 @@ from pathlib import Path
 
 from splitbrain.harness._explaining import finding_text
 from splitbrain.harness._explaining.cause import is_ready_for_a_fix
+from splitbrain.harness.batch._reducing import record
 from splitbrain.harness.batch.campaign._overview.sentences import missing_failovers
 from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.batch.campaign._search.account import State
@@ -75,8 +76,7 @@ def _headline(found: CampaignDocument, failures: Sequence[CampaignFailure], targ
         return f"[bold]{show.plain(summary.first_line(wording.headline(failures[0])))}[/]"
     outcomes = {Verdict.PASS.value: "no claim was violated", Verdict.ERROR.value: "the test could not be carried out"}
     outcome = outcomes.get(found["verdict"], "too little was tested")
-    if conclusion := fixes.conclusion(found):
-        outcome = f"{conclusion}, and {outcome}" if found["verdict"] == Verdict.PASS.value else conclusion
+    outcome = fixes.outcome(found, outcome)
     stopped = "; stopped early" if found.get("stopped") else ""
     return f"[bold]{show.plain(target)}[/]: {outcome} in {_effort(found)}{stopped}"
 
@@ -114,7 +114,8 @@ def _of_search(found: CampaignDocument, runs_root: Path, passes: Sequence[Run]) 
     for failure in found["failures"][:1] if "fixes" not in found else ():
         command = shlex.join(["splitbrain", "verify", str(runs_root / failure["run"])])
         advice = f"; `{command}` tells whether that is fixed" if (runs_root / failure["run"]).is_dir() else ""
-        yield "earlier", f"{printed(failure['claim'])} was violated before{advice}"
+        if not (runs_root / failure["run"] / record.FILE).exists():  # otherwise, `test` has compared the counts
+            yield "earlier", f"{printed(failure['claim'])} was violated before{advice}"
     if found.get("page"):
         yield "page", str(found["page"])
     yield "next", _next_step(found, runs_root, has_progressed=any(run.searches for run in passes))

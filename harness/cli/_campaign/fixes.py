@@ -93,17 +93,17 @@ def _is_found_again(failure: KnownFailure, found: CampaignDocument) -> bool:
     return any(other["claim"] == failure.claim or not failure.name for other in here)
 
 
-def conclusion(found: CampaignDocument) -> str:
-    """Returns a clause about the earlier failures, or an empty string if none was tested."""
+def outcome(found: CampaignDocument, of_search: str) -> str:
+    """Returns the clause for the first line. `of_search` is the clause about the search alone."""
     conclusions = [fix["conclusion"] for fix in found.get("fixes", ())]
     subject = "the earlier failure is" if len(conclusions) == 1 else "the earlier failures are"
     if not conclusions:
-        return ""
-    if set(conclusions) == {_FIXED}:
-        return f"{subject} fixed" if found["verdict"] == Verdict.PASS.value else ""
-    return (
-        "an earlier failure is not shown to be fixed" if set(conclusions) <= {_FIXED, _UNDECIDED} else "still failing"
-    )
+        return of_search
+    if set(conclusions) != {_FIXED}:
+        return f"{subject} not shown to be fixed"
+    if found["verdict"] == Verdict.PASS.value:
+        return f"{subject} fixed, and {of_search}"
+    return f"no earlier failure recurred, but {of_search}"
 
 
 def rows(found: CampaignDocument, verifications: Sequence[Verification], target: str) -> Iterator[tuple[str, str]]:
@@ -114,7 +114,7 @@ def rows(found: CampaignDocument, verifications: Sequence[Verification], target:
     for fix, verification in zip(found.get("fixes", ()), verifications, strict=True):
         old = fix["old"]
         yield "before", f"{old['failed']} of {old['runs']} runs of the reduced plan violated {printed(fix['claim'])}"
-        yield "now", _now(verification, fix["conclusion"], is_pass=found["verdict"] == Verdict.PASS.value)
+        yield "now", _now(verification, fix["conclusion"], has_failed=found["verdict"] == Verdict.FAIL.value)
         if fix["conclusion"] == _UNDECIDED:
             yield from (("", line) for line in verification.consequences())
         elif fix["conclusion"] == _FIXED and found["verdict"] == Verdict.PASS.value:
@@ -122,7 +122,7 @@ def rows(found: CampaignDocument, verifications: Sequence[Verification], target:
             yield "keep", shlex.join(command)
 
 
-def _now(verification: Verification, conclusion: str, *, is_pass: bool) -> str:
+def _now(verification: Verification, conclusion: str, *, has_failed: bool) -> str:
     decided = verification.tried - verification.undecided
     text = f"{decided - verification.passed} of {decided} did"
     if verification.violation:
@@ -133,7 +133,7 @@ def _now(verification: Verification, conclusion: str, *, is_pass: bool) -> str:
         text += "; the program did not always reach the same moment, so the faults also came at others"
     if conclusion == _STILL_FAILING:
         return f"{text}, {'so it is not fixed' if verification.failing else 'but the search then found a violation'}"
-    if conclusion == _FIXED and is_pass:
+    if conclusion == _FIXED and not has_failed:
         confidence = f"{verification.confidence * 100:g} % confidence"
         return f"{text}; at {confidence}, the failure is gone, or at least {RARER} times rarer"
     return text

@@ -40,7 +40,14 @@ class CampaignProgress(Ticker):
     """A context manager that shows a campaign's share done, time left, run counts, failures and current runs."""
 
     def __init__(
-        self, name: str, runs_max: float, budget_s: float, rows: KnownRows, runs_root: Path, *, is_test: bool = False
+        self,
+        name: str,
+        runs_max: float,
+        budget_s: float,
+        rows: KnownRows | None = None,
+        runs_root: Path = Path("runs"),
+        *,
+        is_test: bool = False,
     ) -> None:
         super().__init__()
         self._rows = rows
@@ -69,7 +76,7 @@ class CampaignProgress(Ticker):
         self._share, self._status = 1, "writing the reports"
 
     def watch(self, ended: Sequence[Run], plans: Sequence[Plan]) -> None:
-        for line in self._rows.news(ended):
+        for line in self._rows.news(ended) if self._rows else ():
             echo(line, err=True)  # on a terminal, it appears above the progress line
         searched = [run for run in ended if not run.is_measuring]
         measured = len(ended) - len(searched) + (self._runner.unrecorded if self._runner else 0)

@@ -117,6 +117,16 @@ def test_a_loss_that_later_writes_hide_is_found_by_ending_the_load_early() -> No
     assert reduced(System(fails)).cause["faults"] == ["kill-2"]
 
 
+def test_a_fault_that_only_prolongs_the_load_is_dropped() -> None:
+    cause = reduced(System(lambda plan, ids: "kill-1" in ids and plan.time >= 5), reduction_of(plan_with(3))).cause
+    assert cause["fewest"] == ["kill-1"]
+
+
+def test_a_race_without_faults_gets_a_busier_load() -> None:
+    reduction = reduced(System(lambda plan, _: plan.load_seed is None or "rate" in plan.workload.options))
+    assert (reduction.cause["standing"], reduction.cause["rate"]) == ("no-fault", {"failed": 6, "runs": 6})
+
+
 def test_a_failure_without_faults_blames_none() -> None:
     cause = reduced(needing()).cause
     assert (cause["standing"], cause["faults"], cause["trials"][0]) == ("no-fault", [], {"faults": [], "failed": True})
