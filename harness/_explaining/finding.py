@@ -172,7 +172,6 @@ class Findings:
         if "requests" in anomaly.details:  # they show the same operations in the user's terms
             steps = [step for step in steps if step.fault]
         quoted = quoted_log(anomaly)
-        ends_in_violation = steps and steps[-1].is_trouble and not steps[-1].fault
         finding: Finding = {
             "claim": claim,
             "extent": self._extent(claim, anomaly),
@@ -180,7 +179,7 @@ class Findings:
             "message": anomaly.message,
             "headline": story.headline or headline(history, anomaly),
             "subject": story.subject,
-            "time_ns": steps[-1].time_ns if ends_in_violation else period_ns(history, anomaly)[1],
+            "time_ns": period_ns(history, anomaly)[1],
             "proof": list(anomaly.ops),
             "quoted": quoted if "log" in anomaly.details else [],
             "requests": [] if "log" in anomaly.details else quoted,
