@@ -177,7 +177,7 @@ def test_json_has_the_finding_that_was_stored(splitbrain: Splitbrain) -> None:
     (splitbrain.folder / "plan.yaml").write_text(json.dumps(generated(0)))
     answer = splitbrain.json("run", "--plan", "plan.yaml", "--seed", "0")
     assert answer["finding"] == stored(splitbrain.folder / answer["run"])
-    assert answer["finding"]["story"] and answer["finding"]["cause"]["faults"]
+    assert answer["finding"]["story"] and not answer["finding"]["cause"]["faults"], "no replay has blamed a fault"
 
 
 def test_verbose_adds_the_claims_and_figures(splitbrain: Splitbrain) -> None:
@@ -244,5 +244,5 @@ def test_all_views_of_a_search_show_the_finding_of_its_run(splitbrain: Splitbrai
         assert of_campaign_page(server.get(f"/campaigns/{answer['name']}").page) == expected
 
     no_fault = {"standing": "no-fault", "faults": [], "trials": [{"faults": [], "failed": True}]}
-    revised = update(RunFolder(runs / failure["run"]), no_fault)
+    revised = update(RunFolder(runs / failure["run"]), Reduced(no_fault))
     assert with_page(answer, runs)["failures"][0]["finding"] == revised

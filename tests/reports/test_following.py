@@ -6,9 +6,12 @@ import json
 import re
 from collections.abc import Callable
 from pathlib import Path
+from typing import Any
 
 import pytest
 
+from splitbrain.harness._explaining.finding import Reduced, update
+from splitbrain.harness.running.run_directory import RunFolder
 from tests.cli.conftest import Splitbrain
 from tests.reports.axe import judge
 from tests.reports.chromium import Chromium
@@ -54,10 +57,17 @@ def write_server(folder: Path) -> None:
     server.write_text(server.read_text().replace("os.fsync(log)", "print('stored key', key, flush=True)"))
 
 
+def with_cause(run: RunFolder) -> Any:
+    """Blames the last fault before the violation, as replays might have, and returns the finding."""
+    verdict = json.loads(run.verdict.read_text())
+    earlier = [fault["id"] for fault in verdict["faults"] if fault["start_ns"] <= verdict["finding"]["time_ns"]]
+    return update(run, Reduced({"standing": "confirmed", "faults": earlier[-1:], "trials": []}))
+
+
 def follow(browser: Chromium, folder: Path, narrowed: str) -> Timeline:
     """Takes the reader's way by mouse, by keyboard and on a phone, and returns to the first screen."""
     [page] = folder.glob("runs/*/2*/report.html")
-    finding = json.loads(page.with_name("verdict.json").read_text())["finding"]
+    finding = with_cause(RunFolder(page.parent))
     timeline = Timeline(browser, page)
     for choose, width, dark in (
         (timeline.click, 1440, False),

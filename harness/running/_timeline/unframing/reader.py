@@ -9,7 +9,9 @@ from contextlib import suppress
 from splitbrain.harness.running._timeline.entries import printable_text
 from splitbrain.harness.running._timeline.unframing import http, postgres, resp
 
-CHARS_MAX = 1000
+CHARS_MAX = 4000
+"""As much as an exchange keeps of a message. A worker may fetch a dozen jobs in one reply."""
+
 _SEPARATORS = re.compile("[·↵«»]")
 
 
