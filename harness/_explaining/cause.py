@@ -8,6 +8,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 
 from splitbrain.harness._explaining.story.fault_names import faults_in_words
+from splitbrain.harness._explaining.story.words import joined
 from splitbrain.harness.contracts._documents.cause import Cause, FailingShare, Standing
 from splitbrain.harness.contracts.faults import FaultSpan, family_of
 from splitbrain.harness.contracts.suggestions import listed
@@ -53,6 +54,12 @@ def controls_needed(failed: int, runs: int) -> int | None:
     return next((controls for controls in _CONTROLS if chance(controls) <= _CHANCE_MAX), None)
 
 
+def controls_left(rate: FailingShare, without: FailingShare) -> int | None:
+    """Returns how many more replays without a fault must pass, or None if no number of them would confirm it."""
+    needed = controls_needed(rate["failed"], rate["runs"])
+    return None if needed is None or without["failed"] else max(needed - without["runs"], 0)
+
+
 def conclusion(cause: Cause, fewest: Sequence[FaultSpan], injected: Sequence[FaultSpan]) -> str:
     """States the cause, or that none is known.
 
@@ -63,12 +70,22 @@ def conclusion(cause: Cause, fewest: Sequence[FaultSpan], injected: Sequence[Fau
         return "No fault is needed: the failure also occurs without any." if had_faults else "No fault is needed."
     if cause["standing"] == "confirmed":
         return f"Cause: {faults_in_words(fewest) if fewest else listed(cause['faults'])}."
+    if len(fewest) > 1 and (families := _needed_families(cause)):
+        needed = f"The failure needs faults of the type {joined(families)}"
+        return f"The cause is not confirmed. {needed}, but the replays have not shown which ones."
     untested = "The cause is not confirmed." if cause["trials"] else "No replay has tested the cause."
     if 0 < len(injected) <= FEW_FAULTS:
         return f"{untested} This run had only {faults_in_words(injected)}."
     if cause["trials"] and 0 < len(fewest) <= FEW_FAULTS:
         return f"{untested} The smallest failing run had only {faults_in_words(fewest)}."
     return untested
+
+
+def _needed_families(cause: Cause) -> list[str]:
+    """Returns the types of fault without which the failure was shown not to occur."""
+    if "rate" not in cause:
+        return []
+    return [family for family, share in cause.get("without", {}).items() if controls_left(cause["rate"], share) == 0]
 
 
 def replays_in_words(cause: Cause) -> str:

@@ -17,7 +17,7 @@ from splitbrain.harness._explaining.story.records import Records
 from splitbrain.harness._explaining.story.steps import Step, Story
 from splitbrain.harness._explaining.story.storage import storage_of
 from splitbrain.harness._explaining.story.subject import subject_of
-from splitbrain.harness._explaining.story.trail import similar_writes
+from splitbrain.harness._explaining.story.trail import similar_writes, trail_of
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.running._launch.headline import ANOMALIES_MAX
@@ -52,9 +52,23 @@ class Stories:
         return self._told[identity]
 
     def most_telling(self, anomalies: Sequence[Anomaly]) -> Anomaly | None:
-        """Returns the first violation that is a lost write, which its claim names, or else the first with a story."""
-        first = sorted(anomalies[:ANOMALIES_MAX], key=_obscurity)
+        """Returns the first violation that has a story. A lost write comes first, because its claim names it.
+
+        Among equals, a value that the messages were seen to carry comes first. In a short run, some values are such
+        small numbers that they cannot be told from others.
+        """
+
+        def rank(anomaly: Anomaly) -> tuple[bool, ...]:
+            return *_obscurity(anomaly), not self._is_followed(anomaly)
+
+        first = sorted(anomalies[:ANOMALIES_MAX], key=rank)
         return next((anomaly for anomaly in first if self.of(anomaly)), None)
+
+    def _is_followed(self, anomaly: Anomaly) -> bool:
+        records = self._records
+        if not (records.history.has_times and records.calls):
+            return False
+        return bool(trail_of(records, subject_of(records.history, anomaly)).carriers)
 
     def _story(self, anomaly: Anomaly, needed: Collection[str]) -> Story | None:
         case = Case(self._records, subject_of(self._records.history, anomaly), needed)

@@ -97,9 +97,13 @@ class FailingRun:
     def with_first_faults(self, count: int) -> Plan:
         """Returns a plan whose run is the same as this one until the first fault that it drops is due.
 
-        The other faults keep their time slots. The hits of a sweep must be single entries, which do not move.
+        The hits of a sweep must be single entries, because a sweep would choose other ones.
         """
-        return self.plan.model_copy(update={"faults": self.ids[:count]}) if count else self.with_only([])
+        return self.selecting(self.ids[:count]) if count else self.with_only([])
+
+    def selecting(self, ids: Sequence[str]) -> Plan:
+        """Returns a plan that injects only some of the faults. The others keep their time slots."""
+        return self.plan.model_copy(update={"faults": list(ids)})
 
     def with_only(self, ids: Collection[str]) -> Plan:
         """Returns a plan whose script has some of the faults, at the same times and on the same nodes."""

@@ -8,7 +8,7 @@ import math
 from collections.abc import Callable, Iterable, Iterator
 from itertools import count, islice
 
-from splitbrain.harness._explaining.cause import controls_needed
+from splitbrain.harness._explaining.cause import FEW_FAULTS, controls_left
 from splitbrain.harness.batch._known_failures.attempts import Attempt, Attempts
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._reducing import reliable_plans
@@ -47,6 +47,8 @@ _ACTIVITIES: dict[Stage, str] = {
     "cause": "running it without those faults",
     "load": "trying fewer clients and keys",
 }
+
+_NO_RUNS: FailingShare = {"failed": 0, "runs": 0}
 
 HasRoom = Callable[[float], bool]
 """Returns whether less than a share of the budget is spent."""
@@ -120,7 +122,9 @@ class Reduction:
         if not self.smallest.faults:
             return "unknown" if self._has_own_faults else "no-fault"
         is_compared = all(self._controls_left(family) == 0 for family in self.smallest.families)
-        return "confirmed" if self._is_simulated and "faults" in self.finished and is_compared else "unknown"
+        # Among many faults, some are left only because the failure has vanished by chance without them.
+        is_minimal = "faults" in self.finished and len(self.smallest.faults) <= FEW_FAULTS
+        return "confirmed" if self._is_simulated and is_minimal and is_compared else "unknown"
 
     @property
     def _is_simulated(self) -> bool:
@@ -262,9 +266,8 @@ class Reduction:
 
     def _controls_left(self, family: str) -> int | None:
         """Returns how many more replays without a type of fault must pass, or None if no number would confirm it."""
-        share = self.without.get(family, {"failed": 0, "runs": 0})
-        needed = controls_needed(self.rate.failed, self.rate.tried) if self.rate else None
-        return None if needed is None or share["failed"] else max(needed - share["runs"], 0)
+        rate: FailingShare = {"failed": self.rate.failed, "runs": self.rate.tried} if self.rate else _NO_RUNS
+        return controls_left(rate, self.without.get(family, _NO_RUNS))
 
     def _results(self, plans: Iterable[Plan]) -> Iterator[Attempt]:
         """Yields the results of the plans that begin within the share of the current stage."""

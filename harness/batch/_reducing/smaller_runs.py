@@ -2,8 +2,9 @@
 """Searches for a run that fails with fewer faults, a shorter load, and fewer clients and keys.
 
 The search begins with exact replays. A run that keeps its first faults and drops the later ones is unchanged until
-then, so a bisection finds the last fault that the failure needs. Dropping an earlier fault shifts the timing of all
-that follows, and a failure may vanish by chance. Each such plan therefore gets several chances.
+then, so a bisection finds the last fault that the failure needs. If that fault does not suffice, it is kept, and the
+next bisection finds the one before it. Dropping an earlier fault shifts the timing of all that follows, and a failure
+may vanish by chance. The faults that were found therefore get several chances to fail alone.
 """
 
 from __future__ import annotations
@@ -13,7 +14,6 @@ from itertools import count, islice
 from typing import Protocol
 
 from splitbrain.harness._explaining.cause import FEW_FAULTS
-from splitbrain.harness._explaining.ddmin import fewest_of
 from splitbrain.harness.batch._reducing.failing_run import FailingRun
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
@@ -60,6 +60,7 @@ class FaultSearch:
             self._replays.find_smaller([run.with_first_faults(0)])
         self._drop_later_faults()
         self._drop_earlier_faults()
+        self._drop_single_faults()
         self._drop_triggers()
         if self._may_shorten:
             self._end_load_early()
@@ -86,23 +87,37 @@ class FaultSearch:
         return run.ending_at(plan, run.end_of_first_faults_s(count)) if self._may_shorten else plan
 
     def _drop_earlier_faults(self) -> None:
-        """Keeps the last fault before the violation, and as few of the others as possible."""
+        """Collects the necessary faults from the last one backwards, until they fail without the others."""
         run = self._replays.smallest
-        if len(run.faults) < 2:
+        if not run.faults:
             return
-        last = (run.ids_before_violation or run.ids)[-1]
-        if self._replays.find_smaller(self._chances([last], _CHANCES_OF_ONE)):
-            return
+        *earlier, last = run.ids_before_violation or run.ids
+        kept = [last]
+        while len(kept) < len(self._replays.smallest.faults) and len(kept) <= FEW_FAULTS:
+            chances = _CHANCES_OF_ONE if len(kept) == 1 else _CHANCES
+            if self._replays.find_smaller(self._chances(kept, chances)) or not earlier:
+                return
+            *earlier, previous = self._fewest_first(earlier, kept)
+            kept.insert(0, previous)
 
-        def first_failing(subsets: Sequence[Sequence[str]]) -> Sequence[str] | None:
-            plans = (plan for subset in subsets for plan in self._chances([*subset, last], _CHANCES))
-            if not self._replays.find_smaller(plans):
-                return None
-            return [id for id in self._replays.smallest.ids if id != last]
+    def _fewest_first(self, earlier: list[str], kept: Sequence[str]) -> list[str]:
+        """Bisects for the fewest of the `earlier` faults, from the first on, with which the `kept` ones fail."""
+        passing, failing = 0, len(earlier)
+        while failing - passing > 1:
+            middle = (passing + failing) // 2
+            if self._replays.find_smaller([self._replays.smallest.selecting([*earlier[:middle], *kept])]):
+                failing = middle
+            else:
+                passing = middle
+        return earlier[:failing]
 
-        others = fewest_of([id for id in run.ids if id != last], first_failing)
-        if others:  # the last fault may only have prolonged the load, or revealed the damage sooner
-            self._replays.find_smaller(self._chances(others, _CHANCES))
+    def _drop_single_faults(self) -> None:
+        """A bisection keeps a fault that has only prolonged the load, or whose absence has spoiled the timing."""
+        ids = self._replays.smallest.ids
+        for id in reversed(ids) if len(ids) <= FEW_FAULTS + 1 else ():
+            left = self._replays.smallest.ids
+            if id in left and len(left) > 1:
+                self._replays.find_smaller(self._chances([other for other in left if other != id], _CHANCES))
 
     def _chances(self, ids: Sequence[str], number: int) -> list[Plan]:
         """Returns plans with some of the faults. The load ends early or as before, and then has other seeds."""

@@ -110,6 +110,14 @@ def test_each_of_several_faults_is_compared_with_its_absence(guilty: list[str]) 
     assert cause["without"] == {family_of(id): {"failed": 0, "runs": 4} for id in guilty}
 
 
+def test_a_fault_that_harms_only_at_its_recorded_moment_keeps_those_before_it_and_is_not_blamed() -> None:
+    first = [fault["id"] for fault in faults_of(PLAN)[:7]]
+    system = System(lambda _, ids: set(first) <= set(ids) and "clock-7" in ids)
+    cause = reduced(system).cause
+    assert (cause["standing"], cause["fewest"]) == ("unknown", [*first, "clock-7"])
+    assert conclusion(cause, 8 * [None], []).startswith("The cause is not confirmed. The failure needs faults of the")
+
+
 def test_a_loss_that_later_writes_hide_is_found_by_ending_the_load_early() -> None:
     def fails(plan: Plan, ids: Sequence[str]) -> bool:
         return "kill-2" in ids and plan.time - plan.timed_faults[ids[-1]].at < 3
