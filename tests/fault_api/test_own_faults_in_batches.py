@@ -90,14 +90,11 @@ def test_a_result_names_the_test_once_and_the_fault_by_its_call(
     assert "kinds hit" not in printed
 
 
-def test_verify_shrinks_nothing_and_its_regression_test_needs_the_test(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_the_regression_test_of_a_failure_with_own_faults_needs_the_test(tmp_path: Path) -> None:
     outcome = failed(tmp_path)
     plan, failure = outcome.experiment.plan, KnownFailure.of(outcome.folder, None, "verify")
     verification = Verification(outcome.folder, failure, plan, 0.95)
     started: list[Plan] = []
-    monkeypatch.setattr(_shrink, "shrink", lambda *_, **__: pytest.fail("there is nothing to shrink"))
     with attempts(1, failure, started.append) as pool:
         verification.run(pool, budget_s=0)
     assert not started

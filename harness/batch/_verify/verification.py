@@ -243,7 +243,7 @@ class Verification:
                     return
             elif self.changed_files or self.old.failed >= FAILURES_ENOUGH or not pool.first_failure([recorded]):
                 return
-        if self.old:
+        if self.old and not self.changed_files:
             yield from self.old.measure(self.folder, pool, goes_on, self.failure)
 
     def _reduced(self, pool: Attempts) -> Iterator[Attempt]:
@@ -256,7 +256,8 @@ class Verification:
         try:
             reduction.run(pool, has_room, ("faults", "rate"), results.append)
         finally:
-            self.old = reduction.rate
+            smallest = self.failure.checked_by(reduction.smallest.with_only(reduction.smallest.ids))
+            self.old = reduction.rate or FailureRate.of(self.failure, smallest)
         yield from results
 
     def _measured_again(
