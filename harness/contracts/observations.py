@@ -21,6 +21,7 @@ concerned, and its value is one of these JSON objects:
                 a probe whose workload declares an unusual effect always has its `kind` and its `type`; one that
                 failed although the data allowed it is `unjustified`
     effect      {"f": "fetch", "effect": "read"}: see `harness.judging._recorded_effects`
+    no-leader   {"answer": "10.9.9.9"}: the target's answer, if none in the run has named a node as the leader
     stall       {"since_ns": 4921000000}: see `harness.judging._stalls.recorded`
     extra-read  {"f": "read", "key": "3", "at_ns": 9000000000, "value": 7}: a final read of a node without a client
 

@@ -54,6 +54,9 @@ class OfTarget(PluginView):
     infers_leader: bool = False
     """Whether `primaries` guesses the leader from the messages between nodes. A pass then says so."""
 
+    unknown_leader: str = ""
+    """The latest answer in which `primaries` has found no node. A run that never knew its leader quotes it."""
+
     reuse_disks: bool | None = None
     """Whether a planned stop and a second start keep all effects of the setup, so that campaigns can skip it.
 

@@ -16,6 +16,7 @@ from pydantic import ValidationError
 
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts._copies import Copies, ReadsCopies
+from splitbrain.harness.contracts._described_requests import SentRequest
 from splitbrain.harness.contracts._load.command_suite import WORKLOAD, CommandSuite
 from splitbrain.harness.contracts._load.traits import traits_of
 from splitbrain.harness.contracts._service_settings.settings import ServiceSettings
@@ -39,12 +40,13 @@ from splitbrain.targets.program import readiness, start_dates, suite
 from splitbrain.targets.program._api import tokens
 from splitbrain.targets.program._api.settings import HOST_REFUSALS, LOCAL_HOST
 from splitbrain.targets.program._api.settings import WORKLOAD as API
+from splitbrain.targets.program._leader_answers import named_nodes, quotable
 from splitbrain.targets.program._operator_programs import rejoin
 from splitbrain.targets.program._protocol.service import ProtocolService
 from splitbrain.targets.program.fields import DELETE, Leader, Promise, Ready, TestFields
 from splitbrain.targets.program.fields import Client as ClientFields
 from splitbrain.targets.program.http import Answer, Requests
-from splitbrain.targets.program.http_client import HttpClient
+from splitbrain.targets.program.http_client import HttpClient, _sent_request
 from splitbrain.targets.program.http_results import HttpResults
 from splitbrain.targets.program.line_client import LineClient, Programs
 from splitbrain.targets.program.node_fields import Peers
@@ -128,6 +130,7 @@ class Described:
         self.rejoin = partial(rejoin, self, fields.rejoin) if fields.rejoin else None
         self.standbys_follow = bool(fields.claims)  # no vendor promises that of a promotion by hand
         self.log_files: Sequence[str] = fields.logs
+        self.unknown_leader = ""
         self._programs: Programs | None = None
         self._results = {name: HttpResults(name) for name in fields.client.served}
         self._workload = self.workloads[0]
@@ -154,6 +157,13 @@ class Described:
     def guesses_client(self) -> bool:
         """Whether the load is the default HTTP API, because the file describes no client."""
         return self._has_clients and self._workload != API and "client" not in self._fields.model_fields_set
+
+    def describes_requests(self, workload: str) -> bool:
+        """See `harness.contracts._described_requests.DescribesRequests`."""
+        return "client" in self._fields.model_fields_set and workload in (self._fields.client.http or {})
+
+    def sent_request(self, workload: str, op: Operation) -> SentRequest:
+        return _sent_request(workload, (self._fields.client.http or {})[workload], op)
 
     @property
     def _uses_protocol(self) -> bool:
@@ -343,10 +353,12 @@ class Described:
             return [node for node in cluster.nodes if node == leader]
         system = system_of(self, cluster.nodes)
         address = cluster.address if isinstance(cluster, StartsClients) else str
+        names = {node.name: {*node.names, address(node.name)} for node in system.nodes}
         for asked in system.serving, self._behind_proxies(system, on_any_port=bool(leader.port)):
-            answers = set(await asyncio.gather(*(self._leader(cluster, node, leader) for node in asked)))
-            if named := [node.name for node in system.nodes if answers & {*node.names, address(node.name)}]:
+            answers = set(filter(None, await asyncio.gather(*(self._leader(cluster, node, leader) for node in asked))))
+            if named := named_nodes(answers, names):
                 return named
+            self.unknown_leader = quotable(answers) or self.unknown_leader
         return []
 
     def _behind_proxies(self, system: System, *, on_any_port: bool = False) -> list[str]:
@@ -434,8 +446,9 @@ class Described:
             await readiness.wait_for(attempt, f"{node} did not become ready", timeout_s)
         else:
             workload, op = self._probe(str(check.operation))
+            request = self.sent_request(workload, op) if self.describes_requests(workload) else None
             await readiness.wait_for(
-                lambda: readiness.perform(self._client(workload, cluster, node), op),
+                lambda: readiness.perform(self._client(workload, cluster, node), op, request),
                 f"no {op.f} succeeded on {node}",
                 timeout_s,
             )

@@ -7,8 +7,10 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
 
+from splitbrain.harness.contracts._described_requests import SentRequest, field_of
 from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.contracts.operation import Operation
+from splitbrain.harness.contracts.scalars import json_text
 from splitbrain.targets.program import templates
 from splitbrain.targets.program.fields import DELETE, Case, Request
 from splitbrain.targets.program.http import Answer, Requests
@@ -20,6 +22,9 @@ from splitbrain.targets.request_errors import Malformed, Unanswered, failure
 
 _ABSENT = (404, 410)
 _TRY_LATER = (408, 425, 429)
+
+_BODY_CHARS_MAX = 200
+_NUMBER_HINT = '"{value}" sends a number, despite its quotes; "{value|json}" sends a string'
 
 
 class HttpClient:
@@ -46,8 +51,7 @@ class HttpClient:
         `Indeterminate` for any other error. Raises `Unsupported` if the server's responses do not match the target
         file.
         """
-        deletes = op.f == "write" and op.value is None
-        request, values = self._requests[DELETE if deletes else op.f], values_of(op)
+        request, values = self._requests[_name_of(op)], values_of(op)
         harmless = request.method == "GET" and op.f == "read"
         headers = {name: templates.fill_request(text, values) for name, text in request.headers.items()}
         path, body = templates.fill_request(request.path, values), templates.fill_json(request.body, values)
@@ -91,6 +95,20 @@ class HttpClient:
             with suppress(Unanswered):
                 return Failed({**error, "current": self._results.read(op, answer, path)})
         return Failed({**error, "text": answer.excerpt})
+
+
+def _name_of(op: Operation) -> str:
+    return DELETE if op.f == "write" and op.value is None else op.f
+
+
+def _sent_request(workload: str, requests: Mapping[str, Request], op: Operation) -> SentRequest:
+    """Describes the request for an operation. Its headers are left out, because they may hold a login."""
+    request, values = requests[_name_of(op)], values_of(op)
+    text = f"{request.method} {templates.fill_request(request.path, values)}"
+    if (body := templates.fill_json(request.body, values)) is not None:
+        text += f" with the body {(body if isinstance(body, str) else json_text(body))[:_BODY_CHARS_MAX]}"
+    has_number = any(place and field == "{value}" for place, field in templates.strings_in(request.body))
+    return SentRequest(field_of(workload, _name_of(op)), text, _NUMBER_HINT if has_number else "")
 
 
 def values_of(op: Operation) -> dict[str, Any]:

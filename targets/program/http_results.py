@@ -18,6 +18,7 @@ from contextlib import suppress
 from typing import Any
 
 from splitbrain.harness.contracts import payloads
+from splitbrain.harness.contracts._described_requests import field_of
 from splitbrain.harness.contracts.client import WrongAnswer
 from splitbrain.harness.contracts.errors import Unsupported
 from splitbrain.harness.contracts.operation import Operation
@@ -167,7 +168,7 @@ class HttpResults:
         return type(value) is int and (key, value) in self._integers
 
     def _field(self, op: Operation) -> str:
-        return f"the target file's client.http.{self._workload}.{op.f}"
+        return field_of(self._workload, op.f)
 
 
 def _may_mean_empty(found: Any) -> bool:

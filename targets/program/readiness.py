@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import shlex
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 
+from splitbrain.harness.contracts._described_requests import SentRequest, is_rejection
 from splitbrain.harness.contracts.client import Client, Failed, Indeterminate
 from splitbrain.harness.contracts.cluster import RunsCommands
 from splitbrain.harness.contracts.errors import NodeError
@@ -27,6 +28,8 @@ During startup, a system may serve one request and then stop responding for many
 ATTEMPT_S_MAX = 10.0
 RETRY_S = 0.25
 
+_LINE_BREAK = "\n"
+
 Attempt = Callable[[], Awaitable[str | None]]
 """A function that attempts a check once. It returns None on success, and otherwise a description of the result."""
 
@@ -43,7 +46,7 @@ async def wait_for(attempt: Attempt, failure: str, timeout_s: float, pause_s: fl
                 last = found or last
                 await asyncio.sleep(pause_s)
             return
-    raise NodeError(f"{failure} within {timeout_s:g} s; last result: {printable(last)}")
+    raise NodeError(f"{failure} within {timeout_s:g} s; last result: {printable(last, keep=_LINE_BREAK)}")
 
 
 async def run_command(cluster: RunsCommands, node: str, argv: tuple[str, ...]) -> str | None:
@@ -56,8 +59,11 @@ async def run_command(cluster: RunsCommands, node: str, argv: tuple[str, ...]) -
     return f"{shlex.join(argv)} {ending}: {finished.output.strip()[-300:] or 'no output'}" if finished.status else None
 
 
-async def perform(client: Client, op: Operation) -> str | None:
-    """Opens a client, and performs an operation `SUCCESSES` times. Nothing is recorded in the history."""
+async def perform(client: Client, op: Operation, request: SentRequest | None = None) -> str | None:
+    """Opens a client, and performs an operation `SUCCESSES` times. Nothing is recorded in the history.
+
+    A rejection quotes the `request`.
+    """
     try:
         async with asyncio.timeout(ATTEMPT_S_MAX):
             await client.open()
@@ -66,6 +72,10 @@ async def perform(client: Client, op: Operation) -> str | None:
                 await asyncio.sleep(RETRY_S)
                 await client.invoke(op)
     except (Failed, Indeterminate) as problem:
+        error = problem.error if isinstance(problem.error, Mapping) else {}
+        if request and is_rejection(error.get("status")):
+            quoted = request.rejected(error["status"], error.get("text", ""))
+            return f"it was rejected, so check {request.field}\n{quoted}"
         return str(problem.error)[:400]
     except (Unanswered, OSError) as problem:
         return str(problem)  # empty for a timeout

@@ -150,6 +150,16 @@ def test_a_target_is_ready_has_leaders_and_keeps_its_logs(tmp_path: Path) -> Non
 
 
 @needs_supervisor
+def test_an_answer_of_leader_that_names_no_node_is_quoted(tmp_path: Path) -> None:
+    described = {"command": [sys.executable, str(SERVER), "{address}", "{port}"], "leader": {"request": "GET /status"}}
+    nemesis = {"name": "pause", "interval": "0.2s", "targets": "primaries"}
+    fields = {"target": {"name": "x", "program": described}, "nemeses": [nemesis], "nodes": 2, "time": 1, "settle": 0}
+    plan = Plan.build({**fields, "workload": {"name": "read-write", "rate": 5, "keys": 1}, "seed": 1})
+    outcome = record_and_judge(resolve(plan), RunFolder.create(tmp_path, plan.target.name, plan.seed))
+    assert any(note.startswith("the answer to `leader` was") and "10.0.0." in note for note in outcome.notes)
+
+
+@needs_supervisor
 def test_a_node_that_is_never_ready_is_reported_with_what_it_answers(tmp_path: Path) -> None:
     described = {"command": [sys.executable, str(SERVER), "{address}", "{port}"], "ready": "/nothing"}
     plan = Plan.build({"target": {"name": "x", "program": described}, "nodes": 1, "time": 1, "seed": 1})

@@ -28,6 +28,7 @@ from splitbrain.harness.batch.campaign._recording.proofs import KeepProofs, prov
 from splitbrain.harness.batch.campaign._recording.record import Recorder, Run
 from splitbrain.harness.batch.campaign._recording.run_summary import MESSAGE_CHARS_MAX as MESSAGE_CHARS_MAX
 from splitbrain.harness.batch.campaign._recording.run_summary import study, summary, without_verdicts
+from splitbrain.harness.batch.campaign._results import mistakes
 from splitbrain.harness.batch.campaign._results.log_notes import Examples
 from splitbrain.harness.batch.campaign._results.reached import Reached
 from splitbrain.harness.batch.campaign._search.aims import Aims
@@ -44,13 +45,16 @@ from splitbrain.harness.contracts._documents.fields import Json
 from splitbrain.harness.contracts._no_claim import NO_CLAIM
 from splitbrain.harness.contracts.errors import HarnessError
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.judging._failures.start_errors import blame
+from splitbrain.harness.judging._failures.start_errors import NEVER_STARTED, blame
 from splitbrain.harness.running.planning.plan import Plan
 
 _log = logging.getLogger("splitbrain")
 
 ERRORS_MAX = 5
 """The number of consecutive harness failures after which a campaign stops, since later runs would also fail."""
+
+_FAILED_STARTS_MAX = 2
+"""The same for a system that has started in no run. Each such run may wait for the whole `ready_timeout`."""
 
 _REPLACEMENTS_MAX = 3
 """The number of runs by which a campaign may exceed its number of seeds. More would hardly meet a fault that works."""
@@ -168,7 +172,8 @@ def running(
     """
     with settings.pool(settings.workers if all(menu.bounds.cluster == "sim" for menu in menus) else 1) as workers:
         yield (runner := Runner(menus, recorder, settings, watch, workers))
-    if runner.budget.is_limited and not any(run.searches or run.failures for run in runner.ended):
+    has_searched = any(run.searches or run.failures or run.is_broken for run in runner.ended)
+    if runner.budget.is_limited and not (has_searched or runner.has_mistake):
         _log.warning("note: the budget had no room for a run of the search; raise it if that happens again")
     if failed := {run.folder for run in runner.to_replay}:
         runner.budget.release()
@@ -214,14 +219,16 @@ class Runner:
         self._replacements_left = _REPLACEMENTS_MAX
         self._errors = 0
         self._has_violation = False
+        self.has_mistake = False
+        """Whether a run has shown a mistake in a target file."""
 
     @property
     def _is_stopped(self) -> bool:
-        return self._settings.stop_on_violation and self._has_violation
+        return self.has_mistake or (self._settings.stop_on_violation and self._has_violation)
 
     @property
     def _is_over(self) -> bool:
-        """Whether a budget is used up, or the campaign has stopped at a violation."""
+        """Whether a budget is used up, or the campaign has stopped at a violation or a mistake."""
         return self._is_stopped or self.budget.is_spent
 
     def fits(self, plan: Plan) -> bool:
@@ -428,7 +435,7 @@ class Runner:
     def _summary(self, done: Done) -> Run:
         level = done.tag.level
         run = summary(done.tag.seed, done.tag.plan, done, self._settings.runs_root, level.name if level else "")
-        run = replace(run, schedule=SCHEDULE if level else "", isolation=_effects(done).isolation)
+        run = replace(mistakes.with_place(run), schedule=SCHEDULE if level else "", isolation=_effects(done).isolation)
         news = self._reached.news(run.target, run.properties)
         logged, effects = self._examples.news(run.logged), _effects(done)
         if run.target in self._with_situations:
@@ -446,14 +453,16 @@ class Runner:
         self.ended.append(run)
         self._proven = proven_by([run], self._settings.runs_root, self._proven)
         self._has_violation |= bool(run.failures)
+        self.has_mistake |= bool(mistakes.mistake_in(run))
         if run.failures and run.folder and done.tag.plan.cluster.name == "sim":
             self.to_replay.append(run)
             if not automatic.budget_cpu_s():
                 _reserve(self.to_replay, self.budget)
         is_nodes_doing = done.result is not None and done.result.has_exceeded_quota
         self._errors = self._errors + 1 if run.verdict is Verdict.ERROR and not is_nodes_doing else 0
-        if self._errors >= ERRORS_MAX:
-            culprit, details = blame(run.problem)
+        culprit, details = blame(run.problem)
+        has_never_started = self._errors == len(self.ended) and culprit == NEVER_STARTED
+        if self._errors >= (_FAILED_STARTS_MAX if has_never_started else ERRORS_MAX):
             raise HarnessError(f"{culprit} in {self._errors} runs in a row; last error: {details}")
 
 

@@ -46,13 +46,13 @@ def show_brief(
     if failures:
         finding = failures[0].get("finding")
         print_rows(out, finding_text.rows(finding) if finding else ())
-    elif found["problems"]:
-        for line in found["problems"][0]["why"].splitlines():
-            out.print(f"  {show.plain(line)}")
+    elif obstacle := found.get("mistake") or next(iter(found["problems"]), None):
+        for line in obstacle["why"].splitlines():
+            print_row(out, "  ", show.plain(line))
     rows = _of_failures(found, failures, runs_root) if failures else _of_search(found, runs_root, passes)
     out.print()
     _print_rows([*fix_rows, *rows])
-    if not failures and (table := list(tables.table_lines(found, runs_root))):
+    if not (failures or "mistake" in found) and (table := list(tables.table_lines(found, runs_root))):
         out.print()
         for line in table:
             out.print(line)
@@ -108,6 +108,9 @@ def _of_failures(found: CampaignDocument, failures: Sequence[CampaignFailure], r
 
 
 def _of_search(found: CampaignDocument, runs_root: Path, passes: Sequence[Run]) -> Iterator[_Row]:
+    if "mistake" in found:
+        yield "next", summary.next_step(found, (), runs_root)
+        return
     if not found["problems"]:
         yield from (("because", obstacle) for obstacle in summary.obstacles(found))
         yield from _coverage(found, passes)

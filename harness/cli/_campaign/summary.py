@@ -81,6 +81,9 @@ def _failure(failure: CampaignFailure, runs_root: Path, room: int) -> list[str]:
 
 def obstacles(found: CampaignDocument) -> Iterator[str]:
     """Yields the first reason of each kind, other than a failure, for which the campaign cannot pass, as plain text."""
+    if mistake := found.get("mistake"):  # it causes all others
+        yield from f"stopped: {mistake['target']}: {mistake['why']}".splitlines()
+        return
     for is_error, runs in ((True, found["problems"]), (False, found["unproven"])):
         if runs:
             label, why = blame(runs[0]["why"]) if is_error else ("not proven", runs[0]["why"])
@@ -127,6 +130,8 @@ def _coverage(found: CampaignDocument) -> str:
 def next_step(found: CampaignDocument, failures: Sequence[CampaignFailure], runs_root: Path) -> str:
     if any(failure["run"] for failure in failures):
         return f"{wording.findings_command(found, runs_root)}  # shrinks and explains each failure"
+    if "mistake" in found:
+        return "correct the target file, and repeat the command"
     if broken := [problem["run"] for problem in found["problems"] if problem["run"]]:
         return shlex.join(["splitbrain", "replay", str(runs_root / broken[0])])
     if found["problems"]:

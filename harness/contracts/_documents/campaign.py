@@ -231,6 +231,8 @@ class CampaignDocument(RunCounts):
     profiles: NotRequired[dict[str, ProfileDocument]]
     fixes: NotRequired[list[VerifyDocument]]
     """The tests of the earlier failures with which `splitbrain test` has begun, if it had any."""
+    mistake: NotRequired[UndecidedRun]
+    """The run that has ended the call, because it showed a mistake in the target file."""
     stopped: NotRequired[bool]
     """Present if an interrupt or an error ended the call early."""
     page: NotRequired[str | None]

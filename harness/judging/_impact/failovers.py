@@ -21,6 +21,8 @@ if TYPE_CHECKING:
 
 PRIMARY, WAIT = "primary", "failover-wait"
 
+NO_LEADER = "no-leader"
+
 
 @dataclass(frozen=True, slots=True)
 class Failover:
@@ -68,6 +70,11 @@ def failovers(history: History) -> list[Failover] | None:
     return (
         [Failover(op.time, str(op.value["former"]), str(op.value["successor"])) for op in changes] if reports else None
     )
+
+
+def unknown_leader(history: History) -> str:
+    """Returns the answer that named no node, if the run never learned its leader."""
+    return next((str(op.value.get("answer", "")) for op in markers(history, NO_LEADER)), "")
 
 
 def waits(history: History) -> list[Wait]:

@@ -54,7 +54,7 @@ from splitbrain.harness.judging._pass_rule import extra_reads
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running._launch import promotions, weakened_checks
 from splitbrain.harness.running._launch.recorded_run import RecordedRun, Verdicts
-from splitbrain.harness.running.execution._clients import guessed_client
+from splitbrain.harness.running.execution._clients import guessed_client, rejected_requests
 from splitbrain.harness.running.execution._probes import probes
 from splitbrain.harness.running.execution._settling.waited import with_time_waited
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
@@ -77,7 +77,8 @@ def by_the_rule(experiment: Experiment, history: History, logs: Path) -> Verdict
     own = len(experiment.claims)
     verdicts[:own] = weakened_checks.disclosed(verdicts[:own], experiment, history, logs)
     target = experiment.target
-    if advice := guessed_client.advice(target, history):
+    is_undecided = any(verdict.verdict is Verdict.INCONCLUSIVE for verdict in verdicts)
+    if is_undecided and (advice := _advice_on_requests(experiment, history)):
         verdicts = [
             replace(verdict, why=advice) if verdict.verdict is Verdict.INCONCLUSIVE else verdict for verdict in verdicts
         ]
@@ -86,6 +87,10 @@ def by_the_rule(experiment: Experiment, history: History, logs: Path) -> Verdict
     caveats += _unclaimed_replicas(experiment, history)
     caveats += promotions.notes(history)
     return Verdicts(with_time_waited(verdicts, experiment, history), caveats)
+
+
+def _advice_on_requests(experiment: Experiment, history: History) -> str:
+    return guessed_client.advice(experiment.target, history) or rejected_requests.advice(experiment, history)
 
 
 def without_unexpected(claims: Sequence[ClaimVerdict], run: RecordedRun) -> Verdicts:

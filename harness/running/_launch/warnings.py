@@ -27,6 +27,7 @@ from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.service import system_of
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.images import _certificates as certificates
+from splitbrain.harness.judging._impact.failovers import unknown_leader
 from splitbrain.harness.judging._overload import prices
 from splitbrain.harness.judging._overload.traffic import Traffic
 from splitbrain.harness.judging._pass_rule import denials
@@ -54,6 +55,8 @@ _SHOWN_PASSWORD = (
     "the same text elsewhere (docs/plan.md#secrets)"
 )
 
+_LEADER_REMEDY = "make its `value` select a node's name or address, or set `equals` (docs/target-file.md)"
+
 _CLAIMS = "claims_"
 """The prefix of the kinds under which the reasons for weak claims are stored."""
 
@@ -72,6 +75,8 @@ def with_warnings(outcome: Outcome) -> Outcome:
         found["shown_login"] = _SHOWN_PASSWORD
     if outcome.history and outcome.verdict is not Verdict.INCONCLUSIVE:  # whose reason names them already
         found["denials"] = denials.description(outcome.history)
+    if outcome.history and (answer := unknown_leader(outcome.history)):
+        found["leader"] = f"the answer to `leader` was {answer!r}, which names no node: {_LEADER_REMEDY}"
     is_mute = not outcome.stats.get("ok")
     # A violation among operations that succeeded has another cause.
     is_explained = outcome.verdict is Verdict.FAIL and experiment.load.has_clients and not is_mute

@@ -245,10 +245,11 @@ def _failover(readings: Sequence[Readings]) -> dict[str, object]:
         sentence = f"{subject} during a {fault} of {time}, so no failover was tested; {wait.problem[:500] or remedy}"
         return {"failover_ending": ending, "no_failover": sentence}
     unconfirmed = f"writes resumed {time} after a {fault}, but the target reports no primary that could confirm one"
+    unseen = f"no failover was seen: {unconfirmed}; set or correct `leader`"
     return {
         "failover_s": _rounded(wait.seconds),
         "failover_ending": ending,
-        "no_failover": f"no failover was seen: {unconfirmed}; set `leader`" if ending is Ending.RESUMED else "",
+        "no_failover": unseen if ending is Ending.RESUMED else "",
     }
 
 

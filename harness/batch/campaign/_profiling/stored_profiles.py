@@ -79,7 +79,7 @@ def completed(
             continue
         profile = conduct(first_runs(menu, known or Profile(first_seed=first_seed)), readings_of)
         profiles[menu.target.name] = profile
-        if profile.services and profile != known:
+        if profile.services and profile != known and not runner.has_mistake:
             entry: ProfileEntry = {
                 "target": menu.target.name,
                 "bounds": menu.bounds.to_json(),

@@ -22,6 +22,7 @@ from splitbrain.harness.batch.campaign._overview.sentences import with_own_optio
 from splitbrain.harness.batch.campaign._recording.record import FORMAT, ClaimKey, Failure, Record, Run, without_repeats
 from splitbrain.harness.batch.campaign._results import own_evidence
 from splitbrain.harness.batch.campaign._results.log_notes import log_notes
+from splitbrain.harness.batch.campaign._results.mistakes import first_mistake
 from splitbrain.harness.batch.campaign._results.overload import amplification, tipping_points
 from splitbrain.harness.batch.campaign._results.reached import never_hit
 from splitbrain.harness.batch.campaign._results.recurrence import Recurrence
@@ -379,6 +380,8 @@ def document(
         "isolation": table(record),
         "situations": situations.table(record),
     }
+    if mistake := first_mistake(here):
+        answer["mistake"] = mistake
     return answer | {"stopped": True} if _stopped(record, call) else answer
 
 
@@ -393,6 +396,7 @@ def verdict_of(record: Record, call: int) -> Verdict:
 def _verdict_of_campaign(record: Record, call: int) -> Verdict:
     here = [run for run in record.runs if run.call == call]
     left = [*unchecked_in(record, call), *uninjected(record, call), *undisturbed(record, call)]
+    left += filter(None, [first_mistake(here)])
     return verdict(here, call, left, record.calls[call].claims if call < len(record.calls) else ())
 
 

@@ -47,9 +47,14 @@ def is_guessed(target: object) -> bool:
     return bool(getattr(target, "guesses_client", False))
 
 
+def needs_whole_load(experiment: Experiment) -> bool:
+    """Returns whether a claim can pass although the server accepts no request."""
+    return any(claim.expect.name in _ABOUT_NODES for claim in experiment.claims)
+
+
 def until_rejected(load: Generator, experiment: Experiment) -> Generator:
     """Returns the load phase, without its requests once the server has rejected those of a guessed client."""
-    if not is_guessed(experiment.target) or any(claim.expect.name in _ABOUT_NODES for claim in experiment.claims):
+    if not is_guessed(experiment.target) or needs_whole_load(experiment):
         return load
     nodes, has_faults = len(experiment.system.serving), bool(experiment.nemeses)
     return WhileHopeful(UntilRejected(load, nodes, has_faults), nodes, has_faults)

@@ -13,7 +13,7 @@ from splitbrain.harness.contracts._abilities.probes import probing
 from splitbrain.harness.contracts._draws.parameters import is_led
 from splitbrain.harness.contracts.cluster import Cluster, SupervisedCluster
 from splitbrain.harness.contracts.optional_attributes import OfTarget
-from splitbrain.harness.judging._impact.failovers import PRIMARY
+from splitbrain.harness.judging._impact.failovers import NO_LEADER, PRIMARY
 from splitbrain.harness.running.execution._faults.active_faults import InForce
 from splitbrain.harness.running.execution._faults.schedule import draw_of
 from splitbrain.harness.running.execution.background import Spawn
@@ -21,6 +21,7 @@ from splitbrain.harness.running.execution.journal import Journal
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 
 _ANSWER_S_MAX = 10.0
+_ANSWER_CHARS_MAX = 200
 
 _LONG_FAULT_S = 3.0
 """Simulated programs are questioned during a load only if its faults last this long, or if it has none.
@@ -95,6 +96,7 @@ class PrimaryWatch:
         self._spawn: Spawn
         self._in_force = in_force
         self._claimants: Sequence[str] = ()
+        self._has_report = False
         self._asking_finally: asyncio.Task[None] | None = None
         self.replaced: list[str] = []
         """The former primary of each takeover."""
@@ -132,9 +134,12 @@ class PrimaryWatch:
             if self.primaries:  # a first report would say nothing about the run
                 await self.ask()
             self._is_on = False
+            if not self._has_report and (answer := OfTarget(self._experiment.target).unknown_leader):
+                self._journal.mark(NO_LEADER, {"answer": answer[:_ANSWER_CHARS_MAX]})
 
     def note(self, claimants: Sequence[str]) -> None:
         """Receives a report of the target."""
+        self._has_report |= bool(claimants)
         claimants = [node for node in claimants if node not in self._in_force.retired]
         if not (self._is_on and claimants):
             return

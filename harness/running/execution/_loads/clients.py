@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from functools import partial
-
 from splitbrain.harness.contracts._declared_effects import effects_of
 from splitbrain.harness.contracts._load.demand import demand_on
 from splitbrain.harness.contracts._load.new_clients import NEW_CLIENTS, ends_with_new_clients
@@ -12,6 +10,7 @@ from splitbrain.harness.contracts.generators import Generator, clients, nemesis,
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.optional_attributes import OfWorkload
+from splitbrain.harness.running.execution._clients import rejected_requests
 from splitbrain.harness.running.execution._clients.guessed_client import unless_rejected, until_rejected
 from splitbrain.harness.running.execution._clients.stand_ins import StandIns
 from splitbrain.harness.running.execution._control.http.endpoint import FaultApi
@@ -22,6 +21,7 @@ from splitbrain.harness.running.execution._probes.opening import after_opening
 from splitbrain.harness.running.execution._probes.probes import Probes
 from splitbrain.harness.running.execution._settling.final_rounds import FinalRounds
 from splitbrain.harness.running.execution._settling.surviving_primary import SurvivingPrimary
+from splitbrain.harness.running.planning._resolving.experiment import Experiment
 
 _FINAL_READERS_PER_NODE = 2
 """The clients of each node that make the final reads of a fixed load: as many as in a plan with the usual defaults."""
@@ -50,7 +50,7 @@ class ClientLoad(Load):
         self._checks = SuiteRun(experiment, stage.cluster, stage.journal, stage.monitors, is_load=False, api=api)
         self._probes = Probes(experiment, stage.journal, stage.spawn, stage.client)
         self._survivor = SurvivingPrimary(stage)
-        self._unless_rejected = partial(unless_rejected, experiment.target, self._recorder)
+        self._rejections = rejected_requests.Rejections.of(experiment)
         if experiment.plan.arrivals in ("sustained", "racing") and _accepts_stand_ins(OfWorkload(experiment.workload)):
             self.stand_ins = StandIns(
                 concurrency=experiment.plan.concurrency,
@@ -59,6 +59,10 @@ class ClientLoad(Load):
                 threads=OfWorkload(experiment.workload).stand_in_threads,
                 effect_of=effects_of(experiment.workload),
             )
+
+    @classmethod
+    def overtime_s(cls, experiment: Experiment) -> float:
+        return rejected_requests.overtime_s(experiment)
 
     async def begin(self) -> None:
         await self._checks.begin()
@@ -70,7 +74,7 @@ class ClientLoad(Load):
             self._experiment, stage.injectors, self._recorder, stage.takeovers, operations, self.stand_ins, demand
         )
         load = until_rejected(after_opening(self._experiment, load), self._experiment)
-        return after_first_starts(stage.injectors, load)
+        return after_first_starts(stage.injectors, self._rejections.pausing(load) if self._rejections else load)
 
     def after_heal(self) -> list[Generator]:
         return list(map(self._unless_rejected, self._probes.after_heal()))
@@ -89,6 +93,11 @@ class ClientLoad(Load):
         self._checks.follow(op)
         self._survivor.follow(op)
         self._probes.follow(op)
+
+    def _unless_rejected(self, requests: Generator) -> Generator:
+        if self._rejections:
+            return self._rejections.unless_final(requests)
+        return unless_rejected(self._experiment.target, self._recorder, requests)
 
     def _new_clients(self) -> list[Generator]:
         """Returns the phase that replaces the last client of each node, if the workload needs that."""

@@ -50,13 +50,13 @@ class OnPlanClock(Generator):
 
     def op(self, ctx: Context) -> Answer:
         self.clock.advance(ctx.time)
-        op, child = _polled(self.child, ctx, -self.clock.held_ns)
+        op, child = polled(self.child, ctx, -self.clock.held_ns)
         return op, None if child is None else OnPlanClock(self.clock, child)
 
     def update(self, ctx: Context, event: Operation) -> Generator:
         self.clock.advance(ctx.time)
         self.clock.takeovers.writes.follow(event)
-        return OnPlanClock(self.clock, self.child.update(_shifted(ctx, -self.clock.held_ns), event))
+        return OnPlanClock(self.clock, self.child.update(shifted(ctx, -self.clock.held_ns), event))
 
 
 @node
@@ -93,7 +93,7 @@ class Requests(Generator):
         due_ns = self.due_ns - held_ns
         if self.thins and self.clock.waited_ns > FULL_LOAD_S * 1e9 and ctx.time < due_ns:
             return Pending(due_ns), self
-        op, child = _polled(self.child, ctx, held_ns)
+        op, child = polled(self.child, ctx, held_ns)
         if child is None:
             return op, None
         if not (isinstance(op, Operation) and self.clock.is_stopped):
@@ -102,17 +102,17 @@ class Requests(Generator):
         return op, Requests(self.clock, child, self.thins, ctx.time + held_ns + round(1e9 / rate))
 
     def update(self, ctx: Context, event: Operation) -> Generator:
-        child = self.child.update(_shifted(ctx, self.clock.held_ns), event)
+        child = self.child.update(shifted(ctx, self.clock.held_ns), event)
         return Requests(self.clock, child, self.thins, self.due_ns)
 
 
-def _shifted(ctx: Context, offset_ns: int) -> Context:
+def shifted(ctx: Context, offset_ns: int) -> Context:
     return Context(ctx.time + offset_ns, ctx.free, ctx.threads, ctx.random, ctx.crew)
 
 
-def _polled(child: Generator, ctx: Context, offset_ns: int) -> Answer:
+def polled(child: Generator, ctx: Context, offset_ns: int) -> Answer:
     """Polls a generator whose clock is `offset_ns` ahead."""
-    op, following = child.op(_shifted(ctx, offset_ns))
+    op, following = child.op(shifted(ctx, offset_ns))
     if isinstance(op, Pending) and op.until != NEVER:
         op = Pending(op.until - offset_ns)
     return op, following

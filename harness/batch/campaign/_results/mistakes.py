@@ -1,0 +1,36 @@
+# mypy: disallow-any-explicit
+"""Finds the run that shows a mistake in the target file. Every other run would repeat it, so the campaign stops."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from dataclasses import replace
+
+from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.contracts._described_requests import BLAMED_FIELD
+from splitbrain.harness.contracts._documents.campaign import UndecidedRun
+from splitbrain.harness.running.planning._suitability.origins import descriptions_of_targets
+
+
+def mistake_in(run: Run) -> str:
+    """Returns the message that blames the target file, or "". Under faults, a correct file may get strange replies."""
+    messages = () if run.nemeses else (run.problem, run.doubt)
+    return next(filter(BLAMED_FIELD.search, messages), "")
+
+
+def first_mistake(runs: Iterable[Run]) -> UndecidedRun | None:
+    run = next(filter(mistake_in, runs), None)
+    return run and {"target": run.target, "seed": run.seed, "why": mistake_in(run), "run": run.folder}
+
+
+def with_place(run: Run) -> Run:
+    """Adds the file and the line to a field that the run blames. Only the process that has read the file knows them."""
+    document = descriptions_of_targets.get(run.target)
+    if document is None:
+        return run
+
+    def placed(field: re.Match[str]) -> str:
+        return f"{field[0]} ({document.file}:{document.line(tuple(field[1].split('.')))})"
+
+    return replace(run, problem=BLAMED_FIELD.sub(placed, run.problem), doubt=BLAMED_FIELD.sub(placed, run.doubt))
