@@ -134,6 +134,8 @@ class NoCrash:
             if failure.event not in disturbed and (doubt := self._doubt(failure, faults)):
                 return Result(Verdict.INCONCLUSIVE, NO_CRASH, (), stats, f"{_describe(failure)}; {reason}, but {doubt}")
         allowed = f"; {count(len(reasons), 'exit')} allowed: {'; '.join(list(dict.fromkeys(reasons))[:3])}"
+        if restarted := [one for one, _ in found if one.expected and one.cause]:
+            allowed += f"; the last error of {restarted[-1].node} was: {restarted[-1].cause}"
         verdict, why = Verdict.PASS, "no node crashed" + (allowed if reasons else "")
         if uncovered := [failure for failure, reason in found if reason.startswith(_UNCOVERED)]:
             earlier = [fault for fault in faults if fault.injected_at_ns <= uncovered[-1].at_ns]

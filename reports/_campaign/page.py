@@ -14,7 +14,7 @@ from splitbrain.harness.batch._known_failures.confidence import percent
 from splitbrain.harness.batch.campaign._isolation import text as isolation_text
 from splitbrain.harness.batch.campaign._isolation.table import name_at
 from splitbrain.harness.batch.campaign._overview.crash_points import points_tried
-from splitbrain.harness.batch.campaign._overview.sentences import advice, describe, impossible
+from splitbrain.harness.batch.campaign._overview.sentences import advice, caveats, describe, impossible
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._results.undisturbed import WHY_UNDISTURBED
 from splitbrain.harness.batch.campaign._situations import text as situation_text
@@ -102,6 +102,7 @@ def context(document: CampaignDocument, profiles: JsonObject) -> dict[str, objec
         "situations": _situations(document),
         "has_unclaimed_loss": any(map(situation_text.unclaimed_loss, document.get("situations", ()))),
         "situation_headings": situation_text.HEADINGS,
+        "caveats": list(caveats(document)),
         "undisturbed": [{"target": name, "why": WHY_UNDISTURBED} for name in document.get("undisturbed", ())],
         "isolation": isolation_text.by_target(rows),
         "isolation_headings": isolation_text.HEADINGS,

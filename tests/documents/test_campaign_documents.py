@@ -16,6 +16,7 @@ from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._recording.observations import Derivation, Observations
 from splitbrain.harness.batch.campaign._recording.record import CHARS_MAX, Record, Run
 from splitbrain.harness.batch.campaign._results.findings import document
+from splitbrain.harness.batch.campaign._search.caveats import Exits
 from splitbrain.harness.batch.campaign._situations.circumstances import Circumstances
 from splitbrain.harness.contracts._documents import campaign, campaign_record, experiments, finding, listings, reading
 from splitbrain.harness.contracts._documents.campaign import CampaignDocument
@@ -55,6 +56,8 @@ WITH_EVERY_FIELD = run_with(
     remark="n1 did not start again",
     has_own_faults=True,
     has_missed_load=True,
+    exits=(Exits("n1", "TypeError", 2),),
+    refused=("io_uring_setup",),
 )
 
 

@@ -442,6 +442,7 @@ class Runner:
             run = replace(run, **effects.costs._asdict())
         if run.verdict is Verdict.INCONCLUSIVE:
             run = replace(run, has_missed_load=effects.has_missed_load)
+        run = replace(run, exits=effects.exits, refused=effects.refused)
         return replace(run, properties=news, logged=logged, calls=effects.calls, ratios=effects.ratios)
 
     def _record(self, run: Run, done: Done, seen: Observations | None = None) -> None:

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from splitbrain.harness._explaining import finding_text
 from splitbrain.harness._explaining.cause import is_ready_for_a_fix
-from splitbrain.harness.batch.campaign._overview.sentences import missing_failovers
+from splitbrain.harness.batch.campaign._overview.sentences import caveats, missing_failovers
 from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.batch.campaign._search.account import State
 from splitbrain.harness.batch.campaign._search.schedule import AT_RANDOM
@@ -24,7 +24,7 @@ from splitbrain.harness.contracts._documents.experiments import ExperimentDocume
 from splitbrain.harness.contracts.verdict import Verdict
 
 _NAMES_MAX = 4
-"""The number of claims or variants of faults that a line names. The page has all."""
+"""The number of claims, variants of faults or kinds of exit that are named. The page has all."""
 
 _UNDESCRIBED = ("trial", AT_RANDOM)
 """The variants whose names say nothing about the fault."""
@@ -151,6 +151,7 @@ def _coverage(found: CampaignDocument, passes: Sequence[Run]) -> Iterator[_Row]:
     for place, gap in enumerate([*_untried(tried, untried), *_too_harsh(found)]):
         yield "" if place else "untried", gap
     yield from (("failover", sentence) for sentence in missing_failovers(found).values())
+    yield from ((caveat.label, caveat.text) for caveat in caveats(found, _NAMES_MAX))
 
 
 def _untried(tried: Sequence[ExperimentDocument], untried: Sequence[ExperimentDocument]) -> Iterator[str]:

@@ -25,12 +25,15 @@ _FAILURE_LINES_MIN = 5
 _MESSAGE_CHARS_MAX = 240
 _FAMILIES_MAX = 4
 _LOADS_MAX = 3
+_EXITS_MAX = 3
 
 
 def show_summary(found: CampaignDocument, runs_root: Path) -> None:
     """Prints the summary of a campaign's JSON document."""
     failures = [failure for failure in found["failures"] if failure["here"]]
     remarks = [*map(show.plain, obstacles(found)), *_failovers(found), *_loads(found)]
+    if not failures:
+        remarks += wording.caveat_lines(found, _EXITS_MAX)
     table = list(tables.table_lines(found, runs_root))
     room = max(_FAILURE_LINES_MAX - len(remarks) - len(table), _FAILURE_LINES_MIN)
     lines = [*_failures(failures, runs_root, room), *remarks]

@@ -7,6 +7,7 @@ import shlex
 from collections.abc import Sequence
 from pathlib import Path
 
+from splitbrain.harness.batch.campaign._overview.sentences import caveats
 from splitbrain.harness.batch.campaign._results.undisturbed import WHY_UNDISTURBED
 from splitbrain.harness.cli import show
 from splitbrain.harness.contracts._checker_names import printed
@@ -67,6 +68,10 @@ def undisturbed(found: CampaignDocument) -> Sequence[str]:
 def not_disturbed(target: str) -> str:
     """Returns the line of a target without a fault, as plain text."""
     return f"no fault: {target}: {WHY_UNDISTURBED}"
+
+
+def caveat_lines(found: CampaignDocument, exits_max: int | None = None) -> list[str]:
+    return [show.plain(f"{label}: {target}: {text}") for label, target, text in caveats(found, exits_max)]
 
 
 def gate_command(claims_file: str, variables: Sequence[str]) -> str:

@@ -142,6 +142,24 @@ class LogNote(TypedDict):
     nemeses: list[str]
 
 
+class ExcusedExits(TypedDict):
+    """The exits of a node with one error, which its restart policy has excused."""
+
+    target: str
+    node: str
+    error: str
+    exits: int
+    runs: int
+    first_seed: int
+
+
+class RefusedFeatures(TypedDict):
+    """The features of Linux that a target's programs requested, and that the simulator lacks."""
+
+    target: str
+    features: list[str]
+
+
 class OverloadResult(ClaimName, HighestLoads):
     """A tipping point. Loads are in requests a second, and null if none was seen to qualify."""
 
@@ -224,6 +242,9 @@ class CampaignDocument(RunCounts):
     """The fault families that no run has tried."""
     never_hit: list[NeverHit]
     log_notes: list[LogNote]
+    excused_exits: NotRequired[list[ExcusedExits]]
+    """Those of this call, as are `refused_features`."""
+    refused_features: NotRequired[list[RefusedFeatures]]
     overload: list[OverloadSummary]
     amplification: list[Amplification]
     isolation: list[IsolationRow]

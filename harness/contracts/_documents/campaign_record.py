@@ -134,6 +134,10 @@ class RunEntry(TypedDict):
     remark: NotRequired[str]
     has_own_faults: NotRequired[bool]
     has_missed_load: NotRequired[bool]
+    exits: NotRequired[_List[Annotated[tuple[str, str, _Count], _FROM_LIST]]]
+    """The node, the error and the number of the exits that a restart policy has excused."""
+    refused: NotRequired[_List[str]]
+    """The features of Linux that the simulator has refused to the programs."""
     attempt: NotRequired[Json]
     seen: NotRequired[Json]
 

@@ -4,7 +4,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 from splitbrain.harness.batch.campaign._overview.gaps import NO_FAULTS, GapKind
 from splitbrain.harness.batch.campaign._search.account import Outcome
@@ -102,6 +103,31 @@ def missing_failovers(document: CampaignDocument) -> dict[str, str]:
                 f"the primary never changed in the runs of {lacking:,} combinations that need a failover"
             )
     return sentences
+
+
+class Caveat(NamedTuple):
+    """Something that the runs have seen although no claim forbids it, or that they could not see."""
+
+    label: str
+    target: str
+    text: str
+
+
+def caveats(document: CampaignDocument, exits_max: int | None = None) -> Iterator[Caveat]:
+    """Yields the caveats of an invocation. The kinds of exit beyond `exits_max` are only counted."""
+    exits = document.get("excused_exits", [])
+    for item in exits[:exits_max]:
+        times = "once" if item["exits"] == 1 else f"{item['exits']:,} times"
+        runs = f" in {item['runs']:,} runs" if item["runs"] > 1 else ""
+        text = f"{item['node']} exited {times}{runs}, which its restart policy allows: {item['error']}"
+        yield Caveat("exits", item["target"], text)
+    if others := exits[len(exits[:exits_max]) :]:
+        count = sum(item["exits"] for item in others)
+        yield Caveat("exits", others[0]["target"], f"and {count:,} more with other errors, which the page lists")
+    for refused in document.get("refused_features", ()):
+        features = ", ".join(refused["features"])
+        text = f"the simulator lacks {features}, which the program requested, so it may act differently on Linux"
+        yield Caveat("limits", refused["target"], text)
 
 
 def impossible(document: CampaignDocument) -> dict[str, list[str]]:

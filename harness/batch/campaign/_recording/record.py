@@ -22,6 +22,7 @@ from typing import BinaryIO, NamedTuple, Self
 
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch.campaign._recording.observations import KEPT, Observations
+from splitbrain.harness.batch.campaign._search.caveats import Exits
 from splitbrain.harness.batch.campaign._search.stored import Attempt, Scope
 from splitbrain.harness.batch.campaign._situations.circumstances import Circumstances
 from splitbrain.harness.contracts._documents import reading
@@ -76,6 +77,8 @@ _OMITTED_IF_EMPTY = (
     "remark",
     "has_own_faults",
     "has_missed_load",
+    "exits",
+    "refused",
 )
 
 ClaimKey = tuple[str, str, str]
@@ -183,6 +186,10 @@ class Run:
 
     An operator command that never succeeded beside a sweep has not met the load either.
     """
+    exits: tuple[Exits, ...] = ()
+    """The exits that a restart policy has excused."""
+    refused: tuple[str, ...] = ()
+    """The features of Linux that the simulator has refused to the programs."""
 
     @property
     def searches(self) -> bool:
@@ -259,6 +266,8 @@ class Run:
             "remark": self.remark,
             "has_own_faults": self.has_own_faults,
             "has_missed_load": self.has_missed_load,
+            "exits": list(self.exits),
+            "refused": list(self.refused),
         }
         for name in _OMITTED_IF_EMPTY:
             if not entry.get(name):
@@ -316,6 +325,8 @@ class Run:
             remark=_text(entry.get("remark", "")),
             has_own_faults=entry.get("has_own_faults", False),
             has_missed_load=entry.get("has_missed_load", False),
+            exits=tuple(Exits(_text(node), _text(error), times) for node, error, times in entry.get("exits", ())),
+            refused=_texts(entry.get("refused", ())),
         )
 
 

@@ -20,7 +20,7 @@ from splitbrain.harness.batch.campaign._isolation.table import system_of, table
 from splitbrain.harness.batch.campaign._overview.document import experiments, untried_faults
 from splitbrain.harness.batch.campaign._overview.sentences import with_own_options
 from splitbrain.harness.batch.campaign._recording.record import FORMAT, ClaimKey, Failure, Record, Run, without_repeats
-from splitbrain.harness.batch.campaign._results import own_evidence
+from splitbrain.harness.batch.campaign._results import caveats, own_evidence
 from splitbrain.harness.batch.campaign._results.log_notes import log_notes
 from splitbrain.harness.batch.campaign._results.mistakes import first_mistake
 from splitbrain.harness.batch.campaign._results.overload import amplification, tipping_points
@@ -375,6 +375,8 @@ def document(
         "untried": [*untried_faults(tried), *impossible],
         "never_hit": never_hit(record.runs),
         "log_notes": log_notes(record.runs),
+        "excused_exits": caveats.excused_exits(here),
+        "refused_features": caveats.refused_features(here),
         "overload": tipping_points(record),
         "amplification": amplification(record.runs),
         "isolation": table(record),

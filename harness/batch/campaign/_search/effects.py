@@ -11,6 +11,7 @@ from typing import NamedTuple
 from splitbrain.harness.batch._judged_runs.judged_run import Observe
 from splitbrain.harness.batch.campaign._recording.record import ITEMS_MAX
 from splitbrain.harness.batch.campaign._search import sweeping
+from splitbrain.harness.batch.campaign._search.caveats import Exits, excused_exits, refused_features
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Place, PlaceKind
 from splitbrain.harness.batch.campaign._situations.observation import Observation
 from splitbrain.harness.contracts import faults
@@ -59,6 +60,8 @@ class Effects:
         isolation: What the run showed about a transactional database.
         costs: What its faults cost.
         has_missed_load: See `Run.has_missed_load`.
+        exits: The exits that a restart policy has excused.
+        refused: The features of Linux that the simulator has refused.
     """
 
     applied: tuple[AppliedFault, ...] = ()
@@ -71,6 +74,8 @@ class Effects:
     failovers: int | None = None
     costs: Observation = field(default_factory=Observation)
     has_missed_load: bool = False
+    exits: tuple[Exits, ...] = ()
+    refused: tuple[str, ...] = ()
 
 
 class EffectsObserver:
@@ -101,6 +106,8 @@ class EffectsObserver:
             isolation=outcome.isolation.reading if outcome.isolation else None,
             costs=Observation.of(outcome),
             has_missed_load=_has_missed_load(outcome) or _has_thwarted_command(outcome),
+            exits=excused_exits(outcome),
+            refused=refused_features(outcome),
         )
 
 
