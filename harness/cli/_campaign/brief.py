@@ -16,6 +16,7 @@ from splitbrain.harness.batch.campaign._search.schedule import AT_RANDOM
 from splitbrain.harness.batch.campaign._search.scope import TOO_HARSH
 from splitbrain.harness.cli import show
 from splitbrain.harness.cli._campaign import fixes, summary, tables, wording
+from splitbrain.harness.cli._campaign.next_step import Effort, next_step
 from splitbrain.harness.cli._failed_runs import print_rows
 from splitbrain.harness.cli._wrapping import print_row
 from splitbrain.harness.contracts._checker_names import printed
@@ -34,7 +35,12 @@ _Row = tuple[str, str]
 
 
 def show_brief(
-    found: CampaignDocument, runs_root: Path, target: str, passes: Sequence[Run], fix_rows: Iterable[_Row] = ()
+    found: CampaignDocument,
+    runs_root: Path,
+    target: str,
+    passes: Sequence[Run],
+    fix_rows: Iterable[_Row] = (),
+    effort: Effort | None = None,
 ) -> None:
     """Prints the answer of a campaign that stops at its first failure.
 
@@ -49,7 +55,8 @@ def show_brief(
     elif obstacle := found.get("mistake") or next(iter(found["problems"]), None):
         for line in obstacle["why"].splitlines():
             print_row(out, "  ", show.plain(line))
-    rows = _of_failures(found, failures, runs_root) if failures else _of_search(found, runs_root, passes)
+    effort = effort or Effort()
+    rows = _of_failures(found, failures, runs_root) if failures else _of_search(found, runs_root, passes, effort)
     out.print()
     _print_rows([*fix_rows, *rows])
     if not (failures or "mistake" in found) and (table := list(tables.table_lines(found, runs_root))):
@@ -107,9 +114,9 @@ def _of_failures(found: CampaignDocument, failures: Sequence[CampaignFailure], r
         yield "next", finding["next"]
 
 
-def _of_search(found: CampaignDocument, runs_root: Path, passes: Sequence[Run]) -> Iterator[_Row]:
+def _of_search(found: CampaignDocument, runs_root: Path, passes: Sequence[Run], effort: Effort) -> Iterator[_Row]:
     if "mistake" in found:
-        yield "next", summary.next_step(found, (), runs_root)
+        yield "next", next_step(found, runs_root, effort)
         return
     if not found["problems"]:
         yield from (("because", obstacle) for obstacle in summary.obstacles(found))
@@ -120,17 +127,7 @@ def _of_search(found: CampaignDocument, runs_root: Path, passes: Sequence[Run]) 
         yield "earlier", f"{printed(failure['claim'])} was violated before{advice}"
     if found.get("page"):
         yield "page", str(found["page"])
-    yield "next", _next_step(found, runs_root, has_progressed=any(run.searches for run in passes))
-
-
-def _next_step(found: CampaignDocument, runs_root: Path, *, has_progressed: bool) -> str:
-    if any(run["run"] for run in found["problems"] or found["unproven"]):
-        return summary.next_step(found, (), runs_root)
-    if found["problems"] or (found["verdicts"][Verdict.INCONCLUSIVE.value] and found["verdict"] != Verdict.PASS.value):
-        return "`splitbrain campaign` with this target and --keep all saves every run, and their reports say more"
-    if not has_progressed:
-        return "raise the budget, as with --budget 10m"
-    return "the same command goes on with the untried; --budget 10m searches for longer"
+    yield "next", next_step(found, runs_root, effort)
 
 
 def _coverage(found: CampaignDocument, passes: Sequence[Run]) -> Iterator[_Row]:

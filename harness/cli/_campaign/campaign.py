@@ -41,6 +41,7 @@ from splitbrain.harness.cli._campaign import fixes
 from splitbrain.harness.cli._campaign import table as campaign_table
 from splitbrain.harness.cli._campaign.brief import show_brief
 from splitbrain.harness.cli._campaign.known_rows import KnownRows
+from splitbrain.harness.cli._campaign.next_step import Effort, larger_limit
 from splitbrain.harness.cli._campaign.page import with_page
 from splitbrain.harness.cli._campaign.progress import CampaignProgress
 from splitbrain.harness.cli._campaign.summary import show_summary
@@ -123,7 +124,7 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         admit(experiment)
         download(experiment)
     workers, pool = machines.workers(given["ray"], given["jobs"], plans)
-    settings = runner.Settings(
+    settings = given_limits = runner.Settings(
         runs_root=runs_root,
         workers=workers,
         runs_max=runs_max,
@@ -170,6 +171,9 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
             call["is_test"] = True
             owed = [run.folder for space in menus for run in last_failures.unresolved(space, before)]
             call["repeats"] = owed[:ITEMS_MAX]
+            repeatable = {run.folder for run, _ in last_failures.plans(menus, before, runs_root)}
+            if unrepeatable := [folder for folder in call["repeats"] if folder not in repeatable]:
+                call["unrepeatable"] = unrepeatable
         recorder.append({"call": call})
         known_rows = KnownRows(recorder.read())
         try:
@@ -212,9 +216,10 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
     if as_json:
         echo(json.dumps(found))
     elif is_brief:
+        effort = Effort(larger_limit(given_limits, found["runs"]), own_evidence.has_progressed(record, found["call"]))
         with saving():
             fix_rows = fixes.rows(found, earlier.verifications, targets[0])
-            show_brief(found, runs_root, specs[0].name, _passes(record, found["call"]), fix_rows)
+            show_brief(found, runs_root, specs[0].name, _passes(record, found["call"]), fix_rows, effort)
     else:
         show = campaign_table.show_answer if given.get("verbose", True) else show_summary
         with saving():

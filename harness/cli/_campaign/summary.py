@@ -91,7 +91,8 @@ def obstacles(found: CampaignDocument) -> Iterator[str]:
         if runs:
             label, why = blame(runs[0]["why"]) if is_error else ("not proven", runs[0]["why"])
             run = f"{runs[0]['target']}, seed {runs[0]['seed']}"
-            yield f"{label}: {run}: {first_line(why)}{_others(runs)}"
+            line, _, log = why.partition("\n")  # the line often ends with advice, so it is not shortened
+            yield f"{label}: {run}: {line}{' …' * bool(log)}{_others(runs)}"
     if claims := found["unchecked"]:
         yield f"not checked: {claims[0]['target']}: {printed(claims[0]['claim'])}{_others(claims)}"
     if faults := wording.uninjected(found):

@@ -65,13 +65,13 @@ def _situations(table: situation_text.Table, runs_root: Path) -> Iterator[str]:
     if tested:
         yield from _aligned(situation_text.HEADINGS, tested, range(len(situation_text.HEADINGS)))
     for note in table.notes:
-        yield f"  {show.plain(note[:_SENTENCE_CHARS_MAX])}"
+        yield f"  {show.plain(note)}"
     if combined := [row[0].text for row in table.rows if situation_text.ONLY_COMBINED in row]:
         yield f"  so far only with other faults: {show.plain(', '.join(combined))}"
     if waiting := [row[0].text for row in table.rows if NOT_TESTED in row]:
         yield f"  not tested yet: {show.plain(', '.join(waiting))}"
     for sentence in table.impossible:
-        yield f"  not tested: {show.plain(sentence[:_SENTENCE_CHARS_MAX])}"
+        yield f"  not tested: {show.plain(sentence)}"
     for proof in table.damage[:_DAMAGE_MAX]:
         yield f"  {show.plain(_with_report(proof._replace(text=proof.text[:_SENTENCE_CHARS_MAX]), runs_root))}"
 

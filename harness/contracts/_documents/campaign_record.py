@@ -60,6 +60,8 @@ class CallEntry(TypedDict):
     """Whether the command is `splitbrain test`, which passes only on the evidence of this invocation."""
     repeats: NotRequired[_List[str]]
     """The folders of the earlier failures whose plans must pass."""
+    unrepeatable: NotRequired[_List[str]]
+    """Those of `repeats` that were deleted, or whose plans no longer suit the target."""
 
 
 class FailureEntry(TypedDict):

@@ -373,6 +373,8 @@ class Call:
     """The folders of the earlier failures whose plans must pass."""
     stopped: Verdict | None = None
     """The best verdict that is left, if the invocation did not reach its end."""
+    unrepeatable: tuple[str, ...] = ()
+    """Those of `repeats` that were deleted, or whose plans no longer suit the target."""
 
     @classmethod
     def from_json(cls, raw: Json) -> Call | None:
@@ -396,6 +398,7 @@ class Call:
             entry.get("needs_fault", False),
             entry.get("is_test", False),
             _texts(entry.get("repeats", ())),
+            unrepeatable=_texts(entry.get("unrepeatable", ())),
         )
 
 

@@ -25,6 +25,8 @@ MESSAGE_CHARS_MAX = 1_000
 """The length limit for a violation's message. Messages can quote very large values. The run's report has more detail.
 """
 
+_ADVICE_CHARS_MAX = 300
+
 
 def study(outcome: Outcome) -> Mapping[str, str]:
     """Returns the errors that the nodes of a run logged."""
@@ -52,7 +54,7 @@ def summary(seed: int, plan: Plan, done: Done, runs_root: Path, name: str = "") 
         claims={one.claim: Verdict.worst(j.verdict for j in promised if j.claim == one.claim) for one in promised},
         limits={judged.claim: judged.verdict is Verdict.PASS for judged in found.judged if judged.negated},
         failures=tuple(islice(_failures(name, plan, found.judged), ITEMS_MAX)),
-        problem=problem[:MESSAGE_CHARS_MAX] if done.result else problem[-MESSAGE_CHARS_MAX:],  # a traceback's end
+        problem=_shortened(problem) if done.result else problem[-MESSAGE_CHARS_MAX:],  # a traceback's end
         folder=Path(found.folder).relative_to(runs_root).as_posix() if found.folder else "",
         command=command_line.command(plan, found.folder) if found.folder else "",
         ops=found.ops,
@@ -62,7 +64,7 @@ def summary(seed: int, plan: Plan, done: Done, runs_root: Path, name: str = "") 
         cpu_s=round(found.cpu_s, 3),
         properties=found.properties,
         logged=found.logged,
-        doubt=_reason(outages or promised, Verdict.INCONCLUSIVE)[:MESSAGE_CHARS_MAX],
+        doubt=_shortened(_reason(outages or promised, Verdict.INCONCLUSIVE)),
         is_outage=bool(outages),
         has_own_faults=bool(found.test_faults),
     )
@@ -74,6 +76,14 @@ def without_verdicts(run: Run, done: Done) -> Run:
     remark = next(filter(None, (*mishaps, run.problem, run.doubt if run.is_outage else "")), "")
     nothing = replace(run, verdict=Verdict.INCONCLUSIVE, claims={}, failures=(), problem="", doubt="", is_outage=False)
     return replace(nothing, remark=remark.partition("\n")[0][:MESSAGE_CHARS_MAX])
+
+
+def _shortened(reason: str) -> str:
+    """Omits the middle of a long reason, because its end says what to do."""
+    if len(reason) <= MESSAGE_CHARS_MAX:
+        return reason
+    end = f" … {reason[-_ADVICE_CHARS_MAX:]}"
+    return reason[: MESSAGE_CHARS_MAX - len(end)] + end
 
 
 def _reason(claims: Sequence[Judged], verdict: Verdict) -> str:

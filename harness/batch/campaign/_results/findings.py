@@ -413,7 +413,11 @@ def _doubts(record: Record, call: int) -> list[tuple[Run, str, str]]:
     if worst is Verdict.PASS:
         return [(run, why, "") for run, why in own_evidence.doubts(record, call)]
     doubtful = _unproven(here) or [run for run in here if run.doubt and worst is Verdict.INCONCLUSIVE]
-    return [(run, with_own_options(run.doubt, is_test=record.is_test(call)), run.folder) for run in doubtful]
+    gone = own_evidence.unrepeatable(record, call) if worst is Verdict.INCONCLUSIVE else []
+    return [
+        *((run, own_evidence.UNREPEATABLE, "") for run in gone),
+        *((run, with_own_options(run.doubt, is_test=record.is_test(call)), run.folder) for run in doubtful),
+    ]
 
 
 def unchecked_in(record: Record, call: int) -> list[ClaimKey]:

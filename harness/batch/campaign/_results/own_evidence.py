@@ -6,19 +6,33 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from splitbrain.harness.batch.campaign._isolation.table import system_of
-from splitbrain.harness.batch.campaign._recording.record import Record, Run
+from splitbrain.harness.batch.campaign._recording.record import Record, Run, without_repeats
 from splitbrain.harness.contracts.verdict import Verdict
 
 LAST_FAILURE = "last-failure"
 """What the record calls the schedule of a run that repeats the plan of an earlier failure."""
 
 _NOT_REPEATED = "its earlier failure is not shown to be gone; repeat the command, or give a new --name to forget it"
-_NO_FAULT = "no run with a fault has passed this time; raise --budget"
+_NO_FAULT = "no run with a fault has passed this time"
+
+UNREPEATABLE = "its plan failed earlier, and cannot be repeated: the run was deleted, or no longer suits the target"
 
 
 def passes(record: Record, call: int) -> list[Run]:
     """Returns the runs of invocation number `call` in which claims were checked, and held."""
     return [run for run in record.runs if run.call == call and run.searches and run.verdict is Verdict.PASS]
+
+
+def has_progressed(record: Record, call: int) -> bool:
+    """Returns whether invocation number `call` has a pass that is no repetition of an earlier first run."""
+    earlier = without_repeats([run for run in record.runs if run.call < call])
+    return len(without_repeats([*earlier, *passes(record, call)])) > len(earlier)
+
+
+def unrepeatable(record: Record, call: int) -> list[Run]:
+    """Returns the earlier failures that keep invocation number `call` from passing, whatever its budget."""
+    folders = record.calls[call].unrepeatable if record.is_test(call) else ()
+    return list({run.folder: run for run in record.runs if run.call < call and run.folder in folders}.values())
 
 
 def has_passed_since(failed: Run, runs: Iterable[Run]) -> bool:
@@ -35,6 +49,8 @@ def doubts(record: Record, call: int) -> Iterator[tuple[Run, str]]:
     passed = passes(record, call)
     here = [run for run in record.runs if run.call == call]
     owed = {run.folder: run for run in record.runs if run.call < call and run.folder in record.calls[call].repeats}
-    yield from ((run, _NOT_REPEATED) for run in owed.values() if not has_passed_since(run, here))
+    for run in owed.values():
+        if not has_passed_since(run, here):
+            yield run, UNREPEATABLE if run.folder in record.calls[call].unrepeatable else _NOT_REPEATED
     if passed and record.calls[call].needs_fault and not any(run.applied or run.has_own_faults for run in passed):
         yield passed[-1], _NO_FAULT

@@ -10,6 +10,13 @@ from splitbrain.harness.batch.campaign._search.stored import Scope
 from splitbrain.harness.contracts._documents.campaign import MissingFault
 from splitbrain.harness.contracts.verdict import Verdict
 
+_REMOVE_IT = "change that, or remove it from --nemesis"
+
+
+def is_impossible(fault: MissingFault) -> bool:
+    """Returns whether no budget would get an item of `uninjected` injected."""
+    return fault["why"].endswith(_REMOVE_IT)
+
 
 def uninjected(record: Record, call: int) -> list[MissingFault]:
     """Returns the items of `uninjected` in the JSON document of invocation number `call`.
@@ -39,11 +46,11 @@ def uninjected(record: Record, call: int) -> list[MissingFault]:
 
 def _why(fault: NamedFault, runs: Sequence[Run], record: Record, call: int) -> str:
     if obstacle := fault.obstacle or _obstacle_of_schedules(fault.family, record.scopes.get(fault.target)):
-        return f"{obstacle}: change that, or remove it from --nemesis"
+        return f"{obstacle}: {_REMOVE_IT}"
     was_tried = any(run.target == fault.target and fault.family in run.nemeses for run in runs)
     fact = "it took effect in no run" if was_tried else "the search ended before its turn"
     if record.is_test(call):
-        return f"{fact}: repeat the command, or raise --budget"
+        return f"{fact}: repeat the command, or raise its limit"
     return f"{fact}: continue the campaign, or raise {'--time' if was_tried else '--seeds or the budget'}"
 
 

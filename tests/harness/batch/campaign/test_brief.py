@@ -2,18 +2,26 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.batch.campaign._recording.record import Call, NamedFault, Record, Run
+from splitbrain.harness.batch.campaign._recording.run_summary import _shortened
+from splitbrain.harness.batch.campaign._results.findings import document
+from splitbrain.harness.batch.campaign._results.own_evidence import has_progressed
 from splitbrain.harness.batch.campaign._search import caveats
+from splitbrain.harness.batch.campaign.runner import Settings
 from splitbrain.harness.cli._campaign.brief import show_brief
+from splitbrain.harness.cli._campaign.next_step import larger_limit
 from splitbrain.harness.cli._campaign.summary import show_summary
 from splitbrain.reports._campaign.page import context
-from tests.harness.batch.campaign.accounts import STEPS, answer, run_with
+from tests.harness.batch.campaign.accounts import STEPS, answer, kill, run_with, scope
+from tests.harness.batch.campaign.runs import FAIL, UNSURE, ran
 from tests.observations import Script
 
 Capture = pytest.CaptureFixture[str]
@@ -40,3 +48,49 @@ def test_a_pass_names_the_excused_exits_and_the_refused_features(capsys: Capture
     for output in capsys.readouterr().out, printed(found, capsys, run):
         assert "✓ pass" in output and all(sentence in output for sentence in sentences)
     assert [caveat.text for caveat in context(found, {})["caveats"]] == sentences
+
+
+def called(**fields: Any) -> Call:
+    return Call(1.0, ("raft",), 1, **{"is_test": True, "needs_fault": True} | fields)
+
+
+def latest(*runs: Run, calls: Sequence[Call] = (called(),)) -> dict[str, Any]:
+    record = Record(tuple(calls), runs, scopes={"raft": scope([STEPS, kill("db")])})
+    return document("raft", record, len(calls) - 1, 1.0)
+
+
+@pytest.mark.parametrize("runs", [(), (run_with([STEPS], call=1),)], ids=["no run", "a pass"])
+def test_no_budget_makes_up_for_a_deleted_failure(runs: tuple[Run, ...], capsys: Capture) -> None:
+    failed = run_with([STEPS], verdict=FAIL)
+    calls = called(), called(repeats=(failed.folder,), unrepeatable=(failed.folder,))
+    output = printed(latest(failed, *runs, calls=calls), capsys)
+    assert output.startswith("? inconclusive") and "the run was deleted" in output
+    assert "give a new --name" in output and "budget" not in output
+
+
+def test_no_budget_injects_an_impossible_fault(capsys: Capture) -> None:
+    call = called(faults=(NamedFault("raft", "disk", "it has no files"),))
+    output = printed(latest(run_with([STEPS]), calls=[call]), capsys)
+    assert "next     remove the fault" in output and "budget" not in output
+
+
+def test_the_advice_of_an_inconclusive_run_is_whole_and_names_no_budget(capsys: Capture) -> None:
+    advice = "To change that, check that the system starts"
+    run = ran(1, UNSURE, is_measuring=True, doubt=_shortened(f"{'no write succeeded; ' * 100}{advice}"))
+    output = printed(latest(run), capsys)
+    assert advice in output and "budget" not in output
+
+
+def test_a_repetition_of_the_same_first_runs_is_no_progress() -> None:
+    first = run_with([STEPS], is_measuring=True)
+    record = Record((called(), called()), (first, replace(first, call=1)))
+    assert [has_progressed(record, call) for call in (0, 1)] == [True, False]
+
+
+def test_the_suggested_limit_is_larger_than_the_one_that_ended_the_search() -> None:
+    def suggested(**limits: float) -> str:
+        return larger_limit(Settings(Path("runs"), 1, **limits), seeded_runs=3)
+
+    assert suggested(budget_s=60) == "--budget 10m"
+    assert suggested(cpu_budget_s=1800) == "--cpu-budget 300m"
+    assert suggested(budget_s=60, runs_max=3) == "--seeds 30"

@@ -81,8 +81,3 @@ def test_a_campaign_of_overload_alone_refers_to_its_loads(capsys: Capture) -> No
     found = answer([ran(1, FAIL)]) | {"overload": [{"target": "web", "text": "serves 19/s"}]}
     lines = printed(found, capsys)
     assert lines.index("load: web: serves 19/s") < lines.index("coverage: only overload, at the loads above")
-
-
-def test_a_long_reason_is_cut_between_words(capsys: Capture) -> None:
-    lines = printed(answer([ran(1, UNSURE, doubt="unanswered " * 40)]), capsys)
-    assert lines[0].endswith(" unanswered …")
