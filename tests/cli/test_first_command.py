@@ -66,6 +66,8 @@ def test_a_change_that_breaks_a_system_is_found_by_the_repeated_command(splitbra
     assert splitbrain(*store, *SHORT).returncode == 0
     assert splitbrain(*store, "--bug", "timestamps-by-clock", "--budget", "1h").returncode == 1
     assert recorded(splitbrain, "store", 1)[0]["schedule"] == "contention"
+    page = (splitbrain.folder / "runs/campaigns/store/campaign.html").read_text()
+    assert "Only the runs from invocation 2 on count" in page
 
 
 def test_a_pass_says_what_is_untried_and_the_next_command_goes_on(splitbrain: Any) -> None:

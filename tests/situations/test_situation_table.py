@@ -53,6 +53,13 @@ def test_what_no_run_has_tested_or_measured_is_not_zero() -> None:
     assert shown(silent).impossible == ["damaged files: it cannot"]
 
 
+def test_the_row_without_faults_has_a_model_if_another_row_has_one() -> None:
+    calm = measured(situation="no-fault", models={})
+    assert cells(calm, row="no fault")[3] == "not measured"
+    assert cells(calm, measured(2), row="no fault")[3] == "linearizable"
+    assert any("no run has tested a stronger one" in note for note in shown(calm, measured(2, models=LOSSY)).notes)
+
+
 def test_an_undecided_model_is_not_shown_as_kept() -> None:
     assert cells(measured(models={"linearizable": False, "sequential": None, "eventual": True}))[3] == "eventual"
     assert cells(measured(models={"linearizable": False, "sequential": None}))[3] == "undecided"

@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from splitbrain.harness.batch._overload.subject import Subject
 from splitbrain.harness.batch.campaign._isolation.survey import Survey
 from splitbrain.harness.batch.campaign._profiling import stored_profiles
+from splitbrain.harness.batch.campaign._recording.builds import of_build
 from splitbrain.harness.batch.campaign._recording.record import Record, Recorder, without_repeats
 from splitbrain.harness.batch.campaign._results.own_evidence import LAST_FAILURE
 from splitbrain.harness.batch.campaign._search.chooser import Chooser
@@ -55,12 +56,13 @@ def run_phases(agenda: Agenda, runner: Runner, recorder: Recorder, end_measuring
     """
     spaces, isolation, before = agenda.spaces, agenda.isolation, agenda.before
     seeds, first_seed = before.seeds(agenda.from_seed), next(before.seeds(agenda.from_seed))
+    evidence = of_build(recorder.read()).runs
     runner.measure_for(LAST_FAILURE, agenda.failed_plans)
     Overloading(runner, recorder, seeds).search(agenda.subjects, is_whole_campaign=not spaces)
     profiles = {}
     if not agenda.is_blind:
         profiles = stored_profiles.completed(spaces, recorder, runner, first_seed, again=agenda.may_have_changed)
-    runner.measure_for(SITUATION, failover_plans(agenda.tours, profiles, [*before.runs, *runner.ended]))
+    runner.measure_for(SITUATION, failover_plans(agenda.tours, profiles, [*evidence, *runner.ended]))
     end_measuring()
     isolation.profiles = profiles
     runner.survey(seeds, isolation, isolation.without_faults())
@@ -68,10 +70,10 @@ def run_phases(agenda: Agenda, runner: Runner, recorder: Recorder, end_measuring
     runner.survey(seeds, isolation, isolation.with_faults())
     call = len(before.calls)
     first_runs = [replace(run, call=call) for run in runner.ended if run.is_measuring]
-    chooser = Chooser(spaces, profiles, without_repeats([*before.runs, *first_runs]), call, fits=runner.fits)
+    chooser = Chooser(spaces, profiles, without_repeats([*evidence, *first_runs]), call, fits=runner.fits)
     for scope in chooser.scopes():
         if scope != before.scopes.get(scope.target):
             recorder.append_scope(scope)
     if spaces:
-        situations = SituationSurvey(agenda.tours, profiles, [*before.runs, *runner.ended])
+        situations = SituationSurvey(agenda.tours, profiles, [*evidence, *runner.ended])
         runner.search(seeds, chooser, survey=isolation, situations=situations)

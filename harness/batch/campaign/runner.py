@@ -23,6 +23,7 @@ from splitbrain.harness.batch.campaign._isolation.survey import Level, Survey
 from splitbrain.harness.batch.campaign._isolation.table import SCHEDULE
 from splitbrain.harness.batch.campaign._profiling.first_plans import Intent
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
+from splitbrain.harness.batch.campaign._recording.builds import KnownFiles, of_build
 from splitbrain.harness.batch.campaign._recording.observations import Derivation, Observations
 from splitbrain.harness.batch.campaign._recording.proofs import KeepProofs, proven_by
 from splitbrain.harness.batch.campaign._recording.record import Recorder, Run
@@ -154,7 +155,7 @@ def run_campaign(
 ) -> None:
     """Executes runs until a limit is reached (see `Runner.search`). By default, the system is not measured."""
     with running(menus, recorder, settings, watch) as runner:
-        record = recorder.read()
+        record = of_build(recorder.read())
         runner.search(seeds, choice or Chooser(menus, earlier=record.runs, call=max(len(record.calls) - 1, 0)))
 
 
@@ -204,7 +205,8 @@ class Runner:
         earlier = record.runs
         self._with_situations = set(record.calls[-1].tours) if record.calls else set()
         self._examples = Examples(earlier)
-        self._proven = proven_by(earlier, settings.runs_root)
+        self._proven = proven_by(of_build(record).runs, settings.runs_root)
+        self._files = KnownFiles(record)
         self._reached = Reached()
         self.ended: list[Run] = []
         self.to_replay: list[Run] = []
@@ -449,6 +451,8 @@ class Runner:
         entry = run.to_json()
         if seen:
             entry["seen"] = seen.to_json()
+        for files in self._files.news(done.tag.plan.target.name, _effects(done).files):
+            self._recorder.append({"profile": files})
         is_uneventful = run.is_measuring and run.verdict not in (Verdict.FAIL, Verdict.ERROR)
         self._recorder.append({"measuring": entry} if is_uneventful else {"run": entry})
         self.ended.append(run)

@@ -4,12 +4,12 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from pathlib import Path
 
 from splitbrain.harness._explaining import finding_text
 from splitbrain.harness._explaining.cause import is_ready_for_a_fix
-from splitbrain.harness.batch.campaign._overview.sentences import caveats, missing_failovers
+from splitbrain.harness.batch.campaign._overview.sentences import caveats, changes, missing_failovers
 from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.batch.campaign._search.account import State
 from splitbrain.harness.batch.campaign._search.schedule import AT_RANDOM
@@ -131,33 +131,42 @@ def _of_search(found: CampaignDocument, runs_root: Path, passes: Sequence[Run], 
 
 
 def _coverage(found: CampaignDocument, passes: Sequence[Run]) -> Iterator[_Row]:
-    """`held` and `tried` are about this invocation, because the system may have changed since the earlier ones."""
+    """`held` and the faults in `tried` are about this invocation, and the rest is about the current build."""
     experiments = [experiment for account in found["experiments"].values() for experiment in account["each"]]
     tried = [experiment for experiment in experiments if experiment["state"] != State.UNTRIED.value]
     untried = [experiment for experiment in experiments if experiment["state"] == State.UNTRIED.value]
-    if held := sorted({printed(claim) for run in passes for claim in run.claims}):
+    if not found["failures"]:  # after a fix, the change is no news
+        yield from (("changed", sentence) for sentence in changes(found).values())
+    unchecked = {claim["claim"] for claim in found["unchecked"]}
+    if held := sorted({printed(claim) for run in passes for claim in run.claims if claim not in unchecked}):
         yield "held", _listed(held)
     loads = sorted({run.schedule for run in passes if run.schedule and run.searches and not run.nemeses})
     families = sorted({family for run in passes for family in run.applied})
     names = ", ".join(dict.fromkeys([*loads, *families]))
-    calls = found["total"]["calls"]
+    calls = found["total"]["calls"] - max((change["call"] for change in found.get("changes", ())), default=0)
     in_all = f", in {calls} invocations" if calls > 1 else ""
     count = f" ({len(tried):,} of {len(experiments):,} combinations of claim, fault and place{in_all})"
     yield "tried", (names or "nothing") + (count if experiments else "")
     yield from (("load", item["text"]) for item in found["overload"])
-    for place, gap in enumerate([*_untried(tried, untried), *_too_harsh(found)]):
+    met = {*families, *(family for row in found["situations"] for family in row["faults"])}
+    for place, gap in enumerate([*_untried(tried, untried, met), *_too_harsh(found)]):
         yield "" if place else "untried", gap
     yield from (("failover", sentence) for sentence in missing_failovers(found).values())
     yield from ((caveat.label, caveat.text) for caveat in caveats(found, _NAMES_MAX))
 
 
-def _untried(tried: Sequence[ExperimentDocument], untried: Sequence[ExperimentDocument]) -> Iterator[str]:
-    """Yields the widest gaps first. The account lists the likeliest faults first, and each line keeps that order."""
+def _untried(
+    tried: Sequence[ExperimentDocument], untried: Sequence[ExperimentDocument], met: Collection[str]
+) -> Iterator[str]:
+    """Yields the widest gaps first. The account lists the likeliest faults first, and each line keeps that order.
+
+    `met` has the families that the line `tried` or the table names. Only variants of them are called untried.
+    """
     with_fault = set(_claims(experiment for experiment in tried if experiment["family"]))
     claims = _claims(experiment for experiment in untried if experiment["family"])
     if unchecked := [claim for claim in claims if claim not in with_fault]:
         yield f"claims, under any fault: {_listed(unchecked)}"
-    families = {experiment["family"] for experiment in tried}
+    families = {*met, *(experiment["family"] for experiment in tried)}
     planned = dict.fromkeys(experiment["family"] for experiment in untried)
     if absent := [family for family in planned if family and family not in families]:
         yield f"faults: {', '.join(absent)}"

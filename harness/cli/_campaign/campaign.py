@@ -22,6 +22,7 @@ from splitbrain.harness.batch.campaign._fixes import EarlierFailures
 from splitbrain.harness.batch.campaign._isolation.survey import Survey
 from splitbrain.harness.batch.campaign._phases import Agenda, run_phases
 from splitbrain.harness.batch.campaign._profiling import stored_profiles
+from splitbrain.harness.batch.campaign._recording import builds
 from splitbrain.harness.batch.campaign._recording.record import ITEMS_MAX, Record, Recorder, Run
 from splitbrain.harness.batch.campaign._results import findings, own_evidence
 from splitbrain.harness.batch.campaign._search import last_failures, overloading
@@ -148,7 +149,9 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         first = next(before.seeds(given["from_seed"]))
         bounds = menus[0].bounds if menus else bounds
         from_seed = given["from_seed"] if given["from_seed"] is not None else first
-        survey = Survey(menus, before.runs)
+        hashes = builds.settings_of(space.target for space in menus)
+        changes = builds.changes_since(before, hashes)
+        survey = Survey(menus, builds.of_build(before, changed=changes).runs)
         claims = [*required_claims(menus), *overloading.claims_of(subjects), *survey.claims()]
         claims = (is_brief and first_claims(menus)) or list(dict.fromkeys(claims))
         earlier = EarlierFailures()
@@ -164,9 +167,12 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
             "from_seed": from_seed,
             "claims": claims,
             "faults": list(faults),
+            "settings": hashes,
         }
         if not survey.rows:
             del call["levels"]
+        if changes:
+            call["changes"] = changes
         if is_brief:
             call["is_test"] = True
             owed = [run.folder for space in menus for run in last_failures.unresolved(space, before)]
@@ -175,7 +181,7 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
             if unrepeatable := [folder for folder in call["repeats"] if folder not in repeatable]:
                 call["unrepeatable"] = unrepeatable
         recorder.append({"call": call})
-        known_rows = KnownRows(recorder.read())
+        known_rows = KnownRows(builds.of_build(recorder.read()))
         try:
             with (
                 CampaignProgress(name, runs_max, budget_s, known_rows, runs_root, is_test=is_brief) as progress,
@@ -206,7 +212,7 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
     found["profiles"] = {target: profile.to_json() for target, profile in measured.items()}
     with saving():
         by_name = {spec.name: (target, spec) for spec, target in zip(specs, written, strict=True)}
-        if generated := claims_file.write(recorder.path.parent, tours, by_name, measured, record):
+        if generated := claims_file.write(recorder.path.parent, tours, by_name, measured, builds.of_build(record)):
             found["claims_file"] = str(generated.path)
             if generated.variables:
                 found["claims_variables"] = generated.variables

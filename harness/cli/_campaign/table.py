@@ -61,7 +61,7 @@ def show_answer(found: CampaignDocument, runs_root: Path) -> None:
         out.print(show.plain(wording.not_disturbed(target)))
     for run in found.get("unproven", ())[:_UNPROVEN_MAX]:
         out.print(f"not proven  {show.plain(run['target'])}, seed {run['seed']}: {show.plain(run['why'])}")
-    for line in wording.caveat_lines(found):
+    for line in (*wording.caveat_lines(found), *wording.change_lines(found)):
         out.print(line)
     show.never_hit(out, found["never_hit"])
     _labelled(out, [*experiment_lines(found), *_load_lines(found)])

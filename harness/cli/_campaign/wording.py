@@ -7,7 +7,7 @@ import shlex
 from collections.abc import Sequence
 from pathlib import Path
 
-from splitbrain.harness.batch.campaign._overview.sentences import caveats
+from splitbrain.harness.batch.campaign._overview.sentences import caveats, changes
 from splitbrain.harness.batch.campaign._results.undisturbed import WHY_UNDISTURBED
 from splitbrain.harness.cli import show
 from splitbrain.harness.contracts._checker_names import printed
@@ -72,6 +72,10 @@ def not_disturbed(target: str) -> str:
 
 def caveat_lines(found: CampaignDocument, exits_max: int | None = None) -> list[str]:
     return [show.plain(f"{label}: {target}: {text}") for label, target, text in caveats(found, exits_max)]
+
+
+def change_lines(found: CampaignDocument) -> list[str]:
+    return [show.plain(f"changed: {target}: {sentence}") for target, sentence in changes(found).items()]
 
 
 def gate_command(claims_file: str, variables: Sequence[str]) -> str:

@@ -68,7 +68,7 @@ class CampaignFailure(Symptom):
 
 
 class CampaignClaim(TypedDict):
-    """The runs of one claim in the whole record."""
+    """The runs of one claim since its target last changed."""
 
     target: str
     claim: str
@@ -158,6 +158,14 @@ class RefusedFeatures(TypedDict):
 
     target: str
     features: list[str]
+
+
+class BuildChange(TypedDict):
+    """The latest change of a target's files or settings. Only the runs from `call` on are evidence."""
+
+    target: str
+    call: int
+    what: str
 
 
 class OverloadResult(ClaimName, HighestLoads):
@@ -252,6 +260,8 @@ class CampaignDocument(RunCounts):
     profiles: NotRequired[dict[str, ProfileDocument]]
     fixes: NotRequired[list[VerifyDocument]]
     """The tests of the earlier failures with which `splitbrain test` has begun, if it had any."""
+    changes: NotRequired[list[BuildChange]]
+    """Present if a target has changed. Only `failures`, `log_notes` and `total` then include its earlier runs."""
     mistake: NotRequired[UndecidedRun]
     """The run that has ended the call, because it showed a mistake in the target file."""
     stopped: NotRequired[bool]

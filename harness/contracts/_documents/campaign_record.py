@@ -62,6 +62,10 @@ class CallEntry(TypedDict):
     """The folders of the earlier failures whose plans must pass."""
     unrepeatable: NotRequired[_List[str]]
     """Those of `repeats` that were deleted, or whose plans no longer suit the target."""
+    settings: NotRequired[_ByName[str]]
+    """A hash of each target's options."""
+    changes: NotRequired[_ByName[str]]
+    """What has changed in each target since the previous invocation. Its earlier runs are then no evidence."""
 
 
 class FailureEntry(TypedDict):
@@ -145,7 +149,7 @@ class RunEntry(TypedDict):
 
 
 class ProfileEntry(TypedDict, total=False):
-    """The measurements of a target, or one of the last three fields. Older readers refuse new kinds of line."""
+    """The measurements of a target, or one of the last four fields. Older readers refuse new kinds of line."""
 
     target: str
     bounds: JsonObject
@@ -153,6 +157,8 @@ class ProfileEntry(TypedDict, total=False):
     """As in `profiles` of `campaign --json`."""
     settings: str
     """A hash of the target's options."""
+    files: _ByName[str]
+    """The SHA-256 hashes of further files that the runs of `target` have read, by path."""
     scope: Json
     """The experiments that the search can make."""
     overload: OverloadResult

@@ -130,6 +130,12 @@ def caveats(document: CampaignDocument, exits_max: int | None = None) -> Iterato
         yield Caveat("limits", refused["target"], text)
 
 
+def changes(document: CampaignDocument) -> dict[str, str]:
+    """Returns a sentence for each target that has changed since the previous invocation."""
+    new = (change for change in document.get("changes", ()) if change["call"] == document["call"])
+    return {change["target"]: f"{change['what']}, so the earlier runs no longer count" for change in new}
+
+
 def impossible(document: CampaignDocument) -> dict[str, list[str]]:
     """Returns, by target, a sentence for each reason why a campaign cannot use some faults.
 

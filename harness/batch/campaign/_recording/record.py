@@ -45,6 +45,7 @@ from splitbrain.harness.judging._impact.impact import Impact
 from splitbrain.harness.judging._isolation.reading import Reading
 from splitbrain.harness.judging._overload.amplification import Ratio
 from splitbrain.harness.judging._pass_rule.tally import RunResult, result_of
+from splitbrain.harness.running.planning.inputs import is_recordable
 
 FORMAT = 1
 """The version of the record format.
@@ -375,6 +376,10 @@ class Call:
     """The best verdict that is left, if the invocation did not reach its end."""
     unrepeatable: tuple[str, ...] = ()
     """Those of `repeats` that were deleted, or whose plans no longer suit the target."""
+    settings: Mapping[str, str] = field(default_factory=dict)
+    """A hash of each target's options."""
+    changes: Mapping[str, str] = field(default_factory=dict)
+    """What has changed in each target since the previous invocation (see `builds`)."""
 
     @classmethod
     def from_json(cls, raw: Json) -> Call | None:
@@ -399,6 +404,8 @@ class Call:
             entry.get("is_test", False),
             _texts(entry.get("repeats", ())),
             unrepeatable=_texts(entry.get("unrepeatable", ())),
+            settings={_text(target): _text(digest) for target, digest in entry.get("settings", {}).items()},
+            changes={_text(target): _text(what) for target, what in entry.get("changes", {}).items()},
         )
 
 
@@ -407,7 +414,8 @@ class Record:
     """The parsed record of a campaign.
 
     `torn` is the number of invalid lines. `seen` maps the seeds of recent runs to their observations. `profiles`
-    holds the objects of the `profile` lines, oldest first. `scopes` has the latest scope of each target.
+    holds the objects of the `profile` lines, oldest first. `scopes` has the latest scope of each target. `files` has
+    the hashes of the files that each target's latest build has read.
     """
 
     calls: tuple[Call, ...] = ()
@@ -416,6 +424,7 @@ class Record:
     seen: Mapping[int, Observations] = field(default_factory=dict)
     profiles: tuple[ProfileEntry, ...] = ()
     scopes: Mapping[str, Scope] = field(default_factory=dict)
+    files: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
 
     @classmethod
     def read(cls, lines: Iterable[bytes], file: str) -> Record:
@@ -428,6 +437,7 @@ class Record:
         seen: dict[int, Observations] = {}
         profiles: deque[ProfileEntry] = deque(maxlen=ITEMS_MAX)
         scope_lines: dict[str, list[Scope]] = {}
+        files: dict[str, dict[str, str]] = {}
         torn, known = 0, False
         for number, line in enumerate(lines):
             fields = _parsed(line)
@@ -436,6 +446,7 @@ class Record:
                 known = True
             elif "call" in fields:
                 calls.append(Call.of(fields["call"]))
+                files = {target: hashes for target, hashes in files.items() if target not in calls[-1].changes}
             elif len(runs) < RUNS_MAX and (entry := fields.get("run") or fields.get("measuring")):
                 runs.append(Run.of(entry, max(len(calls) - 1, 0)))
                 if "seen" in entry and (observations := Observations.from_json(entry["seen"])):
@@ -448,6 +459,8 @@ class Record:
                 scope_lines.setdefault(scope.target, []).append(scope)
             elif calls and "profile" in fields and (stopped := fields["profile"].get("stopped")):
                 calls[-1] = replace(calls[-1], stopped=Verdict(stopped))
+            elif "profile" in fields and "files" in fields["profile"]:
+                files.setdefault(fields["profile"].get("target", ""), {}).update(_hashes(fields["profile"]["files"]))
             elif "profile" in fields:
                 profiles.append(fields["profile"])
             elif line.strip():
@@ -455,7 +468,7 @@ class Record:
         if not known:
             raise UsageError(f"{file} is empty: remove it to start the campaign again")
         scopes = {target: Scope.joined(parts) for target, parts in scope_lines.items()}
-        return cls(tuple(calls), tuple(runs), torn, seen, tuple(profiles), scopes)
+        return cls(tuple(calls), tuple(runs), torn, seen, tuple(profiles), scopes, files)
 
     def is_test(self, call: int) -> bool:
         """Returns whether invocation number `call` is one of `splitbrain test`."""
@@ -582,6 +595,10 @@ def _admit(head: RecordLine, file: str) -> None:
 def _failure(entry: FailureEntry) -> Failure:
     texts = entry["claim"], entry["anomaly"], entry["message"], entry["fingerprint"], entry["subject"], entry["cause"]
     return Failure(*_texts(texts))
+
+
+def _hashes(stored: Mapping[str, str]) -> dict[str, str]:
+    return {path: digest for path, digest in stored.items() if is_recordable(path)}
 
 
 def _tour(entry: TourEntry) -> TourEntry:

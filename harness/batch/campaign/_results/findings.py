@@ -19,6 +19,7 @@ from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch.campaign._isolation.table import system_of, table
 from splitbrain.harness.batch.campaign._overview.document import experiments, untried_faults
 from splitbrain.harness.batch.campaign._overview.sentences import with_own_options
+from splitbrain.harness.batch.campaign._recording.builds import latest_changes, of_build
 from splitbrain.harness.batch.campaign._recording.record import FORMAT, ClaimKey, Failure, Record, Run, without_repeats
 from splitbrain.harness.batch.campaign._results import caveats, own_evidence
 from splitbrain.harness.batch.campaign._results.log_notes import log_notes
@@ -325,13 +326,20 @@ def document(
     searched_here = [run for run in searched if run.call == call]
     measuring = [run for run in here if run.is_measuring]
     broken = [run for run in here if run.problem]
+    build = of_build(record, call)
+    searched_in_build = [run for run in build.runs if not run.is_measuring]
     left = unchecked_in(record, call)
     worst = verdict_of(record, call)
     distinct = findings(record.runs)
     found = [finding.to_json(call, finding.shown(record, call)) for finding in distinct]
     found.sort(key=lambda one: (not one["here"], not one["new"], -one["times"]))
     symptoms = [(finding, symptom) for finding in distinct for symptom in (finding, *finding.also.values())]
-    tried = experiments(record, ((whole.fingerprint, part.failure.claim, part.runs) for whole, part in symptoms))
+    counted = set(map(id, build.runs))
+    shown = (
+        (whole.fingerprint, part.failure.claim, [run for run in part.runs if id(run) in counted])
+        for whole, part in symptoms
+    )
+    tried = experiments(build, shown)
     impossible: list[MissingFault] = [
         {"target": target, "family": family, "why": why}
         for target, families in (missing or {}).items()
@@ -357,31 +365,33 @@ def document(
             "measuring": len(record.runs) - len(searched),
         },
         "failures": found,
-        "claims": [promise.to_json() for promise in promises(without_repeats(record.runs), call)],
+        "claims": [promise.to_json() for promise in promises(without_repeats(build.runs), call)],
         "unchecked": [{"target": target, "workload": workload, "claim": claim} for target, workload, claim in left],
-        "uninjected": uninjected(record, call),
-        "undisturbed": undisturbed(record, call),
+        "uninjected": uninjected(build, call),
+        "undisturbed": undisturbed(build, call),
         "unproven": [
             {"target": run.target, "seed": run.seed, "why": why, "run": folder}
             for run, why, folder in _doubts(record, call)[:PROBLEMS_MAX]
         ],
-        "limits": _limits(searched),
+        "limits": _limits(searched_in_build),
         "problems": [
             {"seed": run.seed, "target": run.target, "why": run.problem, "run": run.folder}
             for run in broken[:PROBLEMS_MAX]
         ],
-        "coverage": coverage(searched),
+        "coverage": coverage(searched_in_build),
         "experiments": tried,
         "untried": [*untried_faults(tried), *impossible],
-        "never_hit": never_hit(record.runs),
+        "never_hit": never_hit(build.runs),
         "log_notes": log_notes(record.runs),
         "excused_exits": caveats.excused_exits(here),
         "refused_features": caveats.refused_features(here),
         "overload": tipping_points(record),
-        "amplification": amplification(record.runs),
-        "isolation": table(record),
-        "situations": situations.table(record),
+        "amplification": amplification(build.runs),
+        "isolation": table(build),
+        "situations": situations.table(build),
     }
+    if changes := latest_changes(record, call):
+        answer["changes"] = changes
     if mistake := first_mistake(here):
         answer["mistake"] = mistake
     return answer | {"stopped": True} if _stopped(record, call) else answer
@@ -397,7 +407,8 @@ def verdict_of(record: Record, call: int) -> Verdict:
 
 def _verdict_of_campaign(record: Record, call: int) -> Verdict:
     here = [run for run in record.runs if run.call == call]
-    left = [*unchecked_in(record, call), *uninjected(record, call), *undisturbed(record, call)]
+    build = of_build(record, call)
+    left = [*unchecked_in(build, call), *uninjected(build, call), *undisturbed(build, call)]
     left += filter(None, [first_mistake(here)])
     return verdict(here, call, left, record.calls[call].claims if call < len(record.calls) else ())
 
@@ -422,7 +433,8 @@ def _doubts(record: Record, call: int) -> list[tuple[Run, str, str]]:
 
 def unchecked_in(record: Record, call: int) -> list[ClaimKey]:
     """Returns the claims that were still unchecked at the end of one invocation of the command."""
-    return unchecked(record.calls[call].claims, record.runs, call) if call < len(record.calls) else []
+    required = record.calls[call].claims if call < len(record.calls) else ()
+    return unchecked(required, of_build(record, call).runs, call)
 
 
 def verdict(

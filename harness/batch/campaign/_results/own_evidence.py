@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from splitbrain.harness.batch.campaign._isolation.table import system_of
+from splitbrain.harness.batch.campaign._recording.builds import of_build
 from splitbrain.harness.batch.campaign._recording.record import Record, Run, without_repeats
 from splitbrain.harness.contracts.verdict import Verdict
 
@@ -25,7 +26,7 @@ def passes(record: Record, call: int) -> list[Run]:
 
 def has_progressed(record: Record, call: int) -> bool:
     """Returns whether invocation number `call` has a pass that is no repetition of an earlier first run."""
-    earlier = without_repeats([run for run in record.runs if run.call < call])
+    earlier = without_repeats([run for run in of_build(record, call).runs if run.call < call])
     return len(without_repeats([*earlier, *passes(record, call)])) > len(earlier)
 
 

@@ -32,6 +32,7 @@ from splitbrain.harness.judging._overload.traffic import Traffic
 from splitbrain.harness.judging._pass_rule.outcomes import killed_by_faults
 from splitbrain.harness.running._launch.run import Outcome
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
+from splitbrain.harness.running.planning.inputs import Inputs
 from splitbrain.harness.running.planning.plan import FaultTime
 
 _LONG_S = 10.0
@@ -62,6 +63,7 @@ class Effects:
         has_missed_load: See `Run.has_missed_load`.
         exits: The exits that a restart policy has excused.
         refused: The features of Linux that the simulator has refused.
+        files: The hashes of the files that make up the build, by path.
     """
 
     applied: tuple[AppliedFault, ...] = ()
@@ -76,6 +78,7 @@ class Effects:
     has_missed_load: bool = False
     exits: tuple[Exits, ...] = ()
     refused: tuple[str, ...] = ()
+    files: Mapping[str, str] = field(default_factory=dict)
 
 
 class EffectsObserver:
@@ -108,7 +111,24 @@ class EffectsObserver:
             has_missed_load=_has_missed_load(outcome) or _has_thwarted_command(outcome),
             exits=excused_exits(outcome),
             refused=refused_features(outcome),
+            files=_files_of_build(outcome),
         )
+
+
+def _files_of_build(outcome: Outcome) -> dict[str, str]:
+    """Returns the target's own files first, and then the installed code that it has used.
+
+    The machine's other data may change at any time, and so may the bytecode of the target's unchanged sources.
+    """
+    inputs = Inputs.read(outcome.folder) or Inputs()
+    own, installed = {}, {}
+    for path, digest in inputs.hashes.items():
+        file = inputs.files[path]
+        if file.origin == "target" and "/__pycache__/" not in path:
+            own[path] = digest
+        elif file.origin == "installed" and file.kind != "data":
+            installed[path] = digest
+    return own | installed
 
 
 def _has_missed_load(outcome: Outcome) -> bool:

@@ -35,6 +35,7 @@ from splitbrain.harness.judging._models.consistency_models import LADDER, Rung
 _REMARKS_MAX = 3
 
 _LUCKY = "it may be chance that no write was lost, because another failover has lost some"
+_IMPLIED = "its model has held under a fault, and no run has tested a stronger one without faults"
 
 
 class Sample(NamedTuple):
@@ -73,8 +74,20 @@ def table(record: Record) -> list[SituationRow]:
     for target, tour in tours.items():
         runs = [run for run in record.runs if run.target == target]
         has_other_faults = any(run.situation == OTHER.name for run in runs)
-        rows += [_row(target, tour, situation, runs) for situation in (*ROWS, *[OTHER] * has_other_faults)]
+        own = [_row(target, tour, situation, runs) for situation in (*ROWS, *[OTHER] * has_other_faults)]
+        rows += [_with_implied_model(row, own) if row["situation"] == NO_FAULT.name else row for row in own]
     return rows
+
+
+def _with_implied_model(calm: SituationRow, rows: Sequence[SituationRow]) -> SituationRow:
+    """Gives the row without faults the strongest model of the others, if its own runs have supported none."""
+    cells = {cell["model"]: cell for row in rows if (cell := row["model"])}
+    strongest = next((cells[rung.name] for rung in LADDER if rung.name in cells), None)
+    if strongest is None or not calm["runs"] or (calm["model"] and calm["model"]["model"]):
+        return calm
+    may_be_stronger = strongest["is_undecided"] or strongest["refuted"] is not None
+    implied: StrongestModelCell = {**strongest, "refuted": None, "is_undecided": may_be_stronger}
+    return {**calm, "model": implied, "notes": [*calm["notes"], *[_IMPLIED] * may_be_stronger]}
 
 
 def samples_of(runs: Sequence[Run], *situations: Situation) -> list[Sample]:

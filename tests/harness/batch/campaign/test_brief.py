@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from splitbrain.harness.batch.campaign._recording import builds
 from splitbrain.harness.batch.campaign._recording.record import Call, NamedFault, Record, Run
 from splitbrain.harness.batch.campaign._recording.run_summary import _shortened
 from splitbrain.harness.batch.campaign._results.findings import document
@@ -19,10 +20,13 @@ from splitbrain.harness.batch.campaign.runner import Settings
 from splitbrain.harness.cli._campaign.brief import show_brief
 from splitbrain.harness.cli._campaign.next_step import larger_limit
 from splitbrain.harness.cli._campaign.summary import show_summary
+from splitbrain.harness.running.planning.file_records import sha256
 from splitbrain.reports._campaign.page import context
+from tests.documents.test_campaign_documents import record_of
 from tests.harness.batch.campaign.accounts import STEPS, answer, kill, run_with, scope
 from tests.harness.batch.campaign.runs import FAIL, UNSURE, ran
 from tests.observations import Script
+from tests.situations.test_situation_table import CALL, measured
 
 Capture = pytest.CaptureFixture[str]
 
@@ -94,3 +98,43 @@ def test_the_suggested_limit_is_larger_than_the_one_that_ended_the_search() -> N
     assert suggested(budget_s=60) == "--budget 10m"
     assert suggested(cpu_budget_s=1800) == "--cpu-budget 300m"
     assert suggested(budget_s=60, runs_max=3) == "--seeds 30"
+
+
+def test_a_claim_that_has_met_no_fault_is_not_said_to_have_held(capsys: Capture) -> None:
+    calm = run_with([STEPS], nemeses=(), applied=(), is_measuring=True)
+    output = printed(latest(calm, calls=[called(claims=(("raft", "register", "held"),))]), capsys, calm)
+    assert "not checked: raft: held" in output and "  held     works-again\n" in output
+
+
+def test_a_fault_with_a_row_in_the_table_is_not_called_untried(capsys: Capture) -> None:
+    searched, killed = run_with([STEPS]), replace(measured(situation="all-killed"), applied=("kill",))
+    assert "faults: kill" in printed(latest(searched), capsys, searched)
+    output = printed(latest(searched, killed, calls=[called(tours=CALL.tours)]), capsys, searched)
+    assert "faults: kill" not in output and "likeliest variants: kill (outage of 1s)" in output
+
+
+def test_the_runs_of_an_earlier_build_are_no_evidence_but_its_failures_stay(capsys: Capture) -> None:
+    earlier = run_with([kill("db")]), run_with([STEPS], verdict=FAIL), measured()
+    again = called(tours=CALL.tours, claims=(("raft", "register", "held"),))
+    same, changed = (
+        latest(*earlier, calls=[again, replace(again, changes=changes)]) for changes in ({}, {"raft": "it has changed"})
+    )
+    assert same["experiments"]["raft"]["tried"] == 4 and not same["unchecked"]
+    assert changed["experiments"]["raft"]["tried"] == 0 and changed["unchecked"] and not changed["claims"]
+    assert not any(row["runs"] for row in changed["situations"]) and len(changed["failures"]) == 1
+    output = printed(changed | {"failures": []}, capsys)
+    assert "changed  it has changed, so" in output and "invocations" not in output
+
+
+def test_a_change_of_a_file_or_of_the_settings_is_noticed_once(tmp_path: Path) -> None:
+    program = tmp_path / "store.py"
+    program.write_text("old")
+    call = {"at_s": 1, "targets": ["raft"], "from_seed": 1, "settings": {"raft": "a"}}
+    files = builds.KnownFiles(Record()).news("raft", {str(program): sha256(program), "/only/on/a/worker": "0"})
+    lines = [{"call": call}, *({"profile": entry} for entry in files)]
+    assert builds.changes_since(record_of(*lines), {"raft": "a"}) == {}
+    assert "settings" in builds.changes_since(record_of(*lines), {"raft": "b"})["raft"]
+    program.write_text("new")
+    changes = builds.changes_since(record_of(*lines), {"raft": "a"})
+    assert changes == {"raft": "store.py has changed"}
+    assert builds.changes_since(record_of(*lines, {"call": call | {"changes": changes}}), {"raft": "a"}) == {}
