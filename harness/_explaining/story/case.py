@@ -12,7 +12,7 @@ from splitbrain.harness._explaining.story.trail import trail_of
 from splitbrain.harness.contracts.faults import FaultSpan, spans
 from splitbrain.harness.running._timeline.packets import CLIENT
 
-FEW_FAULTS = 3
+_FEW_FAULTS = 3
 """This many faults, with what they did, fill half of a story."""
 
 
@@ -31,9 +31,11 @@ class Case:
         """The faults that get a step: the needed ones, or else all, or else those closest to the subject."""
         if self.needed:
             return [fault for fault in spans(self.records.history) if fault.id in self.needed]
+        since_ns = min(self.subject.start_ns, self.begun_ns) if self.subject.is_test else 0
         begun = [fault for fault in self.records.faults if fault.injected_at_ns <= self.subject.end_ns]
+        recent = [fault for fault in begun if fault.end_ns >= since_ns]
         closest = [fault for fault in self.active_faults if self._is_close(fault)]
-        return begun if len(begun) <= FEW_FAULTS else closest[:FEW_FAULTS]
+        return recent if len(recent) <= _FEW_FAULTS else closest[:_FEW_FAULTS]
 
     @cached_property
     def active_faults(self) -> list[FaultSpan]:
@@ -100,8 +102,7 @@ class Case:
         """Returns whether a fault was active during the write, the wrong answer, or the first disturbed call."""
         if "request" in fault.resolved:
             return any(call.hit is fault for call in self.trail.calls)
-        operations = [*filter(None, [self.subject.write]), *(cited for cited in self.subject.cited if cited.is_wrong)]
-        periods = [(operation.start_ns, operation.end_ns) for operation in operations]
+        periods = [(operation.start_ns, operation.end_ns) for operation in self.subject.main_operations]
         periods += [(call.time_ns, call.end_ns) for call in self.trail.calls if call.is_disturbed][:1]
         is_only_one = len(self.active_faults) == 1
         return is_only_one or any(fault.injected_at_ns <= end and start <= fault.end_ns for start, end in periods)
