@@ -34,7 +34,7 @@ def show_summary(found: CampaignDocument, runs_root: Path) -> None:
     remarks = [*map(show.plain, obstacles(found)), *_failovers(found), *_loads(found), *wording.change_lines(found)]
     if not failures:
         remarks += wording.caveat_lines(found, _EXITS_MAX)
-    table = list(tables.table_lines(found, runs_root))
+    table = [] if "mistake" in found else list(tables.table_lines(found, runs_root))
     room = max(_FAILURE_LINES_MAX - len(remarks) - len(table), _FAILURE_LINES_MIN)
     lines = [*_failures(failures, runs_root, room), *remarks]
     lines += [""] * bool(lines) + table

@@ -92,7 +92,9 @@ def totals(found: CampaignDocument, *, with_experiments: bool) -> str:
     seen = [failure for failure in found["failures"] if failure["here"]]
     new = sum(failure["new"] for failure in seen)
     failures = f"; {len(seen)} distinct failure{'s' if len(seen) != 1 else ''}, {new} new" if seen else ""
-    if left := len(found["unchecked"]):
+    if "mistake" in found:
+        failures += "; stopped at a mistake in the target file"
+    elif left := len(found["unchecked"]):
         failures += f"; {left} claim{'s' if left != 1 else ''} not checked: continue the campaign"
     if absent := dict.fromkeys(fault["family"] for fault in uninjected(found)):
         failures += f"; not injected: {show.plain(', '.join(absent))}"

@@ -20,8 +20,10 @@ def mistake_in(run: Run) -> str:
 
 
 def first_mistake(runs: Iterable[Run]) -> UndecidedRun | None:
-    run = next(filter(mistake_in, runs), None)
-    return run and {"target": run.target, "seed": run.seed, "why": mistake_in(run), "run": run.folder}
+    for run in runs:
+        if why := mistake_in(run):
+            return {"target": run.target, "seed": run.seed, "why": why, "run": run.folder}
+    return None
 
 
 def with_place(run: Run) -> Run:

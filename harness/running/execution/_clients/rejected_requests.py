@@ -124,14 +124,15 @@ def advice(experiment: Experiment, history: History) -> str:
         return ""
     for event in history:
         rejections.follow(event)
-    if (event := rejections.final) is None:
+    if (final := rejections.final) is None:
         return ""
-    request = target.sent_request(experiment.plan.workload.name, event)
-    return experiment.confidential.hide(
-        f"every {event.f} was rejected for {rejections.patience_s:g} s, without any fault: correct {request.field}, "
+    request = target.sent_request(experiment.plan.workload.name, final)
+    message: str = experiment.confidential.hide(
+        f"every {final.f} was rejected for {rejections.patience_s:g} s, without any fault: correct {request.field}, "
         "or raise `ready_timeout` if the system needs longer to start\n"
-        + request.rejected(event.error["status"], event.error.get("text", ""))
+        + request.rejected(final.error["status"], final.error.get("text", ""))
     )
+    return message
 
 
 @node

@@ -23,6 +23,7 @@ from splitbrain.harness.batch.campaign._search.stored import Attempt, FaultCount
 from splitbrain.harness.contracts.system import System, SystemNode
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.run_directory import RunFolder
 from tests.harness.batch.campaign.runs import FAIL, PASS, UNSURE, ran
 from tests.harness.batch.campaign.searching import space_claiming
 
@@ -109,12 +110,14 @@ def test_a_fault_on_several_dependencies_is_only_at_those_whose_counter_moved() 
 
 
 @pytest.mark.parametrize(("lasted_s", "counts"), [(330, True), (51, False)])
-def test_an_outage_that_ended_early_with_the_load_does_not_count(lasted_s: int, counts: bool) -> None:
+def test_an_outage_that_ended_early_with_the_load_does_not_count(tmp_path: Path, lasted_s: int, counts: bool) -> None:
     script = [{"at": 9, "lasts": 330, "kill": {"targets": "one"}}]
     observer = EffectsObserver(None, resolve(Plan.build({"target": "raft", "time": 460, "script": script})))
     times = {"id": "kill-1", "status": "applied", "start_ns": 0, "end_ns": lasted_s * 10**9}
     faults = [span("kill", {}, {"n1": APPLIED}) | times]
-    outcome: Any = SimpleNamespace(faults=faults, claims=[], stats={}, isolation=None, history=None)
+    outcome: Any = SimpleNamespace(
+        folder=RunFolder(tmp_path), faults=faults, claims=[], stats={}, isolation=None, history=None
+    )
     outcome.experiment, outcome.impact = observer.experiment, None
     assert bool(observer.seen(outcome).applied) == counts
 
