@@ -4,19 +4,20 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from pathlib import Path
 
 from splitbrain.harness._explaining import finding_text
 from splitbrain.harness._explaining.cause import is_ready_for_a_fix
 from splitbrain.harness.batch._reducing import record
-from splitbrain.harness.batch.campaign._overview.sentences import missing_failovers
+from splitbrain.harness.batch.campaign._overview.sentences import caveats, changes, missing_failovers
 from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.batch.campaign._search.account import State
 from splitbrain.harness.batch.campaign._search.schedule import AT_RANDOM
 from splitbrain.harness.batch.campaign._search.scope import TOO_HARSH
 from splitbrain.harness.cli import show
 from splitbrain.harness.cli._campaign import fixes, summary, tables, wording
+from splitbrain.harness.cli._campaign.next_step import Effort, next_step
 from splitbrain.harness.cli._failed_runs import print_rows
 from splitbrain.harness.cli._wrapping import print_row
 from splitbrain.harness.contracts._checker_names import printed
@@ -25,7 +26,7 @@ from splitbrain.harness.contracts._documents.experiments import ExperimentDocume
 from splitbrain.harness.contracts.verdict import Verdict
 
 _NAMES_MAX = 4
-"""The number of claims or variants of faults that a line names. The page has all."""
+"""The number of claims, variants of faults or kinds of exit that are named. The page has all."""
 
 _UNDESCRIBED = ("trial", AT_RANDOM)
 """The variants whose names say nothing about the fault."""
@@ -35,7 +36,12 @@ _Row = tuple[str, str]
 
 
 def show_brief(
-    found: CampaignDocument, runs_root: Path, target: str, passes: Sequence[Run], fix_rows: Iterable[_Row] = ()
+    found: CampaignDocument,
+    runs_root: Path,
+    target: str,
+    passes: Sequence[Run],
+    fix_rows: Iterable[_Row] = (),
+    effort: Effort | None = None,
 ) -> None:
     """Prints the answer of a campaign that stops at its first failure.
 
@@ -47,13 +53,14 @@ def show_brief(
     if failures:
         finding = failures[0].get("finding")
         print_rows(out, finding_text.rows(finding) if finding else ())
-    elif found["problems"]:
-        for line in found["problems"][0]["why"].splitlines():
-            out.print(f"  {show.plain(line)}")
-    rows = _of_failures(found, failures, runs_root) if failures else _of_search(found, runs_root, passes)
+    elif obstacle := found.get("mistake") or next(iter(found["problems"]), None):
+        for line in obstacle["why"].splitlines():
+            print_row(out, "  ", show.plain(line))
+    effort = effort or Effort()
+    rows = _of_failures(found, failures, runs_root) if failures else _of_search(found, runs_root, passes, effort)
     out.print()
     _print_rows([*fix_rows, *rows])
-    if not failures and (table := list(tables.table_lines(found, runs_root))):
+    if not (failures or "mistake" in found) and (table := list(tables.table_lines(found, runs_root))):
         out.print()
         for line in table:
             out.print(line)
@@ -107,7 +114,10 @@ def _of_failures(found: CampaignDocument, failures: Sequence[CampaignFailure], r
         yield "next", finding["next"]
 
 
-def _of_search(found: CampaignDocument, runs_root: Path, passes: Sequence[Run]) -> Iterator[_Row]:
+def _of_search(found: CampaignDocument, runs_root: Path, passes: Sequence[Run], effort: Effort) -> Iterator[_Row]:
+    if "mistake" in found:
+        yield "next", next_step(found, runs_root, effort)
+        return
     if not found["problems"]:
         yield from (("because", obstacle) for obstacle in summary.obstacles(found))
         yield from _coverage(found, passes)
@@ -118,46 +128,46 @@ def _of_search(found: CampaignDocument, runs_root: Path, passes: Sequence[Run]) 
             yield "earlier", f"{printed(failure['claim'])} was violated before{advice}"
     if found.get("page"):
         yield "page", str(found["page"])
-    yield "next", _next_step(found, runs_root, has_progressed=any(run.searches for run in passes))
-
-
-def _next_step(found: CampaignDocument, runs_root: Path, *, has_progressed: bool) -> str:
-    if any(run["run"] for run in found["problems"] or found["unproven"]):
-        return summary.next_step(found, (), runs_root)
-    if found["problems"] or (found["verdicts"][Verdict.INCONCLUSIVE.value] and found["verdict"] != Verdict.PASS.value):
-        return "`splitbrain campaign` with this target and --keep all saves every run, and their reports say more"
-    if not has_progressed:
-        return "raise the budget, as with --budget 10m"
-    return "the same command goes on with the untried; --budget 10m searches for longer"
+    yield "next", next_step(found, runs_root, effort)
 
 
 def _coverage(found: CampaignDocument, passes: Sequence[Run]) -> Iterator[_Row]:
-    """`held` and `tried` are about this invocation, because the system may have changed since the earlier ones."""
+    """`held` and the faults in `tried` are about this invocation, and the rest is about the current build."""
     experiments = [experiment for account in found["experiments"].values() for experiment in account["each"]]
     tried = [experiment for experiment in experiments if experiment["state"] != State.UNTRIED.value]
     untried = [experiment for experiment in experiments if experiment["state"] == State.UNTRIED.value]
-    if held := sorted({printed(claim) for run in passes for claim in run.claims}):
+    if not found["failures"]:  # after a fix, the change is no news
+        yield from (("changed", sentence) for sentence in changes(found).values())
+    unchecked = {claim["claim"] for claim in found["unchecked"]}
+    if held := sorted({printed(claim) for run in passes for claim in run.claims if claim not in unchecked}):
         yield "held", _listed(held)
     loads = sorted({run.schedule for run in passes if run.schedule and run.searches and not run.nemeses})
     families = sorted({family for run in passes for family in run.applied})
     names = ", ".join(dict.fromkeys([*loads, *families]))
-    calls = found["total"]["calls"]
+    calls = found["total"]["calls"] - max((change["call"] for change in found.get("changes", ())), default=0)
     in_all = f", in {calls} invocations" if calls > 1 else ""
     count = f" ({len(tried):,} of {len(experiments):,} combinations of claim, fault and place{in_all})"
     yield "tried", (names or "nothing") + (count if experiments else "")
     yield from (("load", item["text"]) for item in found["overload"])
-    for place, gap in enumerate([*_untried(tried, untried), *_too_harsh(found)]):
+    met = {*families, *(family for row in found["situations"] for family in row["faults"])}
+    for place, gap in enumerate([*_untried(tried, untried, met), *_too_harsh(found)]):
         yield "" if place else "untried", gap
     yield from (("failover", sentence) for sentence in missing_failovers(found).values())
+    yield from ((caveat.label, caveat.text) for caveat in caveats(found, _NAMES_MAX))
 
 
-def _untried(tried: Sequence[ExperimentDocument], untried: Sequence[ExperimentDocument]) -> Iterator[str]:
-    """Yields the widest gaps first. The account lists the likeliest faults first, and each line keeps that order."""
+def _untried(
+    tried: Sequence[ExperimentDocument], untried: Sequence[ExperimentDocument], met: Collection[str]
+) -> Iterator[str]:
+    """Yields the widest gaps first. The account lists the likeliest faults first, and each line keeps that order.
+
+    `met` has the families that the line `tried` or the table names. Only variants of them are called untried.
+    """
     with_fault = set(_claims(experiment for experiment in tried if experiment["family"]))
     claims = _claims(experiment for experiment in untried if experiment["family"])
     if unchecked := [claim for claim in claims if claim not in with_fault]:
         yield f"claims, under any fault: {_listed(unchecked)}"
-    families = {experiment["family"] for experiment in tried}
+    families = {*met, *(experiment["family"] for experiment in tried)}
     planned = dict.fromkeys(experiment["family"] for experiment in untried)
     if absent := [family for family in planned if family and family not in families]:
         yield f"faults: {', '.join(absent)}"

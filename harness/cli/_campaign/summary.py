@@ -25,13 +25,16 @@ _FAILURE_LINES_MIN = 5
 _MESSAGE_CHARS_MAX = 240
 _FAMILIES_MAX = 4
 _LOADS_MAX = 3
+_EXITS_MAX = 3
 
 
 def show_summary(found: CampaignDocument, runs_root: Path) -> None:
     """Prints the summary of a campaign's JSON document."""
     failures = [failure for failure in found["failures"] if failure["here"]]
-    remarks = [*map(show.plain, obstacles(found)), *_failovers(found), *_loads(found)]
-    table = list(tables.table_lines(found, runs_root))
+    remarks = [*map(show.plain, obstacles(found)), *_failovers(found), *_loads(found), *wording.change_lines(found)]
+    if not failures:
+        remarks += wording.caveat_lines(found, _EXITS_MAX)
+    table = [] if "mistake" in found else list(tables.table_lines(found, runs_root))
     room = max(_FAILURE_LINES_MAX - len(remarks) - len(table), _FAILURE_LINES_MIN)
     lines = [*_failures(failures, runs_root, room), *remarks]
     lines += [""] * bool(lines) + table
@@ -81,11 +84,15 @@ def _failure(failure: CampaignFailure, runs_root: Path, room: int) -> list[str]:
 
 def obstacles(found: CampaignDocument) -> Iterator[str]:
     """Yields the first reason of each kind, other than a failure, for which the campaign cannot pass, as plain text."""
+    if mistake := found.get("mistake"):  # it causes all others
+        yield from f"stopped: {mistake['target']}: {mistake['why']}".splitlines()
+        return
     for is_error, runs in ((True, found["problems"]), (False, found["unproven"])):
         if runs:
             label, why = blame(runs[0]["why"]) if is_error else ("not proven", runs[0]["why"])
             run = f"{runs[0]['target']}, seed {runs[0]['seed']}"
-            yield f"{label}: {run}: {first_line(why)}{_others(runs)}"
+            line, _, log = why.partition("\n")  # the line often ends with advice, so it is not shortened
+            yield f"{label}: {run}: {line}{' …' * bool(log)}{_others(runs)}"
     if claims := found["unchecked"]:
         yield f"not checked: {claims[0]['target']}: {printed(claims[0]['claim'])}{_others(claims)}"
     if faults := wording.uninjected(found):
@@ -127,6 +134,8 @@ def _coverage(found: CampaignDocument) -> str:
 def next_step(found: CampaignDocument, failures: Sequence[CampaignFailure], runs_root: Path) -> str:
     if any(failure["run"] for failure in failures):
         return f"{wording.findings_command(found, runs_root)}  # shrinks and explains each failure"
+    if "mistake" in found:
+        return "correct the target file, and repeat the command"
     if broken := [problem["run"] for problem in found["problems"] if problem["run"]]:
         return shlex.join(["splitbrain", "replay", str(runs_root / broken[0])])
     if found["problems"]:

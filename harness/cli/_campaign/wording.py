@@ -7,6 +7,7 @@ import shlex
 from collections.abc import Sequence
 from pathlib import Path
 
+from splitbrain.harness.batch.campaign._overview.sentences import caveats, changes
 from splitbrain.harness.batch.campaign._results.undisturbed import WHY_UNDISTURBED
 from splitbrain.harness.cli import show
 from splitbrain.harness.contracts._checker_names import printed
@@ -69,6 +70,14 @@ def not_disturbed(target: str) -> str:
     return f"no fault: {target}: {WHY_UNDISTURBED}"
 
 
+def caveat_lines(found: CampaignDocument, exits_max: int | None = None) -> list[str]:
+    return [show.plain(f"{label}: {target}: {text}") for label, target, text in caveats(found, exits_max)]
+
+
+def change_lines(found: CampaignDocument) -> list[str]:
+    return [show.plain(f"changed: {target}: {sentence}") for target, sentence in changes(found).items()]
+
+
 def gate_command(claims_file: str, variables: Sequence[str]) -> str:
     """Returns the command that checks what a campaign has measured, as plain text."""
     needs = f"; {stand_ins.advice(variables)}" if variables else ""
@@ -83,7 +92,9 @@ def totals(found: CampaignDocument, *, with_experiments: bool) -> str:
     seen = [failure for failure in found["failures"] if failure["here"]]
     new = sum(failure["new"] for failure in seen)
     failures = f"; {len(seen)} distinct failure{'s' if len(seen) != 1 else ''}, {new} new" if seen else ""
-    if left := len(found["unchecked"]):
+    if "mistake" in found:
+        failures += "; stopped at a mistake in the target file"
+    elif left := len(found["unchecked"]):
         failures += f"; {left} claim{'s' if left != 1 else ''} not checked: continue the campaign"
     if absent := dict.fromkeys(fault["family"] for fault in uninjected(found)):
         failures += f"; not injected: {show.plain(', '.join(absent))}"

@@ -68,7 +68,7 @@ class CampaignFailure(Symptom):
 
 
 class CampaignClaim(TypedDict):
-    """The runs of one claim in the whole record."""
+    """The runs of one claim since its target last changed."""
 
     target: str
     claim: str
@@ -140,6 +140,32 @@ class LogNote(TypedDict):
     failed: int
     first_seed: int
     nemeses: list[str]
+
+
+class ExcusedExits(TypedDict):
+    """The exits of a node with one error, which its restart policy has excused."""
+
+    target: str
+    node: str
+    error: str
+    exits: int
+    runs: int
+    first_seed: int
+
+
+class RefusedFeatures(TypedDict):
+    """The features of Linux that a target's programs requested, and that the simulator lacks."""
+
+    target: str
+    features: list[str]
+
+
+class BuildChange(TypedDict):
+    """The latest change of a target's files or settings. Only the runs from `call` on are evidence."""
+
+    target: str
+    call: int
+    what: str
 
 
 class OverloadResult(ClaimName, HighestLoads):
@@ -224,6 +250,9 @@ class CampaignDocument(RunCounts):
     """The fault families that no run has tried."""
     never_hit: list[NeverHit]
     log_notes: list[LogNote]
+    excused_exits: NotRequired[list[ExcusedExits]]
+    """Those of this call, as are `refused_features`."""
+    refused_features: NotRequired[list[RefusedFeatures]]
     overload: list[OverloadSummary]
     amplification: list[Amplification]
     isolation: list[IsolationRow]
@@ -231,6 +260,10 @@ class CampaignDocument(RunCounts):
     profiles: NotRequired[dict[str, ProfileDocument]]
     fixes: NotRequired[list[VerifyDocument]]
     """The tests of the earlier failures with which `splitbrain test` has begun, if it had any."""
+    changes: NotRequired[list[BuildChange]]
+    """Present if a target has changed. Only `failures`, `log_notes` and `total` then include its earlier runs."""
+    mistake: NotRequired[UndecidedRun]
+    """The run that has ended the call, because it showed a mistake in the target file."""
     stopped: NotRequired[bool]
     """Present if an interrupt or an error ended the call early."""
     page: NotRequired[str | None]

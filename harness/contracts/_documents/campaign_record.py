@@ -60,6 +60,12 @@ class CallEntry(TypedDict):
     """Whether the command is `splitbrain test`, which passes only on the evidence of this invocation."""
     repeats: NotRequired[_List[str]]
     """The folders of the earlier failures whose plans must pass."""
+    unrepeatable: NotRequired[_List[str]]
+    """Those of `repeats` that were deleted, or whose plans no longer suit the target."""
+    settings: NotRequired[_ByName[str]]
+    """A hash of each target's options."""
+    changes: NotRequired[_ByName[str]]
+    """What has changed in each target since the previous invocation. Its earlier runs are then no evidence."""
 
 
 class FailureEntry(TypedDict):
@@ -134,12 +140,16 @@ class RunEntry(TypedDict):
     remark: NotRequired[str]
     has_own_faults: NotRequired[bool]
     has_missed_load: NotRequired[bool]
+    exits: NotRequired[_List[Annotated[tuple[str, str, _Count], _FROM_LIST]]]
+    """The node, the error and the number of the exits that a restart policy has excused."""
+    refused: NotRequired[_List[str]]
+    """The features of Linux that the simulator has refused to the programs."""
     attempt: NotRequired[Json]
     seen: NotRequired[Json]
 
 
 class ProfileEntry(TypedDict, total=False):
-    """The measurements of a target, or one of the last three fields. Older readers refuse new kinds of line."""
+    """The measurements of a target, or one of the last four fields. Older readers refuse new kinds of line."""
 
     target: str
     bounds: JsonObject
@@ -147,6 +157,8 @@ class ProfileEntry(TypedDict, total=False):
     """As in `profiles` of `campaign --json`."""
     settings: str
     """A hash of the target's options."""
+    files: _ByName[str]
+    """The SHA-256 hashes of further files that the runs of `target` have read, by path."""
     scope: Json
     """The experiments that the search can make."""
     overload: OverloadResult

@@ -11,6 +11,7 @@ from typing import NamedTuple
 from splitbrain.harness.batch._judged_runs.judged_run import Observe
 from splitbrain.harness.batch.campaign._recording.record import ITEMS_MAX
 from splitbrain.harness.batch.campaign._search import sweeping
+from splitbrain.harness.batch.campaign._search.caveats import Exits, excused_exits, refused_features
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Place, PlaceKind
 from splitbrain.harness.batch.campaign._situations.observation import Observation
 from splitbrain.harness.contracts import faults
@@ -31,6 +32,7 @@ from splitbrain.harness.judging._overload.traffic import Traffic
 from splitbrain.harness.judging._pass_rule.outcomes import killed_by_faults
 from splitbrain.harness.running._launch.run import Outcome
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
+from splitbrain.harness.running.planning.inputs import Inputs
 from splitbrain.harness.running.planning.plan import FaultTime
 
 _LONG_S = 10.0
@@ -59,6 +61,9 @@ class Effects:
         isolation: What the run showed about a transactional database.
         costs: What its faults cost.
         has_missed_load: See `Run.has_missed_load`.
+        exits: The exits that a restart policy has excused.
+        refused: The features of Linux that the simulator has refused.
+        files: The hashes of the files that make up the build, by path.
     """
 
     applied: tuple[AppliedFault, ...] = ()
@@ -71,6 +76,9 @@ class Effects:
     failovers: int | None = None
     costs: Observation = field(default_factory=Observation)
     has_missed_load: bool = False
+    exits: tuple[Exits, ...] = ()
+    refused: tuple[str, ...] = ()
+    files: Mapping[str, str] = field(default_factory=dict)
 
 
 class EffectsObserver:
@@ -101,7 +109,26 @@ class EffectsObserver:
             isolation=outcome.isolation.reading if outcome.isolation else None,
             costs=Observation.of(outcome),
             has_missed_load=_has_missed_load(outcome) or _has_thwarted_command(outcome),
+            exits=excused_exits(outcome),
+            refused=refused_features(outcome),
+            files=_files_of_build(outcome),
         )
+
+
+def _files_of_build(outcome: Outcome) -> dict[str, str]:
+    """Returns the target's own files first, and then the installed code that it has used.
+
+    The machine's other data may change at any time, and so may the bytecode of the target's unchanged sources.
+    """
+    inputs = Inputs.read(outcome.folder) or Inputs()
+    own, installed = {}, {}
+    for path, digest in inputs.hashes.items():
+        file = inputs.files[path]
+        if file.origin == "target" and "/__pycache__/" not in path:
+            own[path] = digest
+        elif file.origin == "installed" and file.kind != "data":
+            installed[path] = digest
+    return own | installed
 
 
 def _has_missed_load(outcome: Outcome) -> bool:

@@ -1,0 +1,140 @@
+"""The answer of `splitbrain test` hides nothing, agrees with itself, and gives only advice that can help."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from splitbrain.harness.batch.campaign._recording import builds
+from splitbrain.harness.batch.campaign._recording.record import Call, NamedFault, Record, Run
+from splitbrain.harness.batch.campaign._recording.run_summary import _shortened
+from splitbrain.harness.batch.campaign._results.findings import document
+from splitbrain.harness.batch.campaign._results.own_evidence import has_progressed
+from splitbrain.harness.batch.campaign._search import caveats
+from splitbrain.harness.batch.campaign.runner import Settings
+from splitbrain.harness.cli._campaign.brief import show_brief
+from splitbrain.harness.cli._campaign.next_step import larger_limit
+from splitbrain.harness.cli._campaign.summary import show_summary
+from splitbrain.harness.running.planning.file_records import sha256
+from splitbrain.reports._campaign.page import context
+from tests.documents.test_campaign_documents import record_of
+from tests.harness.batch.campaign.accounts import STEPS, answer, kill, run_with, scope
+from tests.harness.batch.campaign.runs import FAIL, UNSURE, ran
+from tests.observations import Script
+from tests.situations.test_situation_table import CALL, measured
+
+Capture = pytest.CaptureFixture[str]
+
+
+def printed(found: dict[str, Any], capsys: Capture, *passes: Run) -> str:
+    show_brief(found, Path("runs"), "raft", passes)
+    return capsys.readouterr().out
+
+
+def test_a_pass_names_the_excused_exits_and_the_refused_features(capsys: Capture) -> None:
+    script = Script()
+    for at_s in (1, 2):
+        script.exit(at_s, expected=True, cause=f"TypeError: socket {at_s} is null")
+    refused = {"n1.app": ["io_uring_setup"], "harness": ["kcmp"]}
+    outcome = SimpleNamespace(history=script.history(), stats={"simulation": {"refused": refused}})
+    run = run_with([STEPS], exits=caveats.excused_exits(outcome), refused=caveats.refused_features(outcome))
+    found = answer([run, run])
+    sentences = [
+        "n1 exited 4 times in 2 runs, which its restart policy allows: TypeError: socket 1 is null",
+        "the simulator lacks io_uring_setup, which the program requested, so it may act differently on Linux",
+    ]
+    show_summary(found, Path("runs"))
+    for output in capsys.readouterr().out, printed(found, capsys, run):
+        assert "✓ pass" in output and all(sentence in output for sentence in sentences)
+    assert [caveat.text for caveat in context(found, {})["caveats"]] == sentences
+
+
+def called(**fields: Any) -> Call:
+    return Call(1.0, ("raft",), 1, **{"is_test": True, "needs_fault": True} | fields)
+
+
+def latest(*runs: Run, calls: Sequence[Call] = (called(),)) -> dict[str, Any]:
+    record = Record(tuple(calls), runs, scopes={"raft": scope([STEPS, kill("db")])})
+    return document("raft", record, len(calls) - 1, 1.0)
+
+
+@pytest.mark.parametrize("runs", [(), (run_with([STEPS], call=1),)], ids=["no run", "a pass"])
+def test_no_budget_makes_up_for_a_deleted_failure(runs: tuple[Run, ...], capsys: Capture) -> None:
+    failed = run_with([STEPS], verdict=FAIL)
+    calls = called(), called(repeats=(failed.folder,), unrepeatable=(failed.folder,))
+    output = printed(latest(failed, *runs, calls=calls), capsys)
+    assert output.startswith("? inconclusive") and "the run was deleted" in output
+    assert "give a new --name" in output and "budget" not in output
+
+
+def test_no_budget_injects_an_impossible_fault(capsys: Capture) -> None:
+    call = called(faults=(NamedFault("raft", "disk", "it has no files"),))
+    output = printed(latest(run_with([STEPS]), calls=[call]), capsys)
+    assert "next     remove the fault" in output and "budget" not in output
+
+
+def test_the_advice_of_an_inconclusive_run_is_whole_and_names_no_budget(capsys: Capture) -> None:
+    advice = "To change that, check that the system starts"
+    run = ran(1, UNSURE, is_measuring=True, doubt=_shortened(f"{'no write succeeded; ' * 100}{advice}"))
+    output = printed(latest(run), capsys)
+    assert advice in output and "budget" not in output
+
+
+def test_a_repetition_of_the_same_first_runs_is_no_progress() -> None:
+    first = run_with([STEPS], is_measuring=True)
+    record = Record((called(), called()), (first, replace(first, call=1)))
+    assert [has_progressed(record, call) for call in (0, 1)] == [True, False]
+
+
+def test_the_suggested_limit_is_larger_than_the_one_that_ended_the_search() -> None:
+    def suggested(**limits: float) -> str:
+        return larger_limit(Settings(Path("runs"), 1, **limits), seeded_runs=3)
+
+    assert suggested(budget_s=60) == "--budget 10m"
+    assert suggested(cpu_budget_s=1800) == "--cpu-budget 300m"
+    assert suggested(budget_s=60, runs_max=3) == "--seeds 30"
+
+
+def test_a_claim_that_has_met_no_fault_is_not_said_to_have_held(capsys: Capture) -> None:
+    calm = run_with([STEPS], nemeses=(), applied=(), is_measuring=True)
+    output = printed(latest(calm, calls=[called(claims=(("raft", "register", "held"),))]), capsys, calm)
+    assert "not checked: raft: held" in output and "  held     works-again\n" in output
+
+
+def test_a_fault_with_a_row_in_the_table_is_not_called_untried(capsys: Capture) -> None:
+    searched, killed = run_with([STEPS]), replace(measured(situation="all-killed"), applied=("kill",))
+    assert "faults: kill" in printed(latest(searched), capsys, searched)
+    output = printed(latest(searched, killed, calls=[called(tours=CALL.tours)]), capsys, searched)
+    assert "faults: kill" not in output and "likeliest variants: kill (outage of 1s)" in output
+
+
+def test_the_runs_of_an_earlier_build_are_no_evidence_but_its_failures_stay(capsys: Capture) -> None:
+    earlier = run_with([kill("db")]), run_with([STEPS], verdict=FAIL), measured()
+    again = called(tours=CALL.tours, claims=(("raft", "register", "held"),))
+    same, changed = (
+        latest(*earlier, calls=[again, replace(again, changes=changes)]) for changes in ({}, {"raft": "it has changed"})
+    )
+    assert same["experiments"]["raft"]["tried"] == 4 and not same["unchecked"]
+    assert changed["experiments"]["raft"]["tried"] == 0 and changed["unchecked"] and not changed["claims"]
+    assert not any(row["runs"] for row in changed["situations"]) and len(changed["failures"]) == 1
+    output = printed(changed | {"failures": []}, capsys)
+    assert "changed  it has changed, so" in output and "invocations" not in output
+
+
+def test_a_change_of_a_file_or_of_the_settings_is_noticed_once(tmp_path: Path) -> None:
+    program = tmp_path / "store.py"
+    program.write_text("old")
+    call = {"at_s": 1, "targets": ["raft"], "from_seed": 1, "settings": {"raft": "a"}}
+    files = builds.KnownFiles(Record()).news("raft", {str(program): sha256(program), "/only/on/a/worker": "0"})
+    lines = [{"call": call}, *({"profile": entry} for entry in files)]
+    assert builds.changes_since(record_of(*lines), {"raft": "a"}) == {}
+    assert "settings" in builds.changes_since(record_of(*lines), {"raft": "b"})["raft"]
+    program.write_text("new")
+    changes = builds.changes_since(record_of(*lines), {"raft": "a"})
+    assert changes == {"raft": "store.py has changed"}
+    assert builds.changes_since(record_of(*lines, {"call": call | {"changes": changes}}), {"raft": "a"}) == {}
