@@ -75,7 +75,7 @@ class Shrinker:
                     self._keep(starting_plan(self._reduction))
 
             def keep(plan: Plan) -> None:
-                if pool.last_failure:
+                if pool.last_failure and self._reduction.is_same_build():
                     self._reduction.note(pool.last_failure)
                 self._keep(plan)
 

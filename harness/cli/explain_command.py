@@ -108,7 +108,7 @@ def explained(
                 attempts(jobs, failure, progress.tell, with_patterns=True, others=others) as pool,
             ):
                 experiments.run(pool)
-                if experiments.reduction.replays:
+                if experiments.reduction.replays or pool.budget.within():
                     save_smallest(experiments.reduction)
         finally:
             experiments.store()

@@ -56,3 +56,13 @@ def test_only_a_fix_is_called_fixed(splitbrain: Splitbrain) -> None:
     assert f"before   {rate['failed']} of {rate['failed'] + rate['passed']} runs" in fixed.stdout
     assert "now      0 of " in fixed.stdout and "mine.py has changed" in fixed.stdout
     assert "fixes" not in splitbrain.json(*SEARCH)
+
+
+def test_without_a_rate_a_pass_is_not_called_a_fix(splitbrain: Splitbrain) -> None:
+    build(splitbrain, BUG)
+    found = splitbrain.json(*SEARCH)
+    Path(splitbrain.folder, "runs", found["failures"][0]["run"], "failures.json").write_text("{")
+    build(splitbrain, "")
+    passed = splitbrain(*SEARCH)
+    assert passed.returncode == 0 and "the earlier failure is not shown to be fixed" in passed.stdout.splitlines()[0]
+    assert "now      0 of 6 did" in passed.stdout and "failures.json" in passed.stderr

@@ -66,6 +66,8 @@ class Attempt:
     """When the load ran, and when the known failure became visible."""
     files: Mapping[str, str] = field(default_factory=dict)
     """The hashes of the files that simulated programs have read, if the run may count towards a fix."""
+    calls_hash: str = ""
+    """The hash of their system calls."""
     doubt: str = ""
     """Why the run says nothing about the cause of the known failure, if so (`doubts`)."""
 
@@ -102,8 +104,9 @@ def try_plan(
         attempt = _attempt(plan, outcome)
         if failure:
             attempt = _with_evidence(attempt, outcome, failure, others)
-        if others is not None and outcome.folder.simulation.exists() and (inputs := Inputs.read(outcome.folder)):
-            attempt = replace(attempt, files=inputs.hashes)
+        simulated = outcome.folder.simulated() if others is not None else None
+        if simulated and (inputs := Inputs.read(outcome.folder)):
+            attempt = replace(attempt, files=inputs.hashes, calls_hash=simulated.hash)
         violated = None if attempt.failed else attempt.violated
         return replace(attempt, violated=violated, patterns=patterns, cpu_s=process_cpu_s() - began_cpu_s)
 

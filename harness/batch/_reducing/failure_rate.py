@@ -12,7 +12,7 @@ from pydantic import BaseModel, ValidationError
 from splitbrain.harness.batch._known_failures.attempts import Attempt, Attempts
 from splitbrain.harness.batch._known_failures.confidence import runs_for
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
-from splitbrain.harness.batch._reducing import record
+from splitbrain.harness.batch._reducing import builds, record
 from splitbrain.harness.batch._reducing.failing_run import BUILD
 from splitbrain.harness.contracts._documents import reading
 from splitbrain.harness.contracts._documents.failures import UNRECORDED_REVISION, VARIATIONS_MAX, FailureRateDocument
@@ -122,6 +122,8 @@ class FailureRate(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's bas
         plans = self.variations(plan_file.to_repeat(folder))
         untried = zip(range(VARIATIONS_MAX - self.tried), iter(goes_on, False), plans, strict=False)
         for attempt in pool.of(plan for _, _, plan in untried) if self.failed < FAILURES_ENOUGH else ():
+            if builds.changed_since(folder):
+                return
             self.count(attempt)
             if self.failed:
                 record.write(folder, {**record.read(folder, failure), "rate": self.to_json()})

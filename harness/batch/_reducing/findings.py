@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import shutil
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 from itertools import count
@@ -12,7 +13,7 @@ from splitbrain.harness._explaining import runs
 from splitbrain.harness._explaining.cause import is_settled
 from splitbrain.harness._explaining.finding import Findings, Reduced, stored_finding, update
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
-from splitbrain.harness.batch._reducing import record
+from splitbrain.harness.batch._reducing import builds, record
 from splitbrain.harness.batch._reducing.stored_reduction import StoredReduction
 from splitbrain.harness.contracts._documents import reading
 from splitbrain.harness.contracts._documents.cause import Cause
@@ -20,6 +21,7 @@ from splitbrain.harness.contracts._documents.finding import Finding
 from splitbrain.harness.contracts._documents.run import RunDocument
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.running._launch.run import assess_again, execute_in
+from splitbrain.harness.running._timeline.stored_violations import stored_violations
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.run_directory import RunFolder
@@ -34,7 +36,7 @@ def save_smallest(reduction: StoredReduction) -> None:
     If no smaller run has failed, the messages of the recorded run are recorded instead. Only a simulation repeats.
     """
     folder, failure, plan = reduction.folder, reduction.failure, reduction.smallest.plan
-    if reduction.changed or plan.cluster.name != "sim":
+    if plan.cluster.name != "sim" or not reduction.is_same_build():
         return
     if not reduction.is_reduced:
         if not folder.exchanges.exists():
@@ -95,11 +97,35 @@ def pass_on(reduction: StoredReduction, run: RunFolder) -> Finding | None:
     return update(run, Reduced(cause), failure.claim, failure.matches)
 
 
+def inherit(folder: RunFolder, earlier: Sequence[RunFolder]) -> None:
+    """Copies the records of the latest earlier run that had the same plan and the same build, if there is one."""
+    plan = folder.plan.read_text(encoding="utf-8")
+    for run in () if record.read_all(folder) else reversed(earlier):
+        has_records = (run.path / record.FILE).exists()
+        if has_records and run.plan.read_text(encoding="utf-8") == plan and not builds.changed_since(run):
+            if _violations(run) != _violations(folder):  # it has changed in a way that no file shows
+                return
+            for stored in record.read_all(run):
+                if (name := stored.get("run")) and (run.path / name).is_dir():
+                    shutil.copytree(run.path / name, folder.path / name, symlinks=True)
+                record.write(folder, stored)
+            return
+
+
+def _violations(run: RunFolder) -> list[str]:
+    return [anomaly.message for _, anomaly in stored_violations(run)]
+
+
 def known_cause(reduction: StoredReduction) -> Cause:
-    """Returns what the replays have shown. Those of an earlier release, which kept no record, may have shown more."""
+    """Returns what the replays have shown, unless the stored finding knows more.
+
+    Its replays may be those of an earlier release, which kept no record. Or the rate was measured further since, and
+    the comparison has yet to catch up with it.
+    """
     cause = reduction.cause
     finding = Findings.read(reduction.folder).leading(reduction.failure.claim, reduction.failure.matches)
-    if finding is None or "fewest" in finding["cause"] or (cause["trials"] and is_settled(cause)):
+    is_refuted = any(share["failed"] for share in cause.get("without", {}).values())
+    if finding is None or is_refuted or (cause["trials"] and is_settled(cause)):
         return cause
     return finding["cause"] if is_settled(finding["cause"]) or not cause["trials"] else cause
 

@@ -83,12 +83,21 @@ class Reduction:
         self._was_cut_short = False
         self._has_room: Callable[[], bool] = lambda: False
 
+    def is_same_build(self) -> bool:
+        """Returns whether a replay would still test the recorded build. People fix a bug while it is being reduced."""
+        return True
+
     def save(self) -> None:
         """Is called after each change of the state."""
 
     @property
     def is_finished(self) -> bool:
-        return set(self.finished) == set(STAGES)
+        return set(self.finished) == set(STAGES) and not self._lacks_controls
+
+    @property
+    def _lacks_controls(self) -> bool:
+        """Whether the comparison needs more replays, as it may once `verify` has measured the rate further."""
+        return any(map(self._controls_left, self.smallest.families))
 
     @property
     def is_reduced(self) -> bool:
@@ -149,6 +158,8 @@ class Reduction:
         """
         self._pool, self._watch = pool, watch
         stages = list(stages)
+        if "cause" in self.finished and self._lacks_controls:
+            self.finished.remove("cause")
         for stage in stages:
             self._conduct(stage, has_room, _SHARES[stage] if len(stages) > 1 else 1.0)
         for stage in stages:
@@ -274,12 +285,15 @@ class Reduction:
 
         def admitted() -> Iterator[Plan]:
             for replays, plan in enumerate(plans, start=self.replays):
-                if replays >= self.replays_max or not self._has_room():
+                if replays >= self.replays_max or not (self._has_room() and self.is_same_build()):
                     self._was_cut_short = True
                     return
                 yield plan
 
         for attempt in self._pool.of(admitted()):
+            if not self.is_same_build():
+                self._was_cut_short = True
+                return
             self.replays += 1
             self._watch(attempt)
             yield attempt

@@ -3,19 +3,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
 from dataclasses import replace
 
 from pydantic import ValidationError
 
-from splitbrain.harness.batch._known_failures.attempts import Attempt, Attempts
+from splitbrain.harness.batch._known_failures.attempts import Attempt
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._known_failures.run_times import RunTimes
 from splitbrain.harness.batch._reducing import builds, record
 from splitbrain.harness.batch._reducing.failing_run import FailingRun
 from splitbrain.harness.batch._reducing.failure_rate import FailureRate
-from splitbrain.harness.batch._reducing.reduction import STAGES, HasRoom, Reduction
-from splitbrain.harness.contracts._documents.failures import FailureRecord, Stage
+from splitbrain.harness.batch._reducing.reduction import Reduction
+from splitbrain.harness.contracts._documents.failures import FailureRecord
 from splitbrain.harness.contracts._load import own_faults
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import spans
@@ -65,22 +64,16 @@ class StoredReduction(Reduction):
                 file, why = self.folder.path / record.FILE, problem.errors()[0]["msg"]
                 raise UsageError(f"{file} has an invalid plan: {why}; {record.REMEDY}") from None
 
-    def run(
-        self,
-        pool: Attempts,
-        has_room: HasRoom,
-        stages: Iterable[Stage] = STAGES,
-        watch: Callable[[Attempt], object] = lambda attempt: None,
-    ) -> None:
-        if not self.changed:
-            super().run(pool, has_room, stages, watch)
+    def is_same_build(self) -> bool:
+        self.changed = self.changed or builds.changed_since(self.folder)
+        return not self.changed
 
     def note(self, attempt: Attempt) -> None:
         if not self.changed:
             super().note(attempt)
 
     def save(self) -> None:
-        if not self.trials:
+        if self.changed or not self.trials:
             return
         stored = record.read(self.folder, self.failure)
         stored["finished"], stored["tried"], stored["cause"] = self.finished, self.tried, self.cause

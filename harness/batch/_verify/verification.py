@@ -59,7 +59,8 @@ class Verification:
     `failing` is a plan with which the new build fails. If it violates another claim, `violation` describes how.
     `obstacle` is the reason why no number of passes would show a fix, and `notes` qualify the conclusion.
     `assumptions` are those of the first passing run that has any. The build `has_changed` if its settings differ from
-    those of the recorded run, or if there are `changed_files`.
+    those of the recorded run, or if there are `changed_files`. `found_by` replaces the recorded plan if that was
+    itself reduced.
     """
 
     folder: RunFolder
@@ -77,6 +78,7 @@ class Verification:
     obstacle: str = ""
     notes: list[str] = field(default_factory=list)
     assumptions: Sequence[str] = ()
+    found_by: Plan | None = None
     new: Tally[Attempt] = field(default_factory=Tally, init=False)
     changed_files: Sequence[str] = field(default=(), init=False)
     has_changed: bool = field(default=False, init=False)
@@ -95,9 +97,18 @@ class Verification:
             return
         if self.old and self.old.failed:
             self.test_new_build(pool)
-        elif self.changed_files:  # no number of passes could show a fix, but one failure refutes it
-            self.stage = "new build"
-            self._run_as_recorded(pool, self._recorded_plan(), _AS_RECORDED, counts_passes=True)
+        elif self.changed_files:
+            self.look_for_failure(pool)
+
+    def look_for_failure(self, pool: Attempts) -> None:
+        """Runs a build without a rate to compare it with. No number of passes shows a fix, but a failure refutes it."""
+        self._compare_builds()
+        self.stage = "new build"
+        plan = self._recorded_plan()
+        for attempt in _within_budget(pool, (variation(plan, number) for number in range(_AS_RECORDED_IF_UNREACHED))):
+            self._note_new(attempt)
+            if self.new.veto:
+                return
 
     def _compare_builds(self) -> None:
         self.changed_files = builds.changed_since(self.folder)
@@ -116,7 +127,7 @@ class Verification:
             self.obstacle = f"the faults of the failure do not fit the new build: {why}"
             return
         self.stage = "new build"
-        self._runs = runs = fix_runs.earlier(self.folder, self.failure, self.build, self.old)
+        self._runs = runs = fix_runs.earlier(self.folder, self.failure, self.build, self.old, pool)
         for number in range(runs["tried"]):
             verdict = Verdict.PASS if number < runs["passed"] else Verdict.INCONCLUSIVE
             self._note_new(Attempt(plan, verdict, why="it was undecided in an earlier command"))
@@ -154,9 +165,8 @@ class Verification:
         return 0 if self.new.veto or is_hopeless else max((self.needed or 0) - self.passed, 0)
 
     def _store(self, runs: FixRuns, attempt: Attempt) -> None:
-        runs["files"] |= attempt.files
         if not self.new.veto:
-            fix_runs.store(self.folder, self.failure, runs)
+            fix_runs.store(self.folder, self.failure, runs, attempt)
 
     def _confirm_as_recorded(self, pool: Attempts, reduced: Plan, runs: FixRuns) -> None:
         """Requires passes with all faults of the recorded run, unless the reduced plan is no smaller."""
@@ -168,38 +178,39 @@ class Verification:
             return
         wanted = _AS_RECORDED_IF_UNREACHED if runs["has_substitutes"] else _AS_RECORDED
         self.obstacle = f"{wanted} variations with all faults of the recorded run must pass too"
-        if self._run_as_recorded(pool, recorded, wanted - runs["passed_as_recorded"]) or self.failing:
+        if self._run_as_recorded(pool, recorded, runs, wanted) or self.failing:
             self.obstacle = ""
         elif not pool.budget.within():
             self.obstacle += ": give it a larger budget"
 
     def _recorded_plan(self) -> Plan:
         """Returns the plan of the recorded run for the new build, with substitutes for the faults that wait."""
-        recorded = self.failure.checked_by(self._recorded)
+        recorded = self.failure.checked_by(self.found_by or self._recorded)
         fields = {name: value for name, value in self.build if name in (*BUILD, "nodes", "names")}
         recorded = recorded.model_copy(update=fields)
         return reliable_plans.with_substitutes(recorded) if reliable_plans.awaited_faults(recorded) else recorded
 
-    def _run_as_recorded(self, pool: Attempts, plan: Plan, wanted: int, *, counts_passes: bool = False) -> bool:
-        """Returns whether `wanted` more variations of a plan have passed."""
-        numbers, undecided = count(self.passed_as_recorded), 0
-        while wanted > 0:
-            attempts = 0
-            for attempt in _within_budget(pool, (variation(plan, number) for number in islice(numbers, wanted))):
-                attempts += 1
-                wanted -= attempt.passed
+    def _run_as_recorded(self, pool: Attempts, plan: Plan, runs: FixRuns, wanted: int) -> bool:
+        """Runs variations of a plan until `wanted` have passed, and returns whether they have."""
+        undecided = 0
+        while (missing := wanted - runs["passed_as_recorded"]) > 0:
+            first = runs["tried_as_recorded"]
+            for attempt in _within_budget(pool, (variation(plan, number) for number in range(first, first + missing))):
+                runs["tried_as_recorded"] += 1
+                runs["passed_as_recorded"] += attempt.passed
                 undecided += not attempt.passed
-                is_end = bool(Tally.of([attempt]).veto) or undecided >= _UNDECIDED_AS_RECORDED_MAX
-                if is_end or counts_passes:
+                if Tally.of([attempt]).veto or undecided >= _UNDECIDED_AS_RECORDED_MAX:
                     self._note_new(attempt)
-                if is_end:
                     return False
-                if attempt.passed and self._runs:
-                    self._runs["passed_as_recorded"] += 1
-                    self._store(self._runs, attempt)
-            if not attempts:
+                self._store(runs, attempt)
+            if runs["tried_as_recorded"] == first:
                 return False
         return True
+
+    @property
+    def has_failed_as_recorded(self) -> bool:
+        """Whether the reduced plan has passed, and only a run with all recorded faults has failed."""
+        return self.failing is not None and self.needed is not None and self.passed >= self.needed
 
     @property
     def passed_as_recorded(self) -> int:

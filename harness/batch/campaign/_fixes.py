@@ -6,6 +6,7 @@ The search goes on with new seeds. Without these runs, repeating the command cou
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -13,18 +14,22 @@ from pathlib import Path
 from splitbrain.harness._explaining.finding import Findings
 from splitbrain.harness.batch._known_failures.attempts import attempts, jobs_for
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+from splitbrain.harness.batch._reducing import automatic
 from splitbrain.harness.batch._reducing.failure_rate import FailureRate
+from splitbrain.harness.batch._reducing.reliable_plans import awaited_faults, with_substitutes
 from splitbrain.harness.batch._verify.verification import Verification
 from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.batch.campaign._recording.record import Record, Run
 from splitbrain.harness.batch.campaign._search import last_failures
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
-from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.errors import SplitbrainError, UsageError
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.planning.plan import Plan, load
 from splitbrain.harness.running.run_directory import RunFolder
 
 CONFIDENCE = 0.95
+
+_log = logging.getLogger("splitbrain")
 
 
 @dataclass(slots=True)
@@ -32,7 +37,7 @@ class EarlierFailures:
     """The tests of the fixes, and the plans that the campaign is to repeat before its search.
 
     The campaign passes only once it has repeated the recorded plan of each failure. That plan is therefore withheld
-    while the failure is not shown to be gone.
+    while the failure is not shown to be gone. If its rate is unknown, nothing could show that.
     """
 
     verifications: list[Verification] = field(default_factory=list)
@@ -47,37 +52,60 @@ def retest(
     cpu_budget_s: float,
     follow: Callable[[Verification], object],
 ) -> EarlierFailures:
-    """Tests whether each unresolved failure is gone. One whose rate was never measured is only repeated once."""
+    """Tests whether each unresolved failure is gone."""
     earlier = EarlierFailures()
     for run, plan in last_failures.plans(spaces, record, runs_root):
         verifications = _verifications(run, RunFolder(runs_root / run.folder), plan)
         for verification in verifications:
             follow(verification)
-            failure = verification.failure
-            with attempts(jobs_for(plan, jobs), failure, others=failure.others_in(plan)) as pool:
-                pool.budget = Budget(cpu_s=cpu_budget_s, may_include_start=False)
-                verification.test_new_build(pool)
+            _test(verification, jobs_for(plan, jobs), cpu_budget_s)
             earlier.verifications.append(verification)
             if verification.failing:
-                failing = verification.failing if verification.has_changed else plan
-                earlier.plans.insert(0, failing.model_copy(update={"expect": plan.expect}))
+                earlier.plans.insert(0, _failing_plan(verification, verification.failing))
                 return earlier
-        if all(verification.verdict is Verdict.PASS for verification in verifications):
-            earlier.plans.append(plan)
+        if all(verification.verdict is Verdict.PASS for verification in verifications if verification.old):
+            earlier.plans.append(with_substitutes(plan) if awaited_faults(plan) else plan)
     return earlier
 
 
+def _test(verification: Verification, jobs: int, cpu_budget_s: float) -> None:
+    failure = verification.failure
+    with attempts(jobs, failure, others=failure.others_in(verification.build)) as pool:
+        pool.budget = Budget(cpu_s=cpu_budget_s, may_include_start=False)
+        if verification.old:
+            verification.test_new_build(pool)
+        else:
+            verification.look_for_failure(pool)
+
+
+def _failing_plan(verification: Verification, failing: Plan) -> Plan:
+    """Returns the plan whose run the campaign is to show. That of an unchanged build needs no further reduction."""
+    if verification.has_changed:
+        return failing.model_copy(update={"expect": verification.build.expect})
+    return load(verification.folder.plan)
+
+
 def _verifications(run: Run, folder: RunFolder, build: Plan) -> list[Verification]:
-    """Returns one verification for each failure of a run whose rate is known."""
+    """Returns one verification for each failure of a run. Where failures are not reduced, one needs a stored rate."""
     verifications: dict[object, Verification] = {}
     try:
         findings = Findings.read(folder)
         for named in (KnownFailure.named(one.claim, one.anomaly, one.subject, one.cause) for one in run.failures):
             finding = findings.leading(named.claim, named.matches)
             failure = KnownFailure.of(folder, named.claim, "verify", finding=finding)
-            if rate := FailureRate.read(folder, failure):
-                verification = Verification(folder, failure, build, CONFIDENCE, old=rate)
+            rate = _rate(folder, failure)
+            if rate or automatic.is_enabled(build):
+                verification = Verification(folder, failure, build, CONFIDENCE, old=rate, found_by=build)
                 verifications[failure.claim, failure.identity] = verification
-    except UsageError:  # the plan of a damaged run can still be repeated
+    except SplitbrainError as problem:
+        _log.warning("warning: the plan of an earlier failure is only repeated once: %s", problem)
         return []
     return list(verifications.values())
+
+
+def _rate(folder: RunFolder, failure: KnownFailure) -> FailureRate | None:
+    try:
+        return FailureRate.read(folder, failure)
+    except UsageError as problem:
+        _log.warning("warning: %s", problem)
+        return None

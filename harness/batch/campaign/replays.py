@@ -13,7 +13,7 @@ from pathlib import Path
 from splitbrain.harness._explaining.finding import Findings
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._reducing import automatic
-from splitbrain.harness.batch._reducing.findings import record_messages
+from splitbrain.harness.batch._reducing.findings import inherit, record_messages
 from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.batch._workers.parallel import CLEANUP_S
 from splitbrain.harness.batch._workers.worker_processes import WorkerPool
@@ -74,6 +74,7 @@ def _reduce_failures(record: Record, runs_root: Path, jobs: int, follow: automat
             folder = RunFolder(runs_root / shown.folder)
             named = KnownFailure.named(failure.claim, failure.anomaly, failure.subject, failure.cause)
             with explaining("the failure was not reduced", _log.debug):
+                inherit(folder, [RunFolder(runs_root / run.folder) for run in distinct.runs if run.folder])
                 if finding := Findings.read(folder).leading(named.claim, named.matches):
                     automatic.reduce(folder, finding, jobs, follow)
 

@@ -133,12 +133,14 @@ class Experiments:
         """Yields the results of the plans that start within the budget. Runs with an error are omitted."""
         self.store()
         for attempt in self._pool.of(takewhile(lambda _: self._within(), plans)):
+            if not self.reduction.is_same_build():
+                return
             self._note(attempt)
             if attempt.verdict is not Verdict.ERROR:
                 yield attempt
 
     def _within(self) -> bool:
-        return self._budget.within() and self.found.runs < self._runs_max
+        return self._budget.within() and not self.reduction.changed and self.found.runs < self._runs_max
 
     def _note(self, one: Attempt) -> None:
         self.found.runs += 1

@@ -41,7 +41,11 @@ class _Progress(Ticker):
 
     def line(self) -> str:
         verification = self._verification
-        passes = f": {verification.passed} of {verification.needed} runs have passed" if verification else ""
+        passes = (
+            f": {verification.passed} of {verification.needed} runs have passed"
+            if verification and verification.old
+            else ""
+        )
         return f"testing whether the earlier failure is gone{passes}"
 
 
@@ -100,7 +104,8 @@ def outcome(found: CampaignDocument, of_search: str) -> str:
     if not conclusions:
         return of_search
     if set(conclusions) != {_FIXED}:
-        return f"{subject} not shown to be fixed"
+        unfixed = f"{subject} not shown to be fixed"
+        return f"{unfixed}, but {of_search}" if found["verdict"] == Verdict.PASS.value else unfixed
     if found["verdict"] == Verdict.PASS.value:
         return f"{subject} fixed, and {of_search}"
     return f"no earlier failure recurred, but {of_search}"
@@ -112,19 +117,28 @@ def rows(found: CampaignDocument, verifications: Sequence[Verification], target:
     `target` is the argument of the command.
     """
     for fix, verification in zip(found.get("fixes", ()), verifications, strict=True):
-        old = fix["old"]
-        yield "before", f"{old['failed']} of {old['runs']} runs of the reduced plan violated {printed(fix['claim'])}"
+        yield "before", _before(fix)
         yield "now", _now(verification, fix["conclusion"], has_failed=found["verdict"] == Verdict.FAIL.value)
-        if fix["conclusion"] == _UNDECIDED:
+        if fix["conclusion"] == _UNDECIDED and verification.old:
             yield from (("", line) for line in verification.consequences())
         elif fix["conclusion"] == _FIXED and found["verdict"] == Verdict.PASS.value:
-            command = ["splitbrain", "verify", str(verification.folder.path), target, "--add-to", "claims.yaml"]
-            yield "keep", shlex.join(command)
+            claim = ["--claim", printed(fix["claim"])] if len(verifications) > 1 else []
+            command = ["splitbrain", "verify", str(verification.folder.path), target, *claim]
+            yield "keep", shlex.join([*command, "--add-to", "claims.yaml"])
+
+
+def _before(fix: VerifyDocument) -> str:
+    old, claim = fix["old"], printed(fix["claim"])
+    if not old["failed"]:
+        return f"a run violated {claim}; how often such runs did is unknown, so no number of passes can show a fix"
+    return f"{old['failed']} of {old['runs']} runs of the reduced plan violated {claim}"
 
 
 def _now(verification: Verification, conclusion: str, *, has_failed: bool) -> str:
     decided = verification.tried - verification.undecided
     text = f"{decided - verification.passed} of {decided} did"
+    if verification.has_failed_as_recorded:
+        text = f"0 of {verification.passed} did, but a run with all faults of the search did"
     if verification.violation:
         text = f"run {verification.tried} violated {verification.violation}"
     if verification.changed_files:

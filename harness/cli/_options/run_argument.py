@@ -68,10 +68,19 @@ def _chosen(context: click.Context, _argument: click.Parameter, given: Path | No
     root = _root(context)
     folder = root if given is None else _folder_of_runs(given, root)
     if folder is None:
-        return given
+        return _recorded_run(given) if needs_failure and given else given
     run = _latest(folder, needs_failure)
     echo(f"using the latest {'failed run' if needs_failure else 'run'}: {run}", err=True)
     return run
+
+
+def _recorded_run(given: Path) -> Path:
+    """Returns the run that has the record of a failure, if `given` is the smallest run inside it."""
+    from splitbrain.harness.contracts._documents.failures import SMALLEST_RUN
+
+    run = given.parent if given.is_file() else given
+    is_smallest = re.fullmatch(SMALLEST_RUN, run.name) and (run.parent / "failures.json").is_file()
+    return run.parent if is_smallest else given
 
 
 def _folder_of_runs(given: Path, root: Path) -> Path | None:

@@ -127,6 +127,13 @@ class FailingRunDocument(TypedDict):
     violated_s: float
 
 
+class SampleRun(TypedDict):
+    plan: JsonObject
+    """It lacks the fields that select the build."""
+    hash: str
+    """The hash of the run's system calls."""
+
+
 class FixRuns(TypedDict):
     """The runs of a changed build that have not shown the failure."""
 
@@ -136,10 +143,13 @@ class FixRuns(TypedDict):
     """The hash of each file that the runs have used. The counts are void once one of them changes."""
     tried: Annotated[int, between(0, 100 * VARIATIONS_MAX)]
     passed: Annotated[int, between(0, 100 * VARIATIONS_MAX)]
+    tried_as_recorded: Annotated[int, between(0, VARIATIONS_MAX)]
+    """The further runs, with all faults of the recorded run."""
     passed_as_recorded: Annotated[int, between(0, VARIATIONS_MAX)]
-    """The further passes with all faults of the recorded run."""
     has_substitutes: bool
     """Whether the build no longer does what a fault of the plan waits for."""
+    sample: NotRequired[SampleRun]
+    """The counts are void unless this run still makes the same system calls."""
 
 
 Stage: TypeAlias = Literal["faults", "rate", "cause", "load"]

@@ -100,20 +100,10 @@ class Finding:
     def shown(self, record: Record, call: int) -> Run:
         """Returns the run that invocation number `call` presents and reduces.
 
-        `splitbrain test` is repeated after changes, so it presents a run of its own. If that has only repeated an
-        earlier run, the earlier one stands for it, because its failure has been reduced already.
+        `splitbrain test` is repeated after changes, so it presents a run of its own.
         """
         own = [run for run in self._presentable() if run.call == call]
-        if not (own and record.is_test(call)):
-            return self.best
-        best = self.recurrence.easiest_first(own)[0]
-        return next(run for run in self._presentable() if run is best or self._is_repeat(best, run))
-
-    def _is_repeat(self, run: Run, earlier: Run) -> bool:
-        def traits(one: Run) -> tuple[object, ...]:
-            return one.seed, one.nemeses, one.ops, self._message_in(one)
-
-        return run.schedule == own_evidence.LAST_FAILURE and traits(run) == traits(earlier)
+        return self.recurrence.easiest_first(own)[0] if own and record.is_test(call) else self.best
 
     def _presentable(self) -> list[Run]:
         alike = [run for run in self.runs if self._message_in(run) is not None] or self.runs

@@ -39,8 +39,13 @@ def unrepeatable(record: Record, call: int) -> list[Run]:
 def has_passed_since(failed: Run, runs: Iterable[Run]) -> bool:
     """Returns whether one of the runs has repeated the plan of a failed one, and passed."""
     repeats = (run for run in runs if run.schedule == LAST_FAILURE and run.call > failed.call)
-    passed = {(run.target, run.seed, run.nemeses) for run in repeats if run.verdict is Verdict.PASS}
-    return (system_of(failed), failed.seed, failed.nemeses) in passed
+    return any(may_repeat(run, failed) for run in repeats if run.verdict is Verdict.PASS)
+
+
+def may_repeat(run: Run, other: Run) -> bool:
+    """Returns whether a run has the seed of another, and at least its types of fault. A reduced plan has fewer."""
+    is_same_test = (system_of(run), run.seed) == (system_of(other), other.seed)
+    return is_same_test and set(run.nemeses) >= set(other.nemeses)
 
 
 def doubts(record: Record, call: int) -> Iterator[tuple[Run, str]]:

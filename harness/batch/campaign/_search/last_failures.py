@@ -5,14 +5,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from dataclasses import replace
 from pathlib import Path
 
 from splitbrain.harness.batch.campaign._isolation.survey import at_level
 from splitbrain.harness.batch.campaign._isolation.table import system_of
 from splitbrain.harness.batch.campaign._recording.record import Record, Run
-from splitbrain.harness.batch.campaign._results.findings import findings
-from splitbrain.harness.batch.campaign._results.own_evidence import has_passed_since
+from splitbrain.harness.batch.campaign._results.findings import Finding, findings
+from splitbrain.harness.batch.campaign._results.own_evidence import LAST_FAILURE, has_passed_since, may_repeat
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.running.planning._resolving.experiment import resolve
@@ -22,19 +21,39 @@ from splitbrain.harness.running.run_directory import RunFolder
 
 
 def plans(spaces: Sequence[SearchSpace], record: Record, runs_root: Path) -> Iterator[tuple[Run, Plan]]:
-    """Yields the run of each unresolved failure, and its plan for the target as it is now."""
+    """Yields the run of each unresolved failure, and the plan that had found it, for the target as it is now.
+
+    That run may only have varied a reduced plan. The plan of the search has more faults, which half a fix cannot pass.
+    """
     for space in spaces:
         for run in unresolved(space, record):
-            with suppress(UsageError, OSError):  # the run was deleted, or its faults name nodes that are gone
-                yield run, _for_today(load(RunFolder(runs_root / run.folder).plan), run, space)
+            for found_by in (*_runs_of_search(run, record), run):
+                with suppress(UsageError, OSError):  # the run was deleted, or its faults name nodes that are gone
+                    yield run, _for_today(load(RunFolder(runs_root / found_by.folder).plan), found_by, space)
+                    break
 
 
 def unresolved(space: SearchSpace, record: Record) -> list[Run]:
     """Returns the run that was shown last for each failure, if the options allow it and it has not passed since."""
-    distinct = findings(record.runs)
-    pairs = ((finding.shown(record, finding.runs[-1].call), finding.runs[-1]) for finding in distinct)
-    owed = (shown for shown, latest in pairs if not has_passed_since(replace(shown, call=latest.call), record.runs))
-    return list({run.folder: run for run in owed if run.folder and _is_within(run, space, record)}.values())
+    shown = (_shown_last(finding, record) for finding in findings(record.runs))
+    latest = {run.folder: run for run in shown}
+    allowed = (run for run in latest.values() if run.folder and _is_within(run, space, record))
+    return [run for run in allowed if not has_passed_since(run, record.runs)]
+
+
+def _shown_last(finding: Finding, record: Record) -> Run:
+    """A campaign may have shown a run of an earlier invocation, but only a pass after the latest one counts."""
+    latest = finding.runs[-1]
+    shown = finding.shown(record, latest.call)
+    return shown if shown.call == latest.call else latest
+
+
+def _runs_of_search(repeat: Run, record: Record) -> list[Run]:
+    """Returns the failed runs that a run has repeated or varied, the latest first."""
+    if repeat.schedule != LAST_FAILURE:
+        return []
+    failed = (run for run in reversed(record.runs) if run.failures and run.folder and run.schedule != LAST_FAILURE)
+    return [run for run in failed if run.call < repeat.call and may_repeat(run, repeat)]
 
 
 def _is_within(run: Run, space: SearchSpace, record: Record) -> bool:

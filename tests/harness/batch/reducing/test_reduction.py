@@ -197,6 +197,26 @@ def test_an_interrupted_reduction_blames_nothing_and_continues_without_a_repeat(
     assert reduced(system, reduction).is_finished and len(system.plans) == made
 
 
+def test_a_fix_during_the_comparison_convicts_no_fault() -> None:
+    """The failure needs no fault, but the build is fixed just before the replays that would show that."""
+    system = System(lambda plan, ids: bool(ids) or (plan.load_seed is not None and not is_fixed()))
+    reduction = reduction_of(plan_with(1))
+
+    def is_fixed() -> bool:
+        return any(not faults_of(plan) for plan in system.plans[1:])
+
+    reduction.is_same_build = lambda: not is_fixed()
+    assert (reduced(system, reduction).cause["standing"], reduction.without["kill"]["runs"]) == ("unknown", 0)
+
+
+def test_a_rate_that_was_measured_further_gets_further_replays_without_the_fault() -> None:
+    system = needing("kill-1")
+    reduction = reduced(system, reduction_of(plan_with(1)))
+    reduction.rate.failed, reduction.rate.tried = 12, 24
+    assert not reduction.is_finished
+    assert reduced(system, reduction).cause["standing"] == "confirmed" and reduction.without["kill"]["runs"] > 4
+
+
 def test_a_long_search_leaves_room_for_the_rate() -> None:
     system, reduction = needing("kill-1", "pause-3", "clock-5", "kill-7"), reduction_of()
     reduction.run(system, lambda share: len(system.plans) < 20 * share)
