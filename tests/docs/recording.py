@@ -3,7 +3,7 @@
 python -m tests.docs.recording
 
 A recording is an animated SVG file, which GitHub shows without a player. It has every line of standard output, and only
-its timing is invented. On a busy machine, a cause may stay suspected.
+its timing is invented.
 """
 
 from __future__ import annotations

@@ -13,8 +13,8 @@ import pages
 _ROOT = Path(__file__).parents[2]
 _TIMEOUT_S = 1800
 
-_TESTED_CAUSE = re.compile("Cause: |No fault is needed|cause is not confirmed")
-"""Only a command whose page shows this pays for the replays that reduce a failure."""
+_REPLAYED = re.compile("Cause: |No fault is needed|cause is not confirmed|failure is fixed")
+"""Only a command whose page shows this pays for the replays that reduce a failure, or that test its fix."""
 
 _ORDINARY_STEP = re.compile(r"\d+\.\d{3} s (?!✗)")
 """A step of a story that is not marked. The history of real programs, and so these steps, depend on the machine."""
@@ -32,7 +32,7 @@ _WITHOUT_TIME_LIMIT = {
 
 def holds(command: pages.Command, folder: Path, **variables: str) -> str:
     """Checks that a command has the exit code and the output that its page shows. Returns the output."""
-    variables["SPLITBRAIN_CAUSE_BUDGET"] = "1h" if any(map(_TESTED_CAUSE.search, command.told)) else "0"
+    variables["SPLITBRAIN_CAUSE_BUDGET"] = "1h" if any(map(_REPLAYED.search, command.told)) else "0"
     script = command.script
     for limited, unlimited in _WITHOUT_TIME_LIMIT.items():
         script = re.sub(limited, unlimited, script)
@@ -49,6 +49,12 @@ def holds(command: pages.Command, folder: Path, **variables: str) -> str:
         shown = [line for line in done.stdout.splitlines() if line.strip()]
         assert len(command.told) == len(shown), f"README.md:{command.line} does not show all of\n{done.stdout}"
     return printed
+
+
+def first_run(printed: str) -> str:
+    """Returns the recorded run of the first report in a command's output, or an empty string."""
+    found = re.search(r"(runs/\S+?)(/smallest)?/report\.html", printed)
+    return found[1] if found else ""
 
 
 def run(script: str, folder: Path, **variables: str) -> subprocess.CompletedProcess[str]:

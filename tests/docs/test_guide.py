@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from pathlib import Path
 
 import pages
@@ -45,4 +44,4 @@ def test_the_guide_works_from_the_first_run_to_the_gate(example: Path) -> None:
     for command in GUIDE.commands:
         printed = shell.holds(command, example, RUN=run)
         if command.script.startswith("splitbrain campaign"):
-            run = re.findall(r"(runs/\S+)/report\.html", printed)[0]
+            run = shell.first_run(printed)

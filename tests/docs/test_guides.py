@@ -41,24 +41,18 @@ PREPARATIONS = {
 """The pages that no other module tests, each with the commands that it expects its reader to have run."""
 
 
-def first_run(printed: str) -> str:
-    """Returns the directory of the first report in a command's output, or an empty string."""
-    found = re.search(r"(runs/\S+)/report\.html", printed)
-    return found[1] if found else ""
-
-
 @pytest.mark.timeout(1800)
 @needs_namespaces
 @pytest.mark.parametrize("page", PREPARATIONS)
 def test_a_guide_prints_what_it_shows(page: str, tmp_path: Path) -> None:
-    run = first_run(shell.run(PREPARATIONS[page], tmp_path).stdout)
+    run = shell.first_run(shell.run(PREPARATIONS[page], tmp_path).stdout)
     for step in pages.read(DOCS / page).steps:
         if not isinstance(step, pages.Command):
             name, text = step
             (tmp_path / name).write_text(text)
         elif step.run:
             printed = shell.holds(step, tmp_path, RUN=run)
-            run = run or first_run(printed)
+            run = run or shell.first_run(printed)
 
 
 def guides() -> list[str]:

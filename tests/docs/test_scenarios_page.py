@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from pathlib import Path
 
 import pages
@@ -37,7 +36,7 @@ def test_the_scenarios_of_the_page_fail_and_pass_as_it_shows(example: Path) -> N
     run = ""
     for command in PAGE.commands[:-1]:
         printed = shell.holds(command, example, RUN=run)
-        run = run or re.findall(r"(runs/\S+)/report\.html", printed)[0]
+        run = run or shell.first_run(printed)
 
 
 def test_a_campaign_finds_the_bug_from_a_test_that_names_no_fault(example: Path) -> None:
