@@ -16,7 +16,7 @@ _TIMEOUT_S = 1800
 _REPLAYED = re.compile("Cause: |No fault is needed|cause is not confirmed|failure is fixed")
 """Only a command whose page shows this pays for the replays that reduce a failure, or that test its fix."""
 
-_ORDINARY_STEP = re.compile(r"\d+\.\d{3} s (?!✗)")
+_ORDINARY_STEP = re.compile(r"-?\d+\.\d{3} s (?!✗)")
 """A step of a story that is not marked. The history of real programs, and so these steps, depend on the machine."""
 
 _OLDER_VALUE = re.compile(r"the older \d+\.$")
