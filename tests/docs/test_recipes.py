@@ -1,4 +1,4 @@
-"""Each recipe's command finds its bug, and its fix passes under the faults that exposed the bug.
+"""Each recipe's command finds its bug, and its fix passes under the faults that exposed the bug, and is called fixed.
 
 The searches end after a number of runs instead of a minute, so that a slow machine makes the same ones.
 """
@@ -29,8 +29,13 @@ PLAIN_RACES = ("stale-cache",)
 SEEDS_MAX = 10
 """Every recipe needs at most one seed. The others allow for a build of Python with another history."""
 
-CONSTANT = re.compile(r"[✗✓] \w+ [^:]+|claim: [\w-]+|held .+|Cause: an? \w+|No fault is needed")
+CONSTANT = re.compile(r"[✗✓] \w+ [^:]+|claim: [\w-]+|held .+")
 """Matches the parts of an output that do not depend on the history, which differs between builds of Python."""
+
+CAUSE = re.compile(r"Cause: an? \w+|No fault is needed")
+"""Matches the constant part of a cause. To check it costs the replays that reduce the failure."""
+
+FIXED = re.compile(r"✓ pass .+ the earlier failure is fixed|now 0 of \d+ did")
 
 pytestmark = [needs_namespaces, pytest.mark.timeout(1800)]
 
@@ -49,16 +54,18 @@ def saved(name: str, folder: Path) -> Recipe:
     return Recipe(*(command for command in page.commands if command.run))
 
 
-def searched(command: pages.Command, folder: Path, options: str = "") -> str:
-    """Runs a search, checks it against its page, and returns its output."""
-    told = [found[0] for found in map(CONSTANT.match, command.told) if found]
-    assert told
+def searched(command: pages.Command, folder: Path, *checked: re.Pattern[str], options: str = "") -> str:
+    """Runs a search, checks that it prints what the patterns match on its page, and returns its output."""
+    told = []
+    for pattern in checked:
+        quoted = [found[0] for found in map(pattern.match, command.told) if found]
+        assert quoted, f"{command.file.name}:{command.line} has no line like {pattern.pattern}"
+        told += quoted
     return shell.holds(replace(command, script=f"{command.script.strip()} --jobs 1 {options}", told=told), folder)
 
 
-def failed_run(search: pages.Command, folder: Path) -> Path:
-    printed = searched(search, folder, f"--seeds {SEEDS_MAX}")
-    return folder / re.findall(r"(runs/\S+)/report\.html", printed)[0]
+def failed_run(search: pages.Command, folder: Path, *checked: re.Pattern[str]) -> Path:
+    return folder / shell.first_run(searched(search, folder, CONSTANT, *checked, options=f"--seeds {SEEDS_MAX}"))
 
 
 def applied_faults(verdict: str) -> set[str]:
@@ -79,12 +86,11 @@ def test_the_bug_is_found_and_the_fix_passes_the_same_plan(name: str, tmp_path: 
 
 @needs("python3", "patch")
 @pytest.mark.parametrize("name", NAMES)
-def test_the_search_after_the_fix_passes_and_names_the_faults_of_the_failure(name: str, tmp_path: Path) -> None:
+def test_the_cause_is_named_and_the_search_after_the_fix_says_fixed(name: str, tmp_path: Path) -> None:
     recipe = saved(name, tmp_path)
-    run = failed_run(recipe.search, tmp_path)
+    failed_run(recipe.search, tmp_path, CAUSE)
     shell.holds(recipe.fix, tmp_path)
-    [tried] = re.findall(r"^  tried +(.+) \(", searched(recipe.search_again, tmp_path), re.MULTILINE)
-    assert applied_faults((run / "verdict.json").read_text()) <= set(tried.split(", "))
+    searched(recipe.search_again, tmp_path, CONSTANT, FIXED)
 
 
 @needs(PYTHON)
