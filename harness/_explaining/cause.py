@@ -103,8 +103,9 @@ def _search_in_words(cause: Cause) -> str:
     fewest, injected = len(cause["fewest"]), cause["injected"]
     if fewest == injected:
         return replays
-    faults = "the fault" if injected == 1 else f"the {injected} faults"
-    return f"{replays} reduced {faults} to {fewest or 'none'}"
+    if injected == 1:
+        return f"{replays} removed the only fault"
+    return f"{replays} reduced the {injected} faults to {fewest or 'none'}"
 
 
 def _comparison_in_words(cause: Cause) -> Iterator[str]:

@@ -6,6 +6,7 @@ The output uses plain lines because a table wrapped to 80 columns is unreadable 
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from splitbrain.harness.batch._gate.wording import (
@@ -69,7 +70,8 @@ def _counterexample(out: Console, case: CaseDocument, shown: ViolationDocument) 
         out.print(f"  {show.plain(line)}")
     out.print(f"  replay: {show.plain(shown['command'])}")
     if shown["run"]:
-        out.print(f"  report: {show.plain(shown['run'])}/report.html")
+        smallest = shown["finding"].get("smallest", "") if "finding" in shown else ""
+        out.print(f"  report: {show.plain(Path(shown['run'], smallest, 'report.html'))}")
     for line in follow_up(case):
         out.print(f"  {show.plain(line)}")
 

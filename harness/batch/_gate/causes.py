@@ -9,6 +9,7 @@ from pathlib import Path
 
 from splitbrain.harness.batch._gate.acceptance import Counterexample
 from splitbrain.harness.batch._gate.case_status import CaseStatus
+from splitbrain.harness.batch._known_failures.run_results import Violation
 from splitbrain.harness.batch._reducing import automatic
 from splitbrain.harness.batch._reducing.findings import presented
 from splitbrain.harness.contracts._documents.finding import Finding
@@ -28,14 +29,22 @@ def reduce_failures(standings: Sequence[CaseStatus], jobs: int, follow: automati
         try:
             automatic.reduce(folder, finding, jobs, follow)
         finally:
-            _replace_finding(standings, example, presented(folder, finding))
+            _replace_violation(standings, example, _as_presented(example.sighting, folder, finding))
 
 
-def _replace_finding(standings: Sequence[CaseStatus], reduced: Counterexample, finding: Finding) -> None:
+def _as_presented(violation: Violation, folder: RunFolder, finding: Finding) -> Violation:
+    """The operations of the recorded run's proof would not fit the story of the smallest run."""
+    finding = presented(folder, finding)
+    return replace(violation, finding=finding, witness=() if "smallest" in finding else violation.witness)
+
+
+def _replace_violation(standings: Sequence[CaseStatus], reduced: Counterexample, violation: Violation) -> None:
     def updated(example: Counterexample) -> Counterexample:
         if (example.folder, example.sighting.finding) != (reduced.folder, reduced.sighting.finding):
             return example
-        return replace(example, sighting=replace(example.sighting, finding=finding))
+        return replace(
+            example, sighting=replace(example.sighting, finding=violation.finding, witness=violation.witness)
+        )
 
     for standing in standings:
         new = standing.acceptance.new

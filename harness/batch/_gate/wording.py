@@ -84,6 +84,6 @@ def follow_up(case: CaseDocument) -> list[str]:
     if not (commands := case.get("follow_up")):
         return []
     return [
-        f"to make it a regression test, run before the fix: {commands['regression']}",
+        f"to make it a regression test, run: {commands['regression']}",
         f"after that, to look for it in the previous commit, build that commit and run: {commands['other_build']}",
     ]
