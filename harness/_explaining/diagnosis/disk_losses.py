@@ -45,6 +45,10 @@ class DiskLoss:
         return any(change in ("creation", "rename") for change in _items(self.evidence, "undone"))
 
     @property
+    def is_renamed_back(self) -> bool:
+        return "rename" in _items(self.evidence, "undone")
+
+    @property
     def is_emptied(self) -> bool:
         return _number(self.evidence, "lost_bytes") >= _number(self.evidence, "size_before") > 0
 

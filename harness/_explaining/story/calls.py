@@ -83,6 +83,11 @@ class Call:
         """A key that is equal for a request and its repeats, even those to another replica."""
         return role_of(self.peer), _ATTEMPT.sub(r"\1", self.text)
 
+    @property
+    def attempt(self) -> set[tuple[str, str]]:
+        """The names and values of the fields that may differ between two attempts at one request."""
+        return {(field[1].rstrip("\"':= "), field[0]) for field in _ATTEMPT.finditer(self.text)}
+
     @cached_property
     def kind(self) -> tuple[str, str]:
         """A key that is equal for requests that differ only in their values and bodies."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from itertools import takewhile
 
 from splitbrain.harness._explaining.story.copies import Copy
 from splitbrain.harness._explaining.story.steps import Step
@@ -99,7 +100,14 @@ def _around(storage: Storage, calls: Sequence[DiskCall], event: DiskCall) -> lis
     near = [call for call in calls if abs(call.time_ns - event.time_ns) <= _UPKEEP_NS]
     at = next(place for place, call in enumerate(near) if call is event)
     seen: set[tuple[str, str]] = {(event.action, event.new_name or event.file)}
-    before, after = _one_round(near[:at][::-1], seen)[::-1], _one_round(near[at + 1 :], seen)
+    moves_copy = any(event in copy.renames for copy in storage.copies)
+
+    def is_same_round(call: DiskCall) -> bool:
+        """Another rename of the name that a copy had concerns another file."""
+        return not (moves_copy and (call.action, call.file) == ("rename", event.file))
+
+    before = _one_round(list(takewhile(is_same_round, near[:at][::-1])), seen)[::-1]
+    after = _one_round(list(takewhile(is_same_round, near[at + 1 :])), seen)
     new_files = {call.file for call in (*before, event) if call.action in ("create", "rename")}
     of_copies = [call for copy in storage.copies for call in (copy.made, copy.synced)]
 
@@ -152,4 +160,6 @@ def _recovery(storage: Storage) -> Iterator[Step]:
     )
     if storage.is_found and is_complete and holders and holders.isdisjoint(opened):
         phrases += f", but does not open {named(min(holders))}, which has {storage.case.name}"
+    elif storage.is_found and not telling and all(call.action == "open" and not call.error for call in calls):
+        return  # it has only opened files that do not concern the subject
     yield Step(calls[0].time_ns, f"After its restart, {storage.node} {phrases}.", storage.node)

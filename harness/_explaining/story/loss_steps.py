@@ -132,6 +132,8 @@ def _loss_step(case: Case, stop: FaultSpan, loss: DiskLoss, taken: Sequence[str]
     else:
         unevenness = _unevenness(earlier, remains[0]) if remains else ""
         sentence = f"{file} {unevenness or loss.changes}"
+    if loss.is_renamed_back:
+        sentence = f"A rename was undone: {sentence}"
     if (taken or not case.subject.write) and records.has_disk_calls(0, loss.time_ns):  # not for a scratch file
         sentence += _missing_sync(earlier, loss)
     return Step(loss.time_ns, f"{sentence}.", loss.node, is_trouble=True)

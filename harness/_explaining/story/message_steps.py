@@ -13,6 +13,7 @@ from splitbrain.harness._explaining.story.comparison import comparison_steps
 from splitbrain.harness._explaining.story.fault_names import nodes_of
 from splitbrain.harness._explaining.story.steps import Step
 from splitbrain.harness._explaining.story.trail import POLL_NS
+from splitbrain.harness._explaining.story.words import joined
 from splitbrain.harness.contracts.faults import Effect, FaultSpan
 from splitbrain.harness.running._timeline.entries import seconds
 from splitbrain.harness.running._timeline.packets import CLIENT
@@ -29,9 +30,7 @@ def troubled_steps(case: Case) -> Iterator[Step]:
     for call in _troubled(case):
         yield call_step(case, call)
         if repeat := _repeat_of(case, call):
-            is_equal = repeat.text == call.text and not call.text.endswith(CUT)
-            remark = f"; it is the same request as at {seconds(call.time_ns)}" if is_equal else ""
-            yield call_step(case, repeat, remark=remark)
+            yield call_step(case, repeat, remark=_likeness(call, repeat))
         if reuse := _reuse_of(case, call):
             yield call_step(case, reuse, remark=f", on the same connection as at {seconds(call.time_ns)}")
 
@@ -138,6 +137,15 @@ def _repeat_of(case: Case, call: Call) -> Call | None:
     same = [other for other in later if other.request == call.request or (is_batch and items in other.text)]
     candidates = same or (later if pool is case.trail.carriers and not call.is_among_replicas else [])
     return next((other for other in candidates if other.is_handled), None)
+
+
+def _likeness(call: Call, repeat: Call) -> str:
+    """Says that a repeat equals a call, apart from the fields that name an attempt, if both were recorded in full."""
+    if repeat.request != call.request or call.text.endswith(CUT):
+        return ""
+    changed = sorted({f"`{name}`" for name, _ in repeat.attempt - call.attempt})
+    difference = f", but with another {joined(changed)}" if changed else ""
+    return f"; it is the same request as at {seconds(call.time_ns)}{difference}"
 
 
 def _reuse_of(case: Case, call: Call) -> Call | None:

@@ -50,6 +50,9 @@ def _outcome(case: Case, write: Access) -> Step:
     if not write.is_ok:
         sentence = f"{capitalized(change)} begins on {node}, and is not acknowledged in time."
         return Step(write.start_ns, sentence, CLIENT, node)
+    if any(write.end_ns < stop.end_ns for stop in case.records.stops(node, write.start_ns, write.end_ns - 1)):
+        sentence = f"The client gets the acknowledgement of {change}, which {node} sent before it stopped."
+        return Step(write.end_ns, sentence, node, CLIENT)
     is_read_elsewhere = any(cited.is_wrong and cited.node != node for cited in case.subject.cited)
     solitude = _solitude(case, write) if is_read_elsewhere else ""
     return Step(write.end_ns, f"{node} acknowledges {change}{solitude}.", node, CLIENT)
@@ -92,6 +95,8 @@ def _concurrent_writes(case: Case) -> Iterator[Step]:
     accesses = accesses_before(case.records.history, subject.key, subject.bad_ns)
     writes = [write for write in accesses if not write.is_read and write.is_ok and write.end_ns >= case.begun_ns]
     missed = subject.write
+    if subject.older:  # the writes of other values have left no trace in the wrong answer
+        writes = [write for write in writes if write.value == subject.older.value]
     pairs = [(missed, other) for other in writes if other.value != missed.value] if missed else pairwise(writes)
     for first, second in pairs:
         if second.start_ns < first.end_ns and first.start_ns < second.end_ns:

@@ -28,13 +28,16 @@ class _Race(NamedTuple):
 
 
 def race_steps(case: Case) -> Iterator[Step]:
-    """Yields the most telling race, or else how the older state came to the node that answered."""
-    if race := min(_races(case), key=_obscurity, default=None):
+    """Yields the late reply with the older value, or the most telling race, or else how the older state arrived."""
+    read = _overtaken_read(case)
+    if read and _returns_older(case, read):
+        yield call_step(case, read, is_at_reply=True)
+    elif race := min(_races(case), key=_obscurity, default=None):
         yield call_step(case, race.change, remark=", just after its pause" if _pause_before(case, race.change) else "")
         others = [] if case.subject.write else [call for call in _contenders(case)[1] if call is not race.read]
         rivals_read = _read_before(case, others, race.rival)
         yield from (call_step(case, call) for call in (race.rival, race.read, rivals_read) if call)
-    elif read := _overtaken_read(case):
+    elif read:
         yield call_step(case, read, is_at_reply=True)
     elif case.subject.write:
         yield from (call_step(case, call) for call in _older_arrivals(case))
@@ -118,14 +121,22 @@ def _concurrent_changes(case: Case) -> Iterator[Step]:
 
 
 def _overtaken_read(case: Case) -> Call | None:
-    """Returns the last read of the key that the answering node made during the write. A cache may keep its result."""
+    """Returns the last read of the key that the answering node made during the write. A cache may keep its result.
+
+    A read that returned the older value comes first.
+    """
     subject, write = case.subject, case.subject.write
     if write is None or not subject.is_missed or any(case.made_for(cited) for cited in subject.cited if cited.is_wrong):
         return None
     begun = with_key(between(case.records.calls, write.start_ns - POLL_NS, write.end_ns), subject.key)
     reads = (call for call in begun if call.is_read and call.node in case.answering and call not in case.trail)
     overlapping = [read for read in reads if read.entry.answered_ns and write.start_ns < read.end_ns <= subject.end_ns]
-    return max(overlapping, key=lambda read: read.end_ns, default=None)
+    return max(overlapping, key=lambda read: (_returns_older(case, read), read.end_ns), default=None)
+
+
+def _returns_older(case: Case, read: Call) -> bool:
+    older = case.subject.older
+    return older is not None and str(older.value) in values_in(read.reply.removeprefix("200 OK"))
 
 
 def _older_arrivals(case: Case) -> list[Call]:

@@ -25,6 +25,7 @@ POLL_NS = 30_000_000_000
 """A request that concerns a value, such as a long poll, may have been sent this long before the value was written."""
 
 _STATUS = re.compile(r"^\d{3} (?=[A-Z])")
+_BETWEEN_ITEMS = re.compile(r"\},? ?\{")
 _SIMILAR_WRITES = 4
 
 _FOLLOWED_MAX = 200
@@ -67,7 +68,7 @@ def trail_of(records: Records, subject: Subject) -> Trail:
         is_node = any(call.peer == clue.id for call in traffic)
         if found and not is_node:
             check = [] if set(last_requests).isdisjoint(found) else [call for call in last_requests if call.is_read]
-            calls = _in_order([*found, *_followers(traffic, found), *check])
+            calls = _in_order([*found, *_followers(traffic, found, clue.id), *check])
             return Trail(calls, clue.label, found, None if clue.is_serial else Sought(None, clue.id, 0))
     if subject.is_test:
         return Trail(last_requests)
@@ -115,8 +116,8 @@ def _of_value(records: Records, subject: Subject, write: Access) -> Trail:
     kinds = {call.kind for call in carriers}
     on_key = (call for call in with_key(handling, subject.key) if call.node == write.node and call.is_change)
     beside = [call for call in on_key if call.kind not in kinds and not (carriers and call.is_among_replicas)]
-    calls = _in_order([*carriers, *beside, *_followers(traffic, carriers or beside)])
     name = "the deletion" if write.value is None else str(write.value)
+    calls = _in_order([*carriers, *beside, *_followers(traffic, carriers or beside, name)])
     older = found[subject.older] if subject.older else []
     return Trail(calls, name, carriers, write.sought if subject.is_unique else None, older)
 
@@ -135,23 +136,34 @@ def _search(calls: Sequence[Call], writes: Sequence[Access]) -> dict[Access, lis
     return {write: list(found[write.sought.name]) for write in writes}
 
 
-def _followers(traffic: Sequence[Call], carriers: Sequence[Call]) -> Iterator[Call]:
+def _followers(traffic: Sequence[Call], carriers: Sequence[Call], name: str) -> Iterator[Call]:
     """Yields the calls that continue the work on a subject without naming it, such as a commit or an acknowledgement.
 
     Such a call is the next on a connection, quotes a long token from a reply, or went wrong just afterwards.
+    A request that had got the same error before the subject appeared does not count.
     """
     kinds = {call.kind for call in carriers}
+    earlier = between(traffic, 0, carriers[0].time_ns - 1) if carriers else ()
+    usual_errors = {(call.text, call.reply) for call in earlier if call.is_rejected}
     for call in carriers[:_FOLLOWED_MAX]:
         soon = [other for other in between(traffic, call.time_ns + 1, call.end_ns + TASK_NS) if other.kind not in kinds]
         on_connection = [other for other in soon if other.connection == call.connection and other.entry.source]
         yield from (other for other in on_connection[:1] if not other.values)
         by_either_end = (other for other in soon if other.node in (call.node, call.peer) and other.is_internal)
         failed = (other for other in by_either_end if other.is_disturbed and not other.is_read)
+        failed = (other for other in failed if (other.text, other.reply) not in usual_errors)
         yield from islice((other for other in failed if not other.is_among_replicas), 1)
-        handles = [value for value in values_in(call.reply) - values_in(call.text) if len(value) >= _HANDLE_CHARS_MIN]
+        handles = _handles(call, name)
         later = between(traffic, call.time_ns + 1, call.end_ns + POLL_NS) if handles else ()
         quoting = (other for other in later if other.node == call.node and any(one in other.text for one in handles))
         yield from islice(quoting, 1)
+
+
+def _handles(call: Call, name: str) -> list[str]:
+    """Returns the long tokens that a reply hands out. In a batch, only the items with the subject's `name` count."""
+    items = [item for item in _BETWEEN_ITEMS.split(call.reply) if name in values_in(item)]
+    tokens = values_in(" ".join(items) or call.reply) - values_in(call.text)
+    return [token for token in tokens if len(token) >= _HANDLE_CHARS_MIN]
 
 
 def _of_last_request(traffic: Sequence[Call], subject: Subject) -> list[Call]:

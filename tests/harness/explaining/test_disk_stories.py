@@ -296,4 +296,19 @@ def test_an_undone_rename_is_told_once(tmp_path: Path) -> None:
     disk = begun().at(5.001).write(NEW, "tmp").sync("tmp").rename("tmp", "db")
     disk.at(9).lose(9, "tmp").lose(None, "db").at(9.2).call("open", "tmp")
     script = power(stale(), 1, 9, file="db", old_name="tmp", undone=["rename"], lost_bytes=0)
-    assert text(told(tmp_path, script, disk)).count("got its old name") == 1
+    steps = text(told(tmp_path, script, disk))
+    assert steps.count("got its old name") == 1 and "A rename was undone: `db` on n1, which had 57," in steps
+
+
+def test_other_files_are_left_out_even_if_they_had_the_same_name(tmp_path: Path) -> None:
+    disk = begun().at(4.99).write(OTHER, "tmp").rename("tmp", "other")
+    disk.at(5.001).write(NEW, "tmp").sync("tmp").rename("tmp", "log").write(OTHER, "tmp").rename("tmp", "third")
+    steps = text(told(tmp_path, power(stale(), 1, 9), disk.at(9).lose(0).at(9.2).call("open", "other")))
+    assert "n1 renames the synced `tmp` (which has 57) to `log` (which had the older 31).\n" in steps
+    assert "`other`" not in steps and "`third`" not in steps
+
+
+def test_an_acknowledgement_that_arrives_after_a_stop_was_sent_before_it(tmp_path: Path) -> None:
+    script = Script().op(5, f="write", key="4", value=57, took=0.5).op(20, key="4").fault("kill-1", 5.2, 6, ["n1"])
+    steps = text(told(tmp_path, script))
+    assert "The client gets the acknowledgement of the write of 57 to key 4, which n1 sent before it stopped." in steps

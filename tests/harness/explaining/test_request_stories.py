@@ -146,7 +146,9 @@ def test_a_repeat_shows_what_differs_and_other_ids_are_left_out(tmp_path: Path, 
     ]
     script = Script().fault("kill-1", 1.01, 2, ["job"])
     first, fault, second = steps(tmp_path, f"books_test.go:32: order {id} was charged 2 times", calls, script)
-    assert "a1" in first and "kills job" in fault and "a2" in second and "same request" not in second
+    assert "a1" in first and "kills job" in fault and "a2" in second
+    name = "request_id" if "request_id" in field else "Idempotency-Key"
+    assert second.endswith(f"; it is the same request as at 1.000 s, but with another `{name}`.")
 
 
 def test_a_second_charge_shows_the_disturbed_step_that_lacks_the_id(tmp_path: Path) -> None:

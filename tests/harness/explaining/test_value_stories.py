@@ -425,6 +425,31 @@ def test_a_read_that_outlasts_the_write_is_told(tmp_path: Path, answered_s: floa
     assert ("n1 gets `null` from db, in reply to `GET /prices/4` of 3.000 s." in text(story)) == is_told
 
 
+def test_the_late_reply_with_the_older_value_displaces_other_reads_and_writes(tmp_path: Path) -> None:
+    messages = [
+        message(3, "n1 db", "GET /prices/4", "12", answered_ns=ns(4.99)),
+        message(4.5, "n1 db", "GET /prices/4", "31", answered_ns=ns(5.005)),
+        message(5.001, "n1 db", "PUT /prices/4 57"),
+        message(5.002, "n1 db", "PUT /prices/4 58"),
+        message(5.003, "n1 db", "GET /prices/4", "null", answered_ns=ns(6)),
+    ]
+    script = outdated("n1").op(4.995, f="write", key="4", value=58)
+    assert text(told(tmp_path, script, messages=messages)).splitlines() == [
+        "n1 sends db `PUT /prices/4 57`.",
+        "n1 gets `31` from db, in reply to `GET /prices/4` of 4.500 s.",
+        "n1 acknowledges the write of 57 to key 4.",
+        "A read of key 4 on n1 returns the older 31, without sending a request to another node.",
+    ]
+
+
+def test_the_fetch_of_a_batch_is_told_without_usual_errors_or_the_work_on_other_items(tmp_path: Path) -> None:
+    batch = '{"args":[4,56],"id":"receipt0056"} {"args":[4,57],"id":"receipt0057"}'
+    messages = [message(at_s, "job n1", "CLIENT SETINFO x", "ERR unknown") for at_s in (1, 6.01)]
+    messages += [message(6, "job n1", "FETCH jobs", batch), message(6.2, "job n1", "ACK receipt0056")]
+    steps = text(told(tmp_path, stale().fault("kill-1", 6.21, 7, ["job"]), messages=messages))
+    assert "FETCH" in steps and "SETINFO" not in steps and "ACK" not in steps
+
+
 def test_of_two_late_changes_the_one_like_the_lost_write_is_told(tmp_path: Path) -> None:
     messages = [
         late(1, "n1 db", "POST /locks/4", 9),
