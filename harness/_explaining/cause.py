@@ -111,7 +111,7 @@ def _search_in_words(cause: Cause) -> str:
 def _comparison_in_words(cause: Cause) -> Iterator[str]:
     if "rate" not in cause:
         return
-    with_faults = "with such faults" if cause.get("fewest") else "with other seeds"
+    with_faults = "with one or more such faults" if cause.get("fewest") else "with other seeds"
     controls = {family: share for family, share in cause.get("without", {}).items() if share["runs"]}
     has_one_family = len(set(map(family_of, cause.get("fewest", ())))) == 1
     counts = [f"{_share(cause['rate'])} failed {with_faults}"]

@@ -152,7 +152,6 @@ def _text(document: VerifyDocument) -> str:
 
 def _add(claims: Path, verification: Verification, target: Json, others: list[Json]) -> str:
     """Adds the regression test, and returns where it is. Without a plan that is known to fail, adds only a note."""
-    from splitbrain.harness.batch._reducing import reliable_plans
     from splitbrain.harness.batch._verify import new_build, regression
     from splitbrain.harness.running.planning._targets.stand_ins import StandIns
 
@@ -161,8 +160,7 @@ def _add(claims: Path, verification: Verification, target: Json, others: list[Js
         verification.notes.append(f"no regression test was added to {claims}")
         return ""
     plan = rate.plan_of(verification.build).model_copy(update={"expect": others})
-    if reliable_plans.awaited_faults(plan):  # otherwise, a program that no longer gets there could never pass
-        plan = reliable_plans.with_substitutes(plan)
+    plan = verification.passable(plan)
     described = verification.build.target.options
     stand_ins = StandIns([described])
     target = new_build.requiring_variables(stand_ins.in_target(target, described), verification.build)

@@ -64,7 +64,7 @@ def _told(case: Case, call: Call, *, is_at_reply: bool) -> tuple[int, str]:
         return call.time_ns, f"{sending}, and gets no reply{_closing(call)}"
     result = f", and gets {reply}" if _has_result(case, call) and entry.answered_ns else ""
     if call.is_stalled:
-        stalling = f"{sending}, and its thread stalls until {seconds(call.end_ns)}"
+        stalling = f"{sending}, and its thread stalls until {seconds(call.hit.end_ns if call.hit else call.end_ns)}"
         return call.time_ns, f"{stalling}; the reply is {reply}" if result else stalling
     is_long_poll = _brings_subject(case, call) and call.end_ns - call.time_ns > TASK_NS
     if entry.answered_ns and (is_at_reply or is_long_poll or (call.is_delayed and (call.hit or not call.is_change))):

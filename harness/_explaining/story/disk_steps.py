@@ -22,6 +22,9 @@ _UPKEEP_NS = 50_000_000
 
 _REMOVALS = ("rename", "remove", "truncate")
 
+_AT_ONCE_NS = 10_000_000
+"""Calls within this time get one time in a story."""
+
 
 def disk_steps(storage: Storage) -> Iterator[Step]:
     yield from _upkeep(storage)
@@ -75,9 +78,17 @@ def _upkeep(storage: Storage) -> Iterator[Step]:
         has_ended_copy = bool(storage.contents.ended_by(event))
         calls = [event] if event in storage.handling and not has_ended_copy else _around(storage, before, event)
         age = _outdated(storage, calls) if has_ended_copy else ""
-        yield storage.step(calls[-1].time_ns, storage.work(calls, is_ending=True) + age)
+        yield storage.step(calls[-1].time_ns, storage.work(calls, is_ending=True) + age + _span(calls))
     elif not storage.copies and (recent := [call for call in before if stop_ns - call.time_ns <= _UPKEEP_NS]):
-        yield storage.step(recent[-1].time_ns, storage.work(recent, is_ending=True))
+        yield storage.step(recent[-1].time_ns, storage.work(recent, is_ending=True) + _span(recent))
+
+
+def _span(calls: Sequence[DiskCall]) -> str:
+    """Gives the times of a series of calls, unless the one time of its step stands for all of them."""
+    first_ns, last_ns = calls[0].time_ns, calls[-1].time_ns
+    return (
+        f". These calls take from {seconds(first_ns)} to {seconds(last_ns)}" if last_ns - first_ns > _AT_ONCE_NS else ""
+    )
 
 
 def _decisive_call(storage: Storage, calls: Sequence[DiskCall]) -> DiskCall | None:
@@ -152,7 +163,8 @@ def _recovery(storage: Storage) -> Iterator[Step]:
     telling = [call for call in calls if call.file in former_files or storage.contents.held_in(call)]
     if not calls:
         return
-    phrases = storage.work((telling if len(calls) > _OPENS_MAX and telling else calls)[:_OPENS_MAX])
+    shown = (telling if len(calls) > _OPENS_MAX and telling else calls)[:_OPENS_MAX]
+    phrases = storage.work(shown)
     opened = {call.file for call in storage.life_after(stop) if call.action == "open"}
     holders = {copy.file_at(stop.end_ns) for copy in storage.copies if copy.exists_at(stop.end_ns)}
     is_complete = not storage.is_interrupted(stop) and storage.records.has_disk_calls(
@@ -162,4 +174,4 @@ def _recovery(storage: Storage) -> Iterator[Step]:
         phrases += f", but does not open {named(min(holders))}, which has {storage.case.name}"
     elif storage.is_found and not telling and all(call.action == "open" and not call.error for call in calls):
         return  # it has only opened files that do not concern the subject
-    yield Step(calls[0].time_ns, f"After its restart, {storage.node} {phrases}.", storage.node)
+    yield Step(shown[0].time_ns, f"After its restart, {storage.node} {phrases}{_span(shown)}.", storage.node)

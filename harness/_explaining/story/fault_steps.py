@@ -12,6 +12,9 @@ from splitbrain.harness._explaining.story.words import joined
 from splitbrain.harness.contracts.faults import Effect, FaultSpan
 from splitbrain.harness.running._timeline.entries import seconds
 
+_PROMPT_NS = 20_000_000
+"""A fault that takes longer to find its nodes and to measure its effect has two times in a story."""
+
 _LISTED_CHARS_MAX = 120
 """A list of faults of this length fits two rows."""
 
@@ -25,6 +28,8 @@ def fault_step(case: Case, fault: FaultSpan) -> Step:
     # Any other stop may have waited for its moment, and begins when it is confirmed.
     is_stop = fault.has(Effect.RESTARTS) and not fault.has(Effect.IMPAIRS) and not is_signal
     sentence = f"splitbrain {action_in_words(fault)}{_ending(fault)}."
+    if not fault.has(Effect.RESTARTS) and fault.start_ns - fault.injected_at_ns > _PROMPT_NS:
+        sentence += f" The fault is in effect by {seconds(fault.start_ns)}."
     return Step(fault.start_ns if is_stop else fault.injected_at_ns, sentence, is_trouble=True, fault=fault.id)
 
 

@@ -80,7 +80,7 @@ def _changes_of_role(case: Case, announcements: Sequence[Entry], lines: Sequence
     last_lines = {line.node: line for line in lines}
     for line in dict.fromkeys([recent[-1], *(latest[node] for node in actors if node in latest), *recent[-2:]]):
         is_outdated = line is not recent[-1] and line is last_lines[line.node] and line.node in case.answering
-        yield _step(case, line, remark=f", and then nothing until {seconds(subject.end_ns)}" if is_outdated else "")
+        yield _step(case, line, remark=f", and nothing more by {seconds(subject.end_ns)}" if is_outdated else "")
 
 
 def _about_subject(case: Case, lines: Sequence[Entry]) -> list[Entry]:

@@ -86,7 +86,7 @@ class FailingRun:
         plan, keys = self.plan, self.plan.workload.options.get("keys")
         return (
             len(self.faults),
-            len(self.triggered_ids),
+            len(self.triggered_ids) + plan.failover_waits,
             plan.time + plan.extend,
             plan.nodes,
             plan.concurrency,
@@ -145,6 +145,16 @@ class FailingRun:
         whole_s = min(max(self.load_s, self.plan.time), self.plan.time + self.plan.extend)
         time_s = min(math.ceil(load_s * 10) / 10, round(whole_s, 3))
         return within_load(plan.model_copy(update={"time": time_s, "extend": 0.0}))
+
+
+def without_failover_waits(plan: Plan, wait_s: float) -> Plan:
+    """Returns a plan whose faults last `wait_s` longer in place of each wait for a failover."""
+    script, delay_s = [], 0.0
+    for entry in plan.script:
+        own_s = wait_s if entry.until else 0.0
+        script.append(entry.model_copy(update={"at": entry.at + delay_s, "lasts": entry.lasts + own_s, "until": None}))
+        delay_s += own_s
+    return plan.model_copy(update={"script": script, "time": plan.time + delay_s, "await_failovers": 0})
 
 
 def _earlier(span: FaultDocument, by_ns: int) -> FaultDocument:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
-from splitbrain.harness.batch._reducing.failing_run import FailingRun
+from splitbrain.harness.batch._reducing.failing_run import FailingRun, without_failover_waits
 from splitbrain.harness.contracts._draws.points import ANY, TRIGGER
 from splitbrain.harness.contracts.faults import family_of
 from splitbrain.harness.running.planning._resolving.experiment import resolve
@@ -26,6 +26,9 @@ _EXTENSION_S = 3.0
 
 _SUBSTITUTE_S = 1.5
 """The load that follows the start of a substitute."""
+
+_FAILOVER_WAIT_S = 90.0
+"""The default of a plan's `patience`."""
 
 _AWAITED_REQUEST = ("request", "containing")
 """The options with which an entry waits for one kind of request."""
@@ -94,11 +97,15 @@ def awaited_faults(plan: Plan) -> list[str]:
 def with_substitutes(plan: Plan) -> Plan:
     """Returns a plan that injects each type of fault even if the program no longer does what a fault waits for.
 
-    After the longest load of `plan`, such a fault comes once more, at any crash point or request.
+    After the longest load of `plan`, such a fault comes once more, at any crash point or request. A fault that waits
+    for a failover lasts as long as the longest wait instead.
     """
+    plan = without_failover_waits(plan, plan.patience or plan.recovery or _FAILOVER_WAIT_S)
     script = entries.by_id(plan.script)
     originals = set(script)
     substitutes = {entry.family: substitute for entry in plan.script if (substitute := _substitute(entry))}
+    if not substitutes:
+        return plan
     end_s = plan.time + plan.extend
     for substitute in substitutes.values():
         _add(script, substitute.model_copy(update={"at": round(end_s, 3)}))

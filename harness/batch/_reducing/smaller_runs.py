@@ -14,7 +14,7 @@ from itertools import count, islice
 from typing import Protocol
 
 from splitbrain.harness._explaining.cause import FEW_FAULTS
-from splitbrain.harness.batch._reducing.failing_run import FailingRun
+from splitbrain.harness.batch._reducing.failing_run import FailingRun, without_failover_waits
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 
@@ -62,6 +62,8 @@ class FaultSearch:
         self._drop_earlier_faults()
         self._drop_single_faults()
         self._drop_triggers()
+        if (plan := self._replays.smallest.plan).failover_waits:
+            self._replays.find_smaller([without_failover_waits(plan, 0)])
         if self._may_shorten:
             self._end_load_early()
             self._begin_faults_early()

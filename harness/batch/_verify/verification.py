@@ -21,7 +21,6 @@ from splitbrain.harness.batch._verify.new_build import identity
 from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.contracts._documents.failures import FixRuns, VerifyDocument
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.contracts.faults import Status
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule.tally import Tally
 from splitbrain.harness.running.execution._starting.admission import check_nodes
@@ -142,12 +141,11 @@ class Verification:
 
     def _run_variations(self, pool: Attempts, old: FailureRate, plan: Plan, runs: FixRuns) -> None:
         """Runs variations until there is a conclusion, or until one has waited for something that never happened."""
-        awaited = [] if runs["has_substitutes"] else reliable_plans.awaited_faults(plan)
         variations = (variation(plan, number) for number in count(old.next_variation + self.tried))
         while missing := self._missing_passes:
             tried = self.tried
             for attempt in _within_budget(pool, islice(variations, missing)):
-                if _lacks_awaited_fault(attempt, awaited):
+                if not runs["has_substitutes"] and _may_lack_awaited_event(attempt):
                     runs["has_substitutes"] = True
                     return
                 self._note_new(attempt)
@@ -188,7 +186,12 @@ class Verification:
         recorded = self.failure.checked_by(self.found_by or self._recorded)
         fields = {name: value for name, value in self.build if name in (*BUILD, "nodes", "names")}
         recorded = recorded.model_copy(update=fields)
-        return reliable_plans.with_substitutes(recorded) if reliable_plans.awaited_faults(recorded) else recorded
+        return self.passable(recorded)
+
+    def passable(self, plan: Plan) -> Plan:
+        """Returns a plan that a fixed program can pass, even if it no longer does what a fault waits for."""
+        needs_substitutes = self.has_substitutes or reliable_plans.awaited_faults(plan)
+        return reliable_plans.with_substitutes(plan) if needs_substitutes else plan
 
     def _run_as_recorded(self, pool: Attempts, plan: Plan, runs: FixRuns, wanted: int) -> bool:
         """Runs variations of a plan until `wanted` have passed, and returns whether they have."""
@@ -400,8 +403,8 @@ def _within_budget(pool: Attempts, plans: Iterable[Plan]) -> Iterator[Attempt]:
     return pool.of(takewhile(lambda _: pool.budget.within(), plans))
 
 
-def _lacks_awaited_fault(attempt: Attempt, awaited: Sequence[str]) -> bool:
-    """Returns whether a run is undecided, and a fault that waits for the program has not happened."""
-    happened = {fault["id"] for fault in attempt.faults if fault["status"] != Status.SKIPPED.value}
+def _may_lack_awaited_event(attempt: Attempt) -> bool:
+    """Returns whether a run is undecided, and has waited for a failover, or for a fault that has not happened."""
+    has_all_faults = set(attempt.injected).issuperset(reliable_plans.awaited_faults(attempt.plan))
     is_undecided = attempt.verdict is Verdict.INCONCLUSIVE and not attempt.is_outage
-    return is_undecided and not happened.issuperset(awaited)
+    return is_undecided and (attempt.plan.failover_waits > 0 or not has_all_faults)

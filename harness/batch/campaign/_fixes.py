@@ -16,7 +16,6 @@ from splitbrain.harness.batch._known_failures.attempts import attempts, jobs_for
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._reducing import automatic
 from splitbrain.harness.batch._reducing.failure_rate import FailureRate
-from splitbrain.harness.batch._reducing.reliable_plans import awaited_faults, with_substitutes
 from splitbrain.harness.batch._verify.verification import Verification
 from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.batch.campaign._recording.record import Record, Run
@@ -64,7 +63,7 @@ def retest(
                 earlier.plans.insert(0, _failing_plan(verification, verification.failing))
                 return earlier
         if all(verification.verdict is Verdict.PASS for verification in verifications if verification.old):
-            earlier.plans.append(with_substitutes(plan) if awaited_faults(plan) else plan)
+            earlier.plans.append(verifications[0].passable(plan) if verifications else plan)
     return earlier
 
 

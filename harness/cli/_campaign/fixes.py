@@ -137,6 +137,9 @@ def _before(fix: VerifyDocument) -> str:
 def _now(verification: Verification, conclusion: str, *, has_failed: bool) -> str:
     decided = verification.tried - verification.undecided
     text = f"{decided - verification.passed} of {decided} did"
+    if verification.undecided:
+        undecided = f"{verification.undecided} could not be judged: {verification.why_undecided}"
+        text = f"{text}, and {undecided}" if decided else f"all {undecided}"
     if verification.has_failed_as_recorded:
         text = f"0 of {verification.passed} did, but a run with all faults of the search did"
     if verification.violation:

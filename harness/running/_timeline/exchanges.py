@@ -55,6 +55,12 @@ class _Exchange:
     reply: list[Packet] = field(default_factory=list)
     ending: Packet | None = None
 
+    def is_crossed_by(self, packet: Packet) -> bool:
+        """Returns whether the callee has sent data before the request reached it, such as a late earlier reply."""
+        first = self.request[0]
+        is_from_callee = first.kind == "data" and (first.side, packet.side) == (0, 1) and bool(packet.data)
+        return is_from_callee and first.arrived_ns is not None and packet.sent_ns < first.arrived_ns
+
     def take(self, packet: Packet) -> bool:
         """Adds data to the request or the reply. Returns false if the data begins another exchange."""
         first = self.request[0]
@@ -89,7 +95,9 @@ def _paired(packets: Sequence[Packet], end_ns: int, encryption: Encryption) -> I
     latest: dict[Connection, _Exchange] = {}
     for packet in packets:
         current = latest.get(packet.connection)
-        if packet.kind in ("open", "datagram") or (packet.data and not (current and current.take(packet))):
+        if current and current.is_crossed_by(packet):
+            found.append(_Exchange([packet], is_stream=True))
+        elif packet.kind in ("open", "datagram") or (packet.data and not (current and current.take(packet))):
             is_stream = False
             if current and current.request[0].kind == "data":
                 current.is_last = False

@@ -18,6 +18,7 @@ from splitbrain.harness.batch._reducing import failure_rate
 from splitbrain.harness.batch._verify import new_build
 from splitbrain.harness.batch._verify.verification import Verification
 from splitbrain.harness.batch._workers import cpu_time
+from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.contracts.errors import PlanError
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
@@ -103,6 +104,21 @@ def test_passes_do_not_make_up_for_another_symptom(
 def test_runs_that_are_undecided_as_often_as_before_need_no_more_passes(tmp_path: Path) -> None:
     verification = verified(tmp_path, "pass pass undecided", tried=18)
     assert (verification.conclusion, verification.passed) == ("fixed", 11)
+
+
+def test_a_plan_that_waits_for_a_failover_tests_a_system_that_has_none(tmp_path: Path) -> None:
+    class WithoutFailover(Pool):
+        def of(self, plans: Iterable[Plan]) -> Iterator[Attempt]:
+            return (Attempt(plan, **RESULTS["undecided" if plan.failover_waits else "pass"]) for plan in plans)
+
+    plan = Plan.build(PLAN.model_dump() | {"script": [SCRIPT[0] | {"until": "failover"}]})
+    folder = RunFolder.create(tmp_path, "raft", 1)
+    plan_file.write(folder, plan)
+    old = failure_rate.FailureRate.of(FAILURE, plan).model_copy(update={"tried": 6, "failed": 6})
+    verification, pool = Verification(folder, FAILURE, plan, 0.95, old=old), WithoutFailover("")
+    pool.budget = Budget()
+    verification.test_new_build(pool)
+    assert verification.conclusion == "fixed" and verification.passable(plan).script[0].lasts == 91
 
 
 def test_the_cpu_budget_ends_a_verification(tmp_path: Path) -> None:

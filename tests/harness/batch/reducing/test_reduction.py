@@ -94,7 +94,7 @@ def test_exact_replays_find_the_last_fault_and_other_seeds_confirm_it() -> None:
     recorded = faults_of(PLAN)
     assert all(faults_of(plan) == recorded[: len(faults_of(plan))] and not plan.load_seed for plan in system.plans[:6])
     assert replays_in_words(cause) == (
-        "19 replays reduced the 24 faults to 1; 6 of 6 failed with such faults, and 0 of 4 without them"
+        "19 replays reduced the 24 faults to 1; 6 of 6 failed with one or more such faults, and 0 of 4 without them"
     )
 
 
@@ -236,7 +236,7 @@ def test_a_doubtful_replay_neither_acquits_nor_convicts(always_fails: bool) -> N
     system = System(lambda _, ids: always_fails or bool(ids), doubt=lambda ids: "" if ids else "hung")
     cause = reduced(system, reduction_of(plan_with(1))).cause
     assert (cause["standing"], cause["faults"]) == ("unknown", [])
-    assert replays_in_words(cause).endswith("6 of 6 failed with such faults; 3 replays without faults hung")
+    assert replays_in_words(cause).endswith("6 of 6 failed with one or more such faults; 3 replays without faults hung")
 
 
 def test_the_faults_that_a_test_injects_itself_are_not_acquitted() -> None:

@@ -104,6 +104,16 @@ def test_the_outcome_tells_what_became_of_a_request(
     assert (found.outcome, found.is_error) == (outcome, is_error)
 
 
+def test_data_that_the_callee_sent_before_a_request_arrived_is_not_its_reply(wire: Wire) -> None:
+    wire.send(10, 0, b"second", takes_ms=400)
+    wire.send(100, 1, b"late reply to the first")
+    wire.send(420, 1, b"reply to the second")
+    assert [(one.text, one.reply) for one in wire.entries()] == [
+        ("second", "reply to the second"),
+        ("late reply to the first", ""),
+    ]
+
+
 def test_only_a_failed_connection_attempt_is_an_exchange(wire: Wire) -> None:
     wire.connect(5, 81, "refuse")
     assert [(one.source, one.text, one.outcome) for one in wire.entries()] == [
