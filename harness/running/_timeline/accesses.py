@@ -55,7 +55,8 @@ class Access(NamedTuple):
 
 def accesses_before(history: History, key: object, time_ns: int, *, is_complete: bool = False) -> list[Access]:
     """Returns the latest accesses to a key that began until a time, or all. Events of transactions have no key."""
-    events = history if key is None else history.for_key(str(key)) or history
+    can_select = key is not None and str(key).isprintable()  # the core rejects a key with a lone surrogate
+    events = (history.for_key(str(key)) or history) if can_select else history
     times, types = events.column("time"), events.types()
     end = bisect_right(times, time_ns)
     rows = (row for row in range(0 if is_complete else max(end - _EVENTS_MAX, 0), end) if types[row] == Type.INVOKE)
