@@ -29,7 +29,7 @@ PLAIN_RACES = ("stale-cache",)
 SEEDS_MAX = 10
 """Every recipe needs at most one seed. The others allow for a build of Python with another history."""
 
-CONSTANT = re.compile(r"[✗✓] \w+ [^:]+|claim: [\w-]+|held .+")
+CONSTANT = re.compile(r"✗ fail|✓ pass [^:]+|claim: [\w-]+|held .+")
 """Matches the parts of an output that do not depend on the history, which differs between builds of Python."""
 
 CAUSE = re.compile(r"Cause: an? \w+|No fault is needed")
