@@ -25,8 +25,9 @@ from splitbrain.harness.cli import show
 from splitbrain.harness.cli._failed_runs import show_run
 from splitbrain.harness.cli._linux.stored_runs import announce_needs
 from splitbrain.harness.cli._other_versions import note_other_version
+from splitbrain.harness.cli._prose import say
 from splitbrain.harness.cli.live import Live, replay_for_messages
-from splitbrain.harness.cli.output import echo, say
+from splitbrain.harness.cli.output import echo
 from splitbrain.harness.cli.shrink_progress import ShrinkProgress
 from splitbrain.harness.clusters.linux.interruption import termination_as_interrupt
 from splitbrain.harness.contracts._checker_names import printed_expectation

@@ -12,7 +12,8 @@ from typing import TYPE_CHECKING
 import click
 
 from splitbrain.harness.cli._options.options import host_options, json_option, runs_option
-from splitbrain.harness.cli.output import echo, say
+from splitbrain.harness.cli._prose import say
+from splitbrain.harness.cli.output import echo
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.cluster import Cluster, HasKinds
 from splitbrain.harness.contracts.errors import HarnessError, UsageError

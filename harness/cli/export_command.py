@@ -13,7 +13,8 @@ import click
 
 from splitbrain.harness.cli._options.options import json_option, stored_runs_option
 from splitbrain.harness.cli._options.run_argument import run_argument
-from splitbrain.harness.cli.output import echo, say
+from splitbrain.harness.cli._prose import say
+from splitbrain.harness.cli.output import echo
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts._documents.run_commands import ExportDocument

@@ -13,7 +13,8 @@ import click
 
 from splitbrain.harness.cli._options import synonyms
 from splitbrain.harness.cli._options.options import json_option
-from splitbrain.harness.cli.output import echo, say
+from splitbrain.harness.cli._prose import say
+from splitbrain.harness.cli.output import echo
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts._checker_names import printed
 from splitbrain.harness.contracts.errors import HarnessError, UsageError

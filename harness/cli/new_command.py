@@ -7,7 +7,7 @@ from pathlib import Path
 import click
 from click.core import ParameterSource
 
-from splitbrain.harness.cli.output import say
+from splitbrain.harness.cli._prose import say
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.suggestions import no_such
 

@@ -13,7 +13,6 @@ import errno
 import logging
 import os
 import select
-import shutil
 import sys
 import traceback
 from collections.abc import Iterator
@@ -21,14 +20,13 @@ from contextlib import contextmanager, suppress
 from io import BufferedWriter, FileIO, TextIOWrapper
 from typing import Any, TextIO
 
+from splitbrain.harness.cli._prose import fitted
 from splitbrain.harness.contracts.errors import RecordingError
 from splitbrain.harness.contracts.foreign_text import printable
 from splitbrain.harness.contracts.verdict import Verdict
 
 _PLAIN = {"✓": "+", "✗": "x", "·": "-", "–": "-", "…": "..."}
 """ASCII replacements for the symbols that splitbrain prints. Other unencodable characters are escaped."""
-
-_USUAL_SIZE = os.terminal_size((80, 24))
 
 _READER_CLOSED = {errno.EPIPE, errno.ECONNRESET}
 """The errno values that a write gets when the reader has closed the stream. These errors do not count as failures."""
@@ -96,7 +94,7 @@ class _PrintableFormatter(logging.Formatter):
     """A log formatter that escapes control characters, because warnings quote node logs and error messages."""
 
     def format(self, record: logging.LogRecord) -> str:
-        return _fitted(printable(super().format(record), keep="\n\t"), sys.stderr)
+        return fitted(printable(super().format(record), keep="\n\t"), sys.stderr)
 
 
 def _text(replaced: TextIO | None, sink: _Sink) -> TextIO:
@@ -119,36 +117,9 @@ def echo(text: str, *, err: bool = False) -> None:
     because it escapes neither, and writes UTF-8 even to an ASCII stream.
     """
     text = printable(text, keep="\n\t")
-    if err:
-        _write(sys.stderr, _fitted(text, sys.stderr))
-    else:
-        _write(sys.stdout, text)
-
-
-def say(text: str, *, column: int | None = None) -> None:
-    """Prints prose to standard output. On a terminal, lines break between words, and continue at `column`."""
-    _write(sys.stdout, _fitted(printable(text, keep="\n\t"), sys.stdout, column))
-
-
-def _write(stream: TextIO, text: str) -> None:
-    stream.write(text + "\n")
+    stream = sys.stderr if err else sys.stdout
+    stream.write((fitted(text, stream) if err else text) + "\n")
     stream.flush()
-
-
-def _fitted(text: str, stream: TextIO, column: int | None = None) -> str:
-    if not stream.isatty():
-        return text
-    from splitbrain.harness.contracts._line_breaks import wrapped
-
-    return wrapped(text, _columns(stream), column)
-
-
-def _columns(terminal: TextIO) -> int:
-    """Asks the stream itself, because `shutil` only asks standard output, which may be a pipe."""
-    fallback = _USUAL_SIZE
-    with suppress(OSError):
-        fallback = os.get_terminal_size(terminal.fileno())
-    return shutil.get_terminal_size((fallback[0], fallback[1])).columns or _USUAL_SIZE.columns
 
 
 def _has_printed() -> bool:

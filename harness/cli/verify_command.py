@@ -13,7 +13,8 @@ import click
 from splitbrain.harness.cli._options.batch_options import batch_options, limit_s
 from splitbrain.harness.cli._options.options import json_option, runs_option
 from splitbrain.harness.cli._options.run_argument import failure_and_target_arguments
-from splitbrain.harness.cli.output import echo, say
+from splitbrain.harness.cli._prose import say
+from splitbrain.harness.cli.output import echo
 from splitbrain.harness.contracts._checker_names import printed
 
 if TYPE_CHECKING:

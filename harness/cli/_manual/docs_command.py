@@ -15,7 +15,8 @@ import splitbrain
 from splitbrain.harness.cli._manual import redirects
 from splitbrain.harness.cli._manual.sections import markdown_by_anchor
 from splitbrain.harness.cli._options.options import json_option
-from splitbrain.harness.cli.output import echo, say
+from splitbrain.harness.cli._prose import say
+from splitbrain.harness.cli.output import echo
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.suggestions import no_such
 
