@@ -38,6 +38,8 @@ def earlier(folder: RunFolder, failure: KnownFailure, build: Plan, rate: Failure
         "passed": 0,
         "tried_as_recorded": 0,
         "passed_as_recorded": 0,
+        "tried_harder": 0,
+        "passed_harder": 0,
         "has_substitutes": False,
     }
 

@@ -1,30 +1,31 @@
 # mypy: disallow-any-explicit
-"""Runs the variations of a failing plan on the old and on the new build, and concludes."""
+"""Runs the variations of a failing plan on the old and on the new build, and concludes whether it is fixed."""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Generator, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import count, islice, takewhile
 
 from splitbrain.harness.batch._known_failures.attempts import Attempt, Attempts
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
-from splitbrain.harness.batch._known_failures.rates import RARER, runs_needed
+from splitbrain.harness.batch._known_failures.rates import runs_needed
 from splitbrain.harness.batch._reducing import builds, reliable_plans
 from splitbrain.harness.batch._reducing.failing_run import BUILD
 from splitbrain.harness.batch._reducing.failure_rate import FAILURES_ENOUGH, FailureRate, is_futile
 from splitbrain.harness.batch._reducing.stored_reduction import StoredReduction
-from splitbrain.harness.batch._verify import fix_runs, older_rates
+from splitbrain.harness.batch._verify import fix_runs, harder_plans, older_rates
 from splitbrain.harness.batch._verify.new_build import identity
 from splitbrain.harness.batch._workers.budget import Budget
-from splitbrain.harness.contracts._documents.failures import FixRuns, VerifyDocument
+from splitbrain.harness.contracts._documents.failures import FixRuns
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule.tally import Tally
 from splitbrain.harness.running.execution._starting.admission import check_nodes
 from splitbrain.harness.running.planning import plan_file
+from splitbrain.harness.running.planning._nemeses.nemesis_packages import PACKAGES
 from splitbrain.harness.running.planning._resolving import earlier_runs
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.inputs import REVISION
@@ -45,6 +46,8 @@ plan waits for, only they can find the defect in its new place.
 _UNDECIDED_AS_RECORDED_MAX = 3
 """A correct build may lack the coverage for a pass in one run, but rarely in this many."""
 
+SECOND_FAULTS = PACKAGES["standard"]
+
 _RECURRENCE = 0.99
 """The probability with which an old build should show its failure when its rate is measured again."""
 
@@ -59,7 +62,7 @@ class Verification:
     `obstacle` is the reason why no number of passes would show a fix, and `notes` qualify the conclusion.
     `assumptions` are those of the first passing run that has any. The build `has_changed` if its settings differ from
     those of the recorded run, or if there are `changed_files`. `found_by` replaces the recorded plan if that was
-    itself reduced.
+    itself reduced. `second_faults` are the types of fault with which the reduced plan may be combined.
     """
 
     folder: RunFolder
@@ -78,6 +81,7 @@ class Verification:
     notes: list[str] = field(default_factory=list)
     assumptions: Sequence[str] = ()
     found_by: Plan | None = None
+    second_faults: Collection[str] = SECOND_FAULTS
     new: Tally[Attempt] = field(default_factory=Tally, init=False)
     changed_files: Sequence[str] = field(default=(), init=False)
     has_changed: bool = field(default=False, init=False)
@@ -136,6 +140,8 @@ class Verification:
             self._run_variations(pool, self.old, reliable_plans.with_substitutes(plan), runs)
         if self.verdict is Verdict.PASS:
             self._confirm_as_recorded(pool, plan, runs)
+        if self.verdict is Verdict.PASS:
+            self._run_harder_plans(pool, self.passable(plan), runs)
         if self.new.veto:
             fix_runs.discard(self.folder, self.failure)
 
@@ -159,7 +165,7 @@ class Verification:
     @property
     def _missing_passes(self) -> int:
         """The passes that a fix still needs, or 0 if there is a conclusion or no hope of one."""
-        is_hopeless = is_futile(self.passed, self.tried) or self._doubtful >= FAILURES_ENOUGH
+        is_hopeless = is_futile(self.passed, self.tried) or self.excess_undecided >= FAILURES_ENOUGH
         return 0 if self.new.veto or is_hopeless else max((self.needed or 0) - self.passed, 0)
 
     def _store(self, runs: FixRuns, attempt: Attempt) -> None:
@@ -180,6 +186,23 @@ class Verification:
             self.obstacle = ""
         elif not pool.budget.within():
             self.obstacle += ": give it a larger budget"
+
+    def _run_harder_plans(self, pool: Attempts, reduced: Plan, runs: FixRuns) -> None:
+        """Makes one run of each harder plan. One that is undecided does not count, but is no obstacle either."""
+        longer = harder_plans.with_longer_load(reduced, self._recorded_plan())
+        plans = [*harder_plans.with_second_faults(reduced, self.failure, self.second_faults), longer]
+        plans = [plan for plan in plans if not _misfit(plan)]
+        self.obstacle = "the runs with a longer load and with a second fault are missing"
+        for attempt in _within_budget(pool, plans[runs["tried_harder"] :]):
+            if attempt.is_valid and Tally.of([attempt]).veto:
+                self.obstacle = ""
+                self._note_new(attempt)
+                return
+            runs["tried_harder"] += 1
+            runs["passed_harder"] += attempt.passed
+            self._store(runs, attempt)
+        is_done = runs["tried_harder"] >= len(plans)
+        self.obstacle = "" if is_done else f"{self.obstacle}: give it a larger budget"
 
     def _recorded_plan(self) -> Plan:
         """Returns the plan of the recorded run for the new build, with substitutes for the faults that wait."""
@@ -211,13 +234,13 @@ class Verification:
         return True
 
     @property
-    def has_failed_as_recorded(self) -> bool:
-        """Whether the reduced plan has passed, and only a run with all recorded faults has failed."""
+    def has_only_failed_larger_plan(self) -> bool:
+        """Whether the reduced plan has passed, and only a run with more faults or a longer load has failed."""
         return self.failing is not None and self.needed is not None and self.passed >= self.needed
 
     @property
-    def passed_as_recorded(self) -> int:
-        return self._runs["passed_as_recorded"] if self._runs else 0
+    def passes_of_larger_plans(self) -> int:
+        return self._runs["passed_as_recorded"] + self._runs["passed_harder"] if self._runs else 0
 
     @property
     def has_substitutes(self) -> bool:
@@ -296,7 +319,7 @@ class Verification:
         return False
 
     @property
-    def _doubtful(self) -> int:
+    def excess_undecided(self) -> int:
         """The undecided runs of the new build beyond the old build's share. Each may hide the failure."""
         old = self.old
         usual = self.tried * (1 - old.runs / old.tried) if old and old.tried and not self.has_substitutes else 0
@@ -311,7 +334,7 @@ class Verification:
         if self.old is None:
             return None
         runs = self.old.tried if self.has_substitutes else self.old.runs
-        return runs_needed(self.old.failed, runs, self.confidence, self._doubtful)
+        return runs_needed(self.old.failed, runs, self.confidence, self.excess_undecided)
 
     @property
     def verdict(self) -> Verdict:
@@ -323,71 +346,6 @@ class Verification:
     @property
     def conclusion(self) -> str:
         return "failing in another way" if self.violation else _CONCLUSIONS.get(self.verdict, "not enough evidence")
-
-    def lines(self) -> Iterator[str]:
-        """Yields the measurements, and what follows from them."""
-        yield from self._measurements()
-        yield from self.consequences()
-        yield from self.notes
-
-    def _measurements(self) -> Iterator[str]:
-        failed, runs = (self.old.failed, self.old.runs) if self.old else (0, 0)
-        tried, undecided = self.tried, self.undecided
-        if failed:
-            yield f"{'old' if tried or not self.failing else 'this'} build: {failed} of {runs} variations failed"
-        elif self.changed_files:
-            yield f"{builds.change_in_words(self.changed_files)} since the run, so the rate of the old build is unknown"
-        else:
-            yield f"none of {runs} variations of the recorded plan failed, so the rate of the old build is unknown"
-            undecided += self.old.tried - runs if self.old else 0
-        if self.violation:
-            yield f"new build: variation {tried} violated {self.violation}"
-        elif decided := tried - self.undecided:
-            yield f"new build: {decided - self.passed} of {decided} variations failed"
-        elif self.stage == "new build" and not tried:
-            yield "new build: no variation has ended"
-        if self.has_substitutes:
-            yield "the new build did not always do what a fault waits for, so that fault also came at another moment"
-        if self.passed_as_recorded:
-            yield f"new build: {self.passed_as_recorded} more passed with all faults of the recorded run"
-        if undecided:
-            which = f"new build: {undecided} of {tried} variations" if tried else f"{undecided} more"
-            yield f"{which} neither passed nor failed; the last: {self.why_undecided}"
-
-    def consequences(self) -> Iterator[str]:
-        """Yields what follows from the measurements, or what is missing for a conclusion."""
-        confidence = f"{self.confidence * 100:g} % confidence"
-        if self.verdict is Verdict.PASS:
-            yield f"at {confidence}, the failure is gone, or at least {RARER} times rarer"
-            yield from (f"in a passing run: {sentence}" for sentence in dict.fromkeys(self.assumptions))
-        elif self.failing:
-            if not self.tried:
-                yield "the rate is stored; change the system, and run this command again"
-        elif self.obstacle:
-            yield self.obstacle
-        elif self.old is None or not self.old.failed:
-            remedy = "restore the old build" if self.changed_files else "give it a larger budget"
-            yield f"to measure the old build, {remedy} and run this command again"
-        elif self._doubtful:
-            yield "more runs are undecided than with the old build, and they may hide the failure"
-            yield f"{self.needed} variations must therefore pass for {confidence}"
-        else:
-            yield f"{self.needed} variations must pass for {confidence}"
-            if self.old.failed < FAILURES_ENOUGH:
-                yield "fewer will do once the old build has failed more often: verify it with a larger budget"
-
-    def to_json(self) -> VerifyDocument:
-        """Returns the object that `verify --json` prints."""
-        return {
-            "conclusion": self.conclusion,
-            "exit_code": self.verdict.exit_code,
-            "claim": self.failure.claim,
-            "confidence": self.confidence,
-            "old": {"failed": self.old.failed if self.old else 0, "runs": self.old.runs if self.old else 0},
-            "new": {"tried": self.tried, "passed": self.passed, "needed": self.needed},
-            "lines": list(self.lines()),
-            "run": str(self.folder.path),
-        }
 
 
 def _misfit(plan: Plan) -> str:

@@ -16,7 +16,7 @@ from splitbrain.harness.batch._known_failures.attempts import attempts, jobs_for
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._reducing import automatic
 from splitbrain.harness.batch._reducing.failure_rate import FailureRate
-from splitbrain.harness.batch._verify.verification import Verification
+from splitbrain.harness.batch._verify.verification import SECOND_FAULTS, Verification
 from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.batch.campaign._recording.record import Record, Run
 from splitbrain.harness.batch.campaign._search import last_failures
@@ -53,9 +53,12 @@ def retest(
 ) -> EarlierFailures:
     """Tests whether each unresolved failure is gone."""
     earlier = EarlierFailures()
+    named = spaces[0].bounds.families
+    second_faults = [family for family in SECOND_FAULTS if named is None or family in named]
     for run, plan in last_failures.plans(spaces, record, runs_root):
         verifications = _verifications(run, RunFolder(runs_root / run.folder), plan)
         for verification in verifications:
+            verification.second_faults = second_faults
             follow(verification)
             _test(verification, jobs_for(plan, jobs), cpu_budget_s)
             earlier.verifications.append(verification)

@@ -13,6 +13,7 @@ from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._known_failures.rates import RARER
 from splitbrain.harness.batch._reducing import automatic
 from splitbrain.harness.batch._reducing.builds import change_in_words
+from splitbrain.harness.batch._verify.conclusion import consequences, to_json
 from splitbrain.harness.batch._verify.verification import Verification
 from splitbrain.harness.batch._workers import cpu_time
 from splitbrain.harness.batch.campaign._fixes import EarlierFailures, retest
@@ -85,7 +86,7 @@ def with_results(found: CampaignDocument, verifications: Sequence[Verification])
 
 def _result(verification: Verification, found: CampaignDocument) -> VerifyDocument:
     """A failure is not fixed if the search that followed its variations has found it again."""
-    document = verification.to_json()
+    document = to_json(verification)
     if verification.failing is None and _is_found_again(verification.failure, found):
         return {**document, "conclusion": _STILL_FAILING, "exit_code": Verdict.FAIL.exit_code}
     return document
@@ -120,7 +121,7 @@ def rows(found: CampaignDocument, verifications: Sequence[Verification], target:
         yield "before", _before(fix)
         yield "now", _now(verification, fix["conclusion"], has_failed=found["verdict"] == Verdict.FAIL.value)
         if fix["conclusion"] == _UNDECIDED and verification.old:
-            yield from (("", line) for line in verification.consequences())
+            yield from (("", line) for line in consequences(verification))
         elif fix["conclusion"] == _FIXED and found["verdict"] == Verdict.PASS.value:
             claim = ["--claim", printed(fix["claim"])] if len(verifications) > 1 else []
             command = ["splitbrain", "verify", str(verification.folder.path), target, *claim]
@@ -140,8 +141,8 @@ def _now(verification: Verification, conclusion: str, *, has_failed: bool) -> st
     if verification.undecided:
         undecided = f"{verification.undecided} could not be judged: {verification.why_undecided}"
         text = f"{text}, and {undecided}" if decided else f"all {undecided}"
-    if verification.has_failed_as_recorded:
-        text = f"0 of {verification.passed} did, but a run with all faults of the search did"
+    if verification.has_only_failed_larger_plan:
+        text = f"0 of {verification.passed} did, but a run with more faults or a longer load did"
     if verification.violation:
         text = f"run {verification.tried} violated {verification.violation}"
     if verification.changed_files:

@@ -146,6 +146,9 @@ class FixRuns(TypedDict):
     tried_as_recorded: Annotated[int, between(0, VARIATIONS_MAX)]
     """The further runs, with all faults of the recorded run."""
     passed_as_recorded: Annotated[int, between(0, VARIATIONS_MAX)]
+    tried_harder: Annotated[int, between(0, VARIATIONS_MAX)]
+    """The last runs, with a second type of fault or a longer load."""
+    passed_harder: Annotated[int, between(0, VARIATIONS_MAX)]
     has_substitutes: bool
     """Whether the build no longer does what a fault of the plan waits for."""
     sample: NotRequired[SampleRun]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from itertools import cycle
 from pathlib import Path
 from typing import Any
@@ -16,6 +16,7 @@ from splitbrain.harness.batch._known_failures.attempts import Attempt, try_plan
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._reducing import failure_rate
 from splitbrain.harness.batch._verify import new_build
+from splitbrain.harness.batch._verify.conclusion import lines, to_json
 from splitbrain.harness.batch._verify.verification import Verification
 from splitbrain.harness.batch._workers import cpu_time
 from splitbrain.harness.batch._workers.budget import Budget
@@ -97,8 +98,39 @@ def test_a_shrunk_plan_must_also_pass_with_the_recorded_time(tmp_path: Path, at_
 def test_passes_do_not_make_up_for_another_symptom(
     tmp_path: Path, results: str, conclusion: str, exit_code: int
 ) -> None:
-    found = verified(tmp_path, results).to_json()
+    found = to_json(verified(tmp_path, results))
     assert (found["conclusion"], found["exit_code"]) == (conclusion, exit_code)
+
+
+class HalfFixed:
+    """Fails only the plans for which a condition holds."""
+
+    def __init__(self, still_fails: Callable[[Plan], bool]) -> None:
+        self.still_fails = still_fails
+
+    def of(self, plans: Iterable[Plan]) -> Iterator[Attempt]:
+        return (Attempt(plan, **RESULTS["fail" if self.still_fails(plan) else "pass"]) for plan in plans)
+
+
+@pytest.mark.parametrize(
+    ("claim", "still_fails", "conclusion"),
+    [
+        ("raft-register-linearizable", lambda plan: plan.script[0].at > 5, "still failing"),
+        ("raft-register-linearizable", lambda plan: set(plan.families) == {"partition", "kill"}, "still failing"),
+        ("raft-register-linearizable", lambda plan: "partition" not in plan.families, "fixed"),
+        ("linearizable", lambda plan: "kill" in plan.families, "fixed"),
+    ],
+    ids=["needs more data", "needs a second fault", "the cause stays", "no claim covers a second fault"],
+)
+def test_half_of_a_fix_meets_a_longer_load_and_a_second_fault(tmp_path: Path, claim, still_fails, conclusion):
+    failure, folder = KnownFailure(claim, "linearizable"), RunFolder.create(tmp_path, "raft", 1)
+    plan_file.write(folder, PLAN)
+    rate = failure_rate.FailureRate.of(failure, PLAN).model_copy(update={"tried": 12, "failed": 12})
+    pool = HalfFixed(still_fails)
+    pool.budget = Budget()
+    verification = Verification(folder, failure, PLAN, 0.95, old=rate)
+    verification.test_new_build(pool)
+    assert verification.conclusion == conclusion
 
 
 def test_runs_that_are_undecided_as_often_as_before_need_no_more_passes(tmp_path: Path) -> None:
@@ -128,7 +160,7 @@ def test_the_cpu_budget_ends_a_verification(tmp_path: Path) -> None:
 
 def test_a_rate_of_an_earlier_simulator_is_measured_again(tmp_path: Path) -> None:
     failing = verified(tmp_path / "failing", "fail", revision=3)
-    assert list(failing.lines()) == [
+    assert list(lines(failing)) == [
         "this build: 12 of 12 variations failed",
         "the rate is stored; change the system, and run this command again",
     ]
@@ -255,4 +287,4 @@ def test_the_printed_command_drops_no_setting(setting: dict[str, Any]) -> None:
 def test_a_fix_names_what_its_passes_assumed(tmp_path: Path) -> None:
     verification = verified(tmp_path, "pass assuming")
     assert verification.conclusion == "fixed"
-    assert list(verification.lines()).count("in a passing run: a standby may lack data") == 1
+    assert list(lines(verification)).count("in a passing run: a standby may lack data") == 1

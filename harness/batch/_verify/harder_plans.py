@@ -1,0 +1,49 @@
+# mypy: disallow-any-explicit
+"""The plans with which half of a fix may still fail, after the reduced plan has passed.
+
+A change often only moves a defect: behind more data, or behind a second fault that must coincide with the first.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+
+from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+from splitbrain.harness.batch._reducing import reliable_plans
+from splitbrain.harness.contracts.faults.description import installed_description
+from splitbrain.harness.contracts.units import format_duration
+from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.planning.plan import Plan, PluginSpec
+
+LONGER = 4
+"""The factor by which the load of the recorded run grows. Its run then costs about as much as all the others here."""
+
+_SECOND_FAULTS = 4
+"""The number of times that a second fault comes during a load, so that some of them overlap with the first."""
+
+
+def with_longer_load(reduced: Plan, recorded: Plan) -> Plan:
+    """Returns the recorded plan with a longer load, and only the types of fault that the failure needs.
+
+    Scripted faults move to the end of the load, so that they meet more data. Other faults go on throughout.
+    """
+    plan = reliable_plans.with_families(recorded, reduced.families)
+    added_s = (LONGER - 1) * plan.time
+    script = [entry.model_copy(update={"at": round(entry.at + added_s, 3)}) for entry in plan.script]
+    return plan.model_copy(update={"script": script, "faults": [], "time": round(plan.time + added_s, 3)})
+
+
+def with_second_faults(reduced: Plan, failure: KnownFailure, families: Collection[str]) -> Iterator[Plan]:
+    """Yields the reduced plan together with each of some types of fault, if the violated claim covers both.
+
+    A claim about time gets none, because two faults at once may rightly stop a system.
+    """
+    claims = [claim for claim in resolve(reduced).offer.claims if claim.id == failure.claim]
+    claims = [claim for claim in claims if not claim.expect.measures_time]
+    interval = format_duration(round(reduced.time / (2 * _SECOND_FAULTS), 3))  # a pause follows each fault
+    for family in families:
+        is_covered = any(claim.speaks_for(reduced.workload.name, [*reduced.families, family]) for claim in claims)
+        has_enough_nodes = reduced.nodes >= installed_description(family).nodes_min
+        if is_covered and has_enough_nodes and family not in reduced.families:
+            second = PluginSpec(name=family, options={"interval": interval})
+            yield reduced.model_copy(update={"nemeses": [*reduced.nemeses, second], "faults": []})
