@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from random import Random
 from typing import Any, ClassVar
 
 from splitbrain.harness.contracts._data_effects import CONSUME, NONE, WRITE, effect_of_steps
+from splitbrain.harness.contracts._probe import Key, Probe
 from splitbrain.harness.contracts.generators import Context, Generator, each_thread, on, phases
 from splitbrain.harness.contracts.generators.context import pick
 from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, node
@@ -92,6 +93,15 @@ class Stream(PolledLogs):
         if f == "consume" or (f == "abort" and self.mix.get("consume") and random.getrandbits(1)):
             steps.insert(random.randint(0, len(steps)), ["poll"])  # only a poll after a send can close a cycle
         return Operation(f, None, steps)
+
+    def probe_keys(self) -> Sequence[Key]:
+        return range(self.keys)
+
+    def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
+        """Sends a record alone, and one in a transaction. It leaves the group alone, which would have to rebalance."""
+        for f in ("send", "txn"):
+            if self.mix[f]:
+                yield Operation(f, None, [["send", key, next(fresh)]])
 
     def effect_of(self, op: Operation) -> str | None:
         return effect_of_steps(op.value) if op.f == "consume" else super().effect_of(op)

@@ -9,11 +9,12 @@ a list as one value transfers the whole list on every access. For long runs, use
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, ClassVar
 
 from splitbrain.checkers.isolation import NAMED
 from splitbrain.harness.contracts._load.traits import LOST_UPDATES
+from splitbrain.harness.contracts._probe import Key, Probe
 from splitbrain.harness.contracts.client import Indeterminate
 from splitbrain.harness.contracts.generators import Context, Generator
 from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, node
@@ -51,6 +52,9 @@ class Append(Transactions):
 
     def load(self, reads: float) -> Generator:
         return Load(self.keys, self.length, reads, 1, self.shards)
+
+    def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
+        return self._write_and_read(key, fresh)
 
     def reads(self) -> Iterable[Operation]:
         if self.shards == 1:

@@ -10,12 +10,13 @@ therefore no initial deposits that a fault could lose.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from random import Random
 from typing import Any, ClassVar
 
 from splitbrain.harness.contracts._data_effects import READ, WRITE
-from splitbrain.harness.contracts.operation import Operation
+from splitbrain.harness.contracts._probe import Key, Probe
+from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.options import integer
 from splitbrain.workloads._ledgers import Balances
 from splitbrain.workloads.base import BaseWorkload
@@ -66,6 +67,19 @@ class Bank(BaseWorkload):
             return self._read()
         payer, payee = random.sample(range(self.accounts), 2)
         return Operation("transfer", None, {"from": payer, "to": payee, "amount": 1 + random.randrange(self.amount)})
+
+    def probe_keys(self) -> Sequence[Key]:
+        return range(self.accounts)
+
+    def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
+        """Reads all balances, and transfers 1 from the richest of the other accounts to the account `key`."""
+        audit = yield self._read()
+        balances = audit.value if audit.type is Type.OK and isinstance(audit.value, Mapping) else {}
+        known = {account: balance for account, balance in balances.items() if isinstance(balance, int)}
+        others = (account for account in range(self.accounts) if account != key)
+        payer = max(others, key=lambda account: known.get(str(account), OPENING))
+        if self.mix["transfer"]:
+            yield Operation("transfer", None, {"from": payer, "to": key, "amount": 1})
 
     def _ledger_of_conditions(self) -> Balances:
         return Balances(self.accounts, OPENING)

@@ -7,11 +7,12 @@ history therefore shows when each value became stable on all nodes, and whether 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from random import Random
 from typing import ClassVar
 
 from splitbrain.harness.contracts._data_effects import READ, WRITE
+from splitbrain.harness.contracts._probe import Key, Probe
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.workload import LOST_WRITES
 from splitbrain.workloads.base import BaseWorkload
@@ -45,6 +46,14 @@ class Broadcast(BaseWorkload):
 
     def draw(self, random: Random, fresh: int) -> Operation:
         return Operation("add", "all", fresh) if self.pick(random) == "add" else Operation("read", "all")
+
+    def probe_keys(self) -> Sequence[Key]:
+        return ["all"]
+
+    def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
+        if self.mix["add"]:
+            yield Operation("add", key, next(fresh))
+        yield Operation("read", key)
 
     def reads(self) -> Iterable[Operation]:
         return [Operation("read", "all")]

@@ -6,11 +6,12 @@ resurrected. A removal picks a recent item from any client, and returns null if 
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from random import Random
 from typing import ClassVar
 
 from splitbrain.harness.contracts._data_effects import READ, WRITE
+from splitbrain.harness.contracts._probe import Key, Probe
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.options import integer
 from splitbrain.workloads.base import KEYS_MAX, BaseWorkload
@@ -54,6 +55,16 @@ class Cart(BaseWorkload):
     ) -> None:
         super().__init__(rate=rate, concurrency=concurrency, mix=mix, default_mix={"add": 4, "remove": 4, "read": 2})
         self.keys = integer(self.name, "keys", keys, min=1, max=KEYS_MAX)
+
+    def probe_keys(self) -> Sequence[Key]:
+        return range(self.keys)
+
+    def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
+        item = next(fresh)
+        for f in ("add", "remove"):
+            if self.mix[f]:
+                yield Operation(f, key, item)
+        yield Operation("read", key)
 
     def draw(self, random: Random, fresh: int) -> Operation:
         f = self.pick(random)

@@ -7,11 +7,12 @@ identifies the update that it observed.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from random import Random
 from typing import ClassVar
 
 from splitbrain.harness.contracts._data_effects import READ, WRITE
+from splitbrain.harness.contracts._probe import Key, Probe
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.options import integer
 from splitbrain.workloads.base import KEYS_MAX, BaseWorkload
@@ -62,6 +63,14 @@ class Catalog(BaseWorkload):
         if self.pick(random) == "read":
             return Operation("read", product)
         return Operation("write", product, fresh)
+
+    def probe_keys(self) -> Sequence[Key]:
+        return range(self.products)
+
+    def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
+        if self.mix["write"]:
+            yield Operation("write", key, next(fresh))
+        yield Operation("read", key)
 
     def reads(self) -> Iterable[Operation]:
         return (Operation("read", product) for product in range(self.products))

@@ -16,11 +16,12 @@ lose.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from random import Random
 from typing import Any, ClassVar
 
 from splitbrain.harness.contracts._data_effects import READ, WRITE
+from splitbrain.harness.contracts._probe import Key, Probe
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.options import integer
 from splitbrain.workloads._ledgers import Stock
@@ -80,6 +81,15 @@ class Checkout(BaseWorkload):
         if self.pick(random) == "order":
             return Operation("order", item, {"id": fresh, "units": 1 + random.randrange(UNITS_MAX)})
         return Operation("read", item)
+
+    def probe_keys(self) -> Sequence[Key]:
+        """Begins with the item that the load never orders."""
+        return [self.items - 1, *range(self.items - 1)]
+
+    def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
+        if self.mix["order"]:
+            yield Operation("order", key, {"id": next(fresh), "units": 1})
+        yield Operation("read", key)
 
     def _ledger_of_conditions(self) -> Stock:
         return Stock(range(self.items), STOCK)

@@ -5,12 +5,13 @@ By default every increment is 1, which lets `linearizable` use a near-linear alg
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from random import Random
 from typing import ClassVar
 
 from splitbrain.harness.contracts._data_effects import READ, WRITE
 from splitbrain.harness.contracts._load.traits import LOST_UPDATES
+from splitbrain.harness.contracts._probe import Key, Probe
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.options import integer
 from splitbrain.harness.contracts.workload import LOST_WRITES
@@ -61,6 +62,14 @@ class Counter(BaseWorkload):
         self.keys = integer(self.name, "keys", keys, min=1, max=KEYS_MAX)
         self.most = integer(self.name, "most", most, min=1, max=1_000_000)
         self.least = integer(self.name, "least", least, min=-1_000_000, max=self.most)
+
+    def probe_keys(self) -> Sequence[Key]:
+        return range(self.keys)
+
+    def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
+        if self.mix["add"]:
+            yield Operation("add", key, self.most)
+        yield Operation("read", key)
 
     def draw(self, random: Random, fresh: int) -> Operation:
         key = random.randrange(self.keys)

@@ -7,10 +7,11 @@ All updates to a name come from one client through one node, so updates never co
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import ClassVar
 
 from splitbrain.harness.contracts._data_effects import READ, WRITE
+from splitbrain.harness.contracts._probe import Key, Probe
 from splitbrain.harness.contracts.generators import Context, Generator
 from splitbrain.harness.contracts.generators.context import pick
 from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, node
@@ -71,6 +72,13 @@ class Dns(BaseWorkload):
 
     def operations(self) -> Generator:
         return Load(self.names, self.concurrency, self.mix["read"] / sum(self.mix.values()), 1)
+
+    def probe_keys(self) -> Sequence[Key]:
+        return range(self.names)
+
+    def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
+        """Only reads, because no other client than its owner may update a name."""
+        yield Operation("read", key)
 
     def reads(self) -> Iterable[Operation]:
         return (Operation("read", name) for name in range(self.names))

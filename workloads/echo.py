@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from random import Random
 from typing import ClassVar
 
 from splitbrain.harness.contracts._data_effects import NONE
+from splitbrain.harness.contracts._probe import Key, Probe
 from splitbrain.harness.contracts.generators import Generator, lift
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.workloads.base import BaseWorkload
@@ -28,6 +29,12 @@ class Echo(BaseWorkload):
 
     def draw(self, random: Random, fresh: int) -> Operation:
         return Operation("echo", None, f"Please echo {fresh}")
+
+    def probe_keys(self) -> Sequence[Key]:
+        return [None]
+
+    def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
+        yield Operation("echo", None, f"Please echo {next(fresh)}")
 
     def final(self) -> Generator:
         """Returns no final operations, because each response is checked on its own."""

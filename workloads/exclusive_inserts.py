@@ -7,11 +7,12 @@ transactions write the same row, so only a database that protects predicate read
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from random import Random
 from typing import ClassVar
 
 from splitbrain.harness.contracts._data_effects import WRITE
+from splitbrain.harness.contracts._probe import Key, Probe
 from splitbrain.harness.contracts.generators import Generator, lift
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.options import integer
@@ -38,6 +39,13 @@ class ExclusiveInserts(BaseWorkload):
 
     def draw(self, random: Random, fresh: int) -> Operation:
         return Operation("insert", fresh // self.rivals, [fresh, None] if fresh % 2 else [None, fresh])
+
+    def probe_keys(self) -> Sequence[Key]:
+        return [None]
+
+    def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
+        row = next(fresh)
+        yield Operation("insert", row, [row, None])
 
     def final(self) -> Generator:
         """Returns no final operations, because the checker needs only the acknowledged inserts."""

@@ -6,10 +6,11 @@ appeared. A read transfers a whole feed, so use more `keys` for long runs.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from random import Random
 from typing import ClassVar
 
+from splitbrain.harness.contracts._probe import Key, Probe
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.options import integer
 from splitbrain.workloads.base import KEYS_MAX, BaseWorkload
@@ -33,6 +34,14 @@ class Feeds(BaseWorkload):
     ) -> None:
         super().__init__(rate=rate, concurrency=concurrency, mix=mix, default_mix={self.add: 1, "read": 1})
         self.keys = integer(self.name, "keys", keys, min=1, max=KEYS_MAX)
+
+    def probe_keys(self) -> Sequence[Key]:
+        return range(self.keys)
+
+    def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
+        if self.mix[self.add]:
+            yield Operation(self.add, key, next(fresh))
+        yield Operation("read", key)
 
     def draw(self, random: Random, fresh: int) -> Operation:
         key = random.randrange(self.keys)

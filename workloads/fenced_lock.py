@@ -11,11 +11,12 @@ resource, and every worker reads all resources at the end.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import ClassVar
 
 from splitbrain.harness.contracts._data_effects import READ, WRITE
 from splitbrain.harness.contracts._load.traits import LOST_UPDATES
+from splitbrain.harness.contracts._probe import Key, Probe
 from splitbrain.harness.contracts.generators import Context, Generator
 from splitbrain.harness.contracts.generators.context import pick
 from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, node
@@ -52,6 +53,16 @@ class FencedLock(BaseWorkload):
     def __init__(self, *, keys: int = 5, rate: float = 100, concurrency: int = 10) -> None:
         super().__init__(rate=rate, concurrency=concurrency)
         self.keys = integer(self.name, "keys", keys, min=1, max=KEYS_MAX)
+
+    def probe_keys(self) -> Sequence[Key]:
+        return range(self.keys)
+
+    def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
+        acquire = yield Operation("acquire", key, next(fresh))
+        if acquire.type is Type.OK:
+            yield Operation("write", key, [acquire.value, next(fresh)])
+            yield Operation("release", key, acquire.value)
+        yield Operation("read", key)
 
     def operations(self) -> Generator:
         nothing: Table[Held] = Table.of([None] * self.concurrency)

@@ -11,11 +11,12 @@ it expires, and some stores never expire locks. Use more `keys` for long runs.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import ClassVar
 
 from splitbrain.harness.contracts._data_effects import WRITE
 from splitbrain.harness.contracts._load.traits import LOST_UPDATES
+from splitbrain.harness.contracts._probe import Key, Probe
 from splitbrain.harness.contracts.generators import Context, Generator, lift
 from splitbrain.harness.contracts.generators.context import pick
 from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, node
@@ -54,6 +55,15 @@ class Lock(BaseWorkload):
     def operations(self) -> Generator:
         nothing: Table[Held] = Table.of([None] * self.concurrency)
         return Load(self.keys, 1, nothing)
+
+    def probe_keys(self) -> Sequence[Key]:
+        return range(self.keys)
+
+    def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
+        token = next(fresh)
+        acquire = yield Operation("acquire", key, token)
+        if acquire.type is not Type.FAIL:
+            yield Operation("release", key, token)
 
     def _ledger_of_conditions(self) -> Locks:
         return Locks()

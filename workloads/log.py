@@ -8,10 +8,11 @@ again. If the logs are `retained`, a new consumer on each node also reads them f
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, ClassVar
 
 from splitbrain.harness.contracts._data_effects import CONSUME, NONE, READ, WRITE
+from splitbrain.harness.contracts._probe import Key, Probe
 from splitbrain.harness.contracts.generators import Context, Generator, concat, each_thread
 from splitbrain.harness.contracts.generators.context import pick
 from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, node
@@ -76,6 +77,17 @@ class Log(PolledLogs):
         unassigned: Table[int | None] = Table.of([None] * self.concurrency)
         load = Load(self.keys, sends, 1, unassigned)
         return committing(load, self.keys, self.concurrency) if self.commits else load
+
+    def probe_keys(self) -> Sequence[Key]:
+        return range(self.keys)
+
+    def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
+        """Sends a message. The first log's probe also polls, which returns the messages of all logs."""
+        assign = (yield _assign(self.keys)) if key == 0 else None
+        if self.mix["send"]:
+            yield Operation("send", None, [["send", key, next(fresh)]])
+        if assign and assign.type is Type.OK:
+            yield poll()
 
     def checker_options(self, expectation: str) -> Mapping[str, Any]:
         options = super().checker_options(expectation)

@@ -7,11 +7,12 @@ and snapshot isolation forbids it.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from random import Random
 from typing import ClassVar
 
 from splitbrain.harness.contracts._data_effects import effect_of_steps
+from splitbrain.harness.contracts._probe import Key, Probe
 from splitbrain.harness.contracts.generators import Generator, lift
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.options import integer
@@ -42,6 +43,16 @@ class LongFork(BaseWorkload):
             return Operation("txn", None, [["w", fresh, 1]])
         first = max(0, fresh // self.group - random.randrange(2)) * self.group
         return Operation("txn", None, [["r", key, None] for key in range(first, first + self.group)])
+
+    def probe_keys(self) -> Sequence[Key]:
+        return [None]
+
+    def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
+        """Writes a new key, because no key is written twice, and reads its group."""
+        written = next(fresh)
+        yield Operation("txn", None, [["w", written, 1]])
+        first = written - written % self.group
+        yield Operation("txn", None, [["r", member, None] for member in range(first, first + self.group)])
 
     def effect_of(self, op: Operation) -> str | None:
         return effect_of_steps(op.value) if op.f == "txn" else super().effect_of(op)

@@ -7,12 +7,13 @@ exactly, whereas `total-queue` only compares counts.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from random import Random
 from typing import Any, ClassVar
 
 from splitbrain.harness.contracts._data_effects import CONSUME, WRITE
+from splitbrain.harness.contracts._probe import Key, Probe
 from splitbrain.harness.contracts.generators import Context, Generator, each_thread
 from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, Pending, node
 from splitbrain.harness.contracts.operation import Operation, Type
@@ -70,6 +71,15 @@ class Queue(BaseWorkload):
         if self.pick(random) == "enqueue":
             return Operation("enqueue", key, fresh)
         return Operation("dequeue", key)
+
+    def probe_keys(self) -> Sequence[Key]:
+        return range(self.keys)
+
+    def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
+        """Dequeues only after its own enqueue, because a dequeue may wait for an element."""
+        enqueue = yield Operation("enqueue", key, next(fresh))
+        if enqueue.type is not Type.FAIL and self.mix["dequeue"]:
+            yield Operation("dequeue", key)
 
     def final(self) -> Generator:
         """Returns a generator in which every worker drains every queue."""

@@ -12,11 +12,12 @@ therefore expect the deleted value, and must then fail.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import accumulate
 from typing import ClassVar
 
 from splitbrain.harness.contracts._data_effects import READ, WRITE
+from splitbrain.harness.contracts._probe import Key, Probe
 from splitbrain.harness.contracts.client import Failed
 from splitbrain.harness.contracts.generators import Context, Generator
 from splitbrain.harness.contracts.generators.protocol import Answer, node
@@ -99,6 +100,19 @@ class Register(BaseWorkload):
     def deletes(self) -> bool:
         """Whether the operation mix includes deletes."""
         return self.mix["delete"] > 0
+
+    def probe_keys(self) -> Sequence[Key]:
+        return range(self.keys)
+
+    def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
+        """Writes, reads, and compares and sets from the value read, or else from the value written."""
+        write = (yield Operation("write", key, next(fresh))) if self.mix["write"] else None
+        read = yield Operation("read", key)
+        known = [seen_by(event) for event in (read, write) if event and self.mix["cas"]]
+        for expected in dict.fromkeys(value for value in known if value is not None):
+            swap = yield Operation("cas", key, [expected, next(fresh)])
+            if swap.type is Type.OK:
+                return
 
     def _ledger_of_conditions(self) -> Registers:
         return Registers()

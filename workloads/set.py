@@ -7,10 +7,11 @@ infrequent.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import ClassVar
 
 from splitbrain.harness.contracts._data_effects import READ, WRITE
+from splitbrain.harness.contracts._probe import Key, Probe
 from splitbrain.harness.contracts.generators import Context, Generator
 from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, node
 from splitbrain.harness.contracts.operation import Operation
@@ -62,6 +63,14 @@ class Set(BaseWorkload):
         The check of an empty set is inconclusive.
         """
         return self.keys if self.mix["add"] else 0
+
+    def probe_keys(self) -> Sequence[Key]:
+        return range(self.keys)
+
+    def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
+        if self.mix["add"]:
+            yield Operation("add", key, next(fresh))
+        yield Operation("read", key)
 
     def operations(self) -> Generator:
         return Load(self.keys, self.mix["add"] / sum(self.mix.values()), 1)

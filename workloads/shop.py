@@ -11,9 +11,11 @@ otherwise applies to both flows. Any other claim applies to the flow whose workl
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from itertools import zip_longest
 from typing import Any, ClassVar
 
+from splitbrain.harness.contracts._probe import Key, Probe
 from splitbrain.harness.contracts.client import Client
 from splitbrain.harness.contracts.cluster import Connection
 from splitbrain.harness.contracts.errors import UsageError
@@ -88,6 +90,14 @@ class Shop:
     def final(self) -> Generator:
         """Returns a generator in which every worker reads every product and the orders of every item."""
         return concat(*(InFlow(flow, part.final()) for flow, part in self.parts.items()))
+
+    def probe_keys(self) -> Sequence[Key]:
+        """Alternates between the flows."""
+        by_flow = ([flows.key_in(flow, str(key)) for key in part.probe_keys()] for flow, part in self.parts.items())
+        return [key for keys in zip_longest(*by_flow) for key in keys if key is not None]
+
+    def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
+        return self.parts[str(key).partition("/")[0]].probe(key, fresh)
 
     def _ledger_of_conditions(self) -> Stock:
         return Stock((flows.key_in(CHECKOUT, item) for item in range(self._items)), STOCK)

@@ -11,11 +11,12 @@ shows which values the operation should replace. `checkers.siblings` checks that
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import accumulate
 from typing import Any, ClassVar
 
 from splitbrain.harness.contracts._data_effects import READ, WRITE
+from splitbrain.harness.contracts._probe import Key, Probe
 from splitbrain.harness.contracts.client import Failed
 from splitbrain.harness.contracts.generators import Context, Generator
 from splitbrain.harness.contracts.generators.protocol import Answer, node
@@ -63,6 +64,20 @@ class Siblings(BaseWorkload):
         default_mix = {"read": 8, "write": 5, "blind": 1, "remove": 1}
         super().__init__(rate=rate, concurrency=concurrency, mix=mix, default_mix=default_mix)
         self.keys = integer(self.name, "keys", keys, min=1, max=KEYS_MAX)
+
+    def probe_keys(self) -> Sequence[Key]:
+        return range(self.keys)
+
+    def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
+        """Replaces the values that it has read, and then removes those that it reads next."""
+        for f in ("write", "remove"):
+            read = yield Operation("read", key)
+            seen = read.value if read.type is Type.OK else UNREAD
+            what = {"over": seen["values"], "context": seen["context"]}
+            if f == "write" and (self.mix["write"] or self.mix["blind"]):
+                yield Operation(f, key, {"value": next(fresh), **what})
+            elif f == "remove" and self.mix["remove"] and seen["values"]:
+                yield Operation(f, key, what)
 
     def operations(self) -> Generator:
         shares = tuple(accumulate(self.mix[f] for f in FUNCTIONS))

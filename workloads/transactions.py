@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, ClassVar
 
 from splitbrain.harness.contracts._data_effects import effect_of_steps
+from splitbrain.harness.contracts._probe import Key, Probe
 from splitbrain.harness.contracts.generators import Generator
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.options import integer
@@ -73,6 +74,14 @@ class Transactions(BaseWorkload, ABC):
         If `writes_per_key` is set, there are about as many keys as transactions, so the clients share the reads.
         """
         return super().final() if self.writes_per_key is None else Late(lambda: SharedReads(tuple(self.reads())))
+
+    def probe_keys(self) -> Sequence[Key]:
+        return range(self.keys)
+
+    def _write_and_read(self, key: Key, fresh: Iterator[int]) -> Probe:
+        if self.mix[self.writing]:
+            yield Operation("txn", None, [[self.writing, key, next(fresh)]])
+        yield Operation("txn", None, [["r", key, None]])
 
     def effect_of(self, op: Operation) -> str | None:
         return effect_of_steps(op.value) if op.f == "txn" else super().effect_of(op)

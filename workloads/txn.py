@@ -7,11 +7,12 @@ Every value is unique, so a read identifies the write that it observed. Register
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, ClassVar
 
 from splitbrain.checkers.isolation import NAMED
 from splitbrain.harness.contracts._load.traits import LOST_UPDATES
+from splitbrain.harness.contracts._probe import Key, Probe
 from splitbrain.harness.contracts.generators import Context, Generator
 from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, node
 from splitbrain.harness.contracts.operation import Operation
@@ -37,6 +38,9 @@ class Txn(Transactions):
 
     def load(self, reads: float) -> Generator:
         return Load(self.keys, self.length, reads, 1)
+
+    def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
+        return self._write_and_read(key, fresh)
 
     def checker_options(self, expectation: str) -> Mapping[str, Any]:
         """Returns the checker option `model`, which selects the register model for the isolation checkers.

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import ClassVar
 
 from splitbrain.harness.contracts._data_effects import WRITE
+from splitbrain.harness.contracts._probe import Key, Probe
 from splitbrain.harness.contracts.generators import Generator, lift, repeat
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.workloads.base import BaseWorkload
@@ -28,6 +29,12 @@ class UniqueIds(BaseWorkload):
 
     def operations(self) -> Generator:
         return repeat(Operation("generate"))
+
+    def probe_keys(self) -> Sequence[Key]:
+        return [None]
+
+    def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
+        yield Operation("generate")
 
     def final(self) -> Generator:
         """Returns no final operations, because duplicates are already visible in the history."""

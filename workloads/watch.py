@@ -13,11 +13,12 @@ more changes arrive, and so sees every write.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from random import Random
 from typing import ClassVar, NamedTuple
 
 from splitbrain.harness.contracts._data_effects import CONSUME, NONE, WRITE
+from splitbrain.harness.contracts._probe import Key, Probe
 from splitbrain.harness.contracts.generators import (
     Context,
     Generator,
@@ -71,6 +72,12 @@ class Watch(BaseWorkload):
 
     def draw(self, random: Random, fresh: int) -> Operation:
         return Operation("write", random.randrange(self.keys), fresh)
+
+    def probe_keys(self) -> Sequence[Key]:
+        return range(self.keys)
+
+    def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
+        yield Operation("write", key, next(fresh))
 
     def final(self) -> Generator:
         """Returns the final operations. Each watcher polls once more. Then every worker watches from revision 1."""
