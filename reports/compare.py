@@ -55,7 +55,8 @@ QUESTIONS = (
     ("model", "Strongest model not refuted", "Strongest model"),
     ("violation", "Violation found", ""),
     ("failovers", "Failovers", "Failovers"),
-    ("outage", "Longest outage of writes", "Outage"),
+    ("refused", "Writes refused", "Writes refused"),
+    ("outage", "Longest time in which no client's write was kept", ""),
     ("majority", "Answered on the majority side, during partitions", "Answered, majority"),
     ("minority", "Answered on the minority side, during partitions", "Answered, minority"),
     ("calm", "Latency without faults, median and p99", "Latency, no faults"),
@@ -77,6 +78,7 @@ _FIELDS = {
     "minority": "sides",
     "faults": "latency_ms",
     "failovers": "failovers",
+    "refused": "refused_clients",
     "outage": "outage_s",
     "stalest": "staleness_ms",
     "stale": "stale_reads",
@@ -259,6 +261,7 @@ def comparison(rows: Sequence[ComparisonRow]) -> str:
     is_known = {
         **dict.fromkeys(("stance", "majority", "minority"), not are_single),
         "stale": any("stale_reads" in row.measured for row in rows),
+        "refused": all("refused_clients" in row.measured for row in rows),
         "consistent": all(row.has_findings for row in rows),
         **dict.fromkeys(("failovers", "outage", "agreed"), all("outage_s" in row.measured for row in rows)),
     }

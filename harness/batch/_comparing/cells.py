@@ -18,7 +18,9 @@ from splitbrain.harness.batch._comparing.wording import duration as duration
 from splitbrain.harness.batch._comparing.wording import loss_denominator as loss_denominator
 from splitbrain.harness.batch._comparing.wording import losses as losses
 from splitbrain.harness.contracts._documents.comparison import ExtraRun, Harm, Served, Share, TargetFigures, Targets
+from splitbrain.harness.contracts._documents.run import RefusedClientsDocument
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._impact import wording as of_impact
 
 NOT_MEASURED = "not measured"
 DASH = "\N{EN DASH}"
@@ -34,11 +36,12 @@ _FIELD_WORDS = {
     "latency_ms.calm": "latency without faults",
     "latency_ms.faults": "latency during faults",
     "outage_s": "longest outage of writes",
+    "refused_clients": "writes refused",
     "recovery_s": "time to recover",
     "convergence_s": "time to converge",
     "staleness_ms": "stalest read",
     "stale_reads": "stale reads",
-    **dict.fromkeys(("lost_writes", "acknowledged_writes"), "lost writes"),
+    **dict.fromkeys(("lost_writes", "loss_duration_s", "acknowledged_writes"), "lost writes"),
     "converged": "agreement of the replicas",
     "strongest_model": "strongest model",
     "refusals": "refused requests",
@@ -91,6 +94,29 @@ def time(figures: Harm, field: str, nothing: str = "at once") -> str:
     """Formats a time without its spread. The name of the field ends in its unit, `_ms` or `_s`."""
     unit_s = 1e-3 if field.endswith("_ms") else 1
     return Figure.of(figures, field).text(lambda number: duration(number * unit_s), nothing)
+
+
+def refused_clients(figures: TargetFigures) -> str:
+    """Says whose writes were refused, and for how long. Clients are named by their regions, or else by their side."""
+
+    def who(refused: RefusedClientsDocument) -> str:
+        if refused["side"] == "connected":
+            return "majority" if figures["sides"]["majority"] and figures["is_partitioned"] else "others"
+        nodes = set(refused["nodes"])
+        regions = {name: set(region["nodes"]) for name, region in figures["regions"].items()}
+        whole = [name for name in regions if regions[name] <= nodes]
+        return "+".join(whole) if whole and nodes == set().union(*map(regions.__getitem__, whole)) else refused["side"]
+
+    return of_impact.refusals(figures.get("refused_clients"), who)
+
+
+def timed_losses(figures: Harm) -> str:
+    """Formats the lost writes, and the longest time for which writes were being lost."""
+    return losses(figures) + loss_duration(figures)
+
+
+def loss_duration(figures: Harm) -> str:
+    return of_impact.lasting(figures.get("loss_duration_s"))
 
 
 def conditions(figures: TargetFigures, field: str) -> str:
@@ -208,7 +234,7 @@ def extra_runs(targets: Targets) -> list[list[str]]:
             _extra_name(run),
             _extra_result(run),
             time(run, "outage_s"),
-            losses(run),
+            timed_losses(run),
             time(run, "staleness_ms", "never stale"),
         ]
         for label, figures in targets.items()

@@ -181,10 +181,12 @@ def columns(outcome: Outcome) -> RunFigures:
         "converged": None,
         "failovers": None,
         "outage_s": None,
+        "refused_clients": None,
         "recovery_s": None,
         "convergence_s": None,
         "staleness_ms": None,
         "lost_writes": None,
+        "loss_duration_s": None,
         "acknowledged_writes": None,
         "refusals": {},
         "figures": {},
@@ -227,6 +229,8 @@ def columns(outcome: Outcome) -> RunFigures:
         "converged": (converged := measure.converged()),
         "may_have_diverged": converged is None and visibility.final_reads_differ(outcome.history),
         **bounds.fields(measure, timed, impact, is_outage=bool(outage)),
+        "refused_clients": impact.refused_clients_json(),
+        "loss_duration_s": impact.loss_duration_s,
         "refusals": tradeoff.refusals(workload, outcome.history),
     }
     if doubt := outage or few_successes.description(outcome.history, outcome.experiment.planned):

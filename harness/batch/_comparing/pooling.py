@@ -34,8 +34,9 @@ from splitbrain.harness.contracts._documents.comparison import (
     TargetFigures,
 )
 from splitbrain.harness.contracts._documents.fields import Json, JsonObject
-from splitbrain.harness.contracts._documents.run import IsolationReading
+from splitbrain.harness.contracts._documents.run import IsolationReading, RefusedClientsDocument
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._impact.impact import SIDES
 from splitbrain.harness.judging._isolation.reading import Reading, combined, to_json
 from splitbrain.harness.judging._pass_rule.tally import RunResult, Tally
 
@@ -55,6 +56,7 @@ NUMERIC = (
     "staleness_ms",
     "stale_reads",
     "lost_writes",
+    "loss_duration_s",
     "acknowledged_writes",
     "refusals",
     "figures",
@@ -86,6 +88,8 @@ def pooled(label: str, planned: Sequence[RunFigures], extra: ExtraRuns | None = 
     if runs.of_plan:
         sources = _sources(runs)
         figures = {**figures, **_service(sources), **as_fields(*_totals_and_maxima(sources)), **_evidence(runs)}
+        figures["refused_clients"] = _refused_clients(sources["refused_clients"])
+        figures["loss_duration_s"] = _combined([run["loss_duration_s"] for run in sources["loss_duration_s"]], max)
         figures |= _model(Assessment(figures, runs), runs.recorded)
         figures["unmeasured"] |= _unmeasured(sources, figures)
         figures["spread"] = {field: _spread([_figure(run, field) for run in sources[field]]) for field in NUMERIC}
@@ -109,6 +113,7 @@ _RESULTS = (
     "gap",
     "unrestarted",
     "outage",
+    "refused_clients",
     "faults",
 )
 _REASONS = ("unmeasured", "lower_bounds")
@@ -125,6 +130,7 @@ _OF_EXTRA_RUNS = (
     "failovers",
     "outage_s",
     "lost_writes",
+    "loss_duration_s",
     "acknowledged_writes",
     "staleness_ms",
     "figures",
@@ -142,6 +148,7 @@ _TOTALS = ("failovers", "lost_writes", "acknowledged_writes")
 def _sources(runs: AllRuns) -> Sources:
     return {
         **dict.fromkeys(("latency_ms", "latency_ms_by_f", "served", "regions", "failovers", "outage_s"), runs.of_plan),
+        "refused_clients": runs.of_plan,
         **dict.fromkeys(("availability", "asked", "availability_by_f", "sides", "refusals"), runs.for_availability),
         **_sources_of_damage(runs),
         "stale_reads": runs.for_damage("stale_reads", "stale"),
@@ -153,10 +160,18 @@ def _sources(runs: AllRuns) -> Sources:
 
 def _sources_of_damage(runs: AllRuns) -> Sources:
     return {
-        **dict.fromkeys(("lost_writes", "acknowledged_writes"), runs.for_damage("lost_writes")),
+        **dict.fromkeys(("lost_writes", "loss_duration_s", "acknowledged_writes"), runs.for_damage("lost_writes")),
         "staleness_ms": runs.for_damage("staleness_ms"),
         "figures": runs.for_own_counts,
     }
+
+
+def _refused_clients(runs: Sequence[RunFigures]) -> list[RefusedClientsDocument] | None:
+    """Returns the longest refusal of each side in any run."""
+    measured = [sides for run in runs if (sides := run["refused_clients"]) is not None]
+    by_side = _by_key({refused["side"]: refused for refused in sides} for sides in measured)
+    longest = [max(by_side[side], key=lambda refused: refused["seconds"]) for side in SIDES if side in by_side]
+    return longest if measured else None
 
 
 def _have_diverged(runs: Sequence[RunFigures]) -> bool:

@@ -74,8 +74,8 @@ def across(targets: Targets, footnotes: cells.Footnotes | None = None) -> list[l
     if len(set(models)) > 1 and len(workloads) == 1:  # the models of different data types are not comparable
         table.append(["strongest model", *models])
     table += isolation_rows(targets)
-    # Each further workload adds its own advice, which leaves no room on the screen for the outage.
-    shown = [row for row in _separating(targets) if len(workloads) == 1 or row.field != "outage_s"]
+    # Each further workload adds its own advice, which leaves no room on the screen for the refusals.
+    shown = [row for row in _separating(targets) if len(workloads) == 1 or row.field != "refused_clients"]
     for conditions, rows in _by_conditions(shown, targets).items():
         table += [[line, *("" for _ in targets)] for line in _heading(conditions)]
         table += [[f"  {row.words}", *row.texts(targets, footnotes)] for row in rows]
@@ -137,8 +137,8 @@ def _rows(columns: Sequence[TargetFigures]) -> Iterator[_Row]:
     yield _Row("reads / writes served, majority", "sides", partial(_served, side="majority"))
     if all(column.get("failovers") is not None for column in columns):
         yield _Row("failovers", "failovers", lambda column: Figure.of(column, "failovers").text())
-    yield _Row("longest outage of writes", "outage_s", partial(cells.time, field="outage_s"), "outage")
-    yield _Row("acknowledged writes lost", "lost_writes", cells.losses, "writes lost", gist=_lost)
+    yield _Row("writes refused", "refused_clients", cells.refused_clients, "writes refused")
+    yield _Row("acknowledged writes lost", "lost_writes", cells.timed_losses, "writes lost", gist=_lost)
     yield _Row(
         "stalest read", "staleness_ms", partial(cells.time, field="staleness_ms", nothing="never stale"), "stalest read"
     )

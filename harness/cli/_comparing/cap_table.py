@@ -66,6 +66,8 @@ _OF_FAILOVERS = (
     Question("replicas agreed again", "replicas agreed", "consistency", cells.agreement, field="converged"),
 )
 
+_REFUSED_CLIENTS = Question("writes refused", "writes refused", "availability", cells.refused_clients)
+
 QUESTIONS = (
     Question("strongest model not refuted", "strongest model", "consistency", lambda column: _model(column)),
     Question("violation found", "violation", None, lambda column: _violation(column)),
@@ -182,6 +184,7 @@ def _questions(columns: Mapping[str, Column]) -> list[Question]:
     known = [
         *findings,
         *of_failovers,
+        *[_REFUSED_CLIENTS] * all("refused_clients" in column for column in columns.values()),
         *(question for question in QUESTIONS if has_share or question is not _STALE_READS),
     ]
     are_single = cells.are_single_servers(columns.values())
@@ -281,7 +284,7 @@ def _none(column: Column) -> str:
 
 
 def _lost(column: Column) -> str:
-    return cells.beside(cells.losses(column), cells.per_run(column, "lost_writes"))
+    return cells.beside(cells.timed_losses(column), cells.per_run(column, "lost_writes"))
 
 
 def _stalest(column: Column) -> str:

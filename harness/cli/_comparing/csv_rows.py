@@ -53,6 +53,10 @@ def _rows(figures: TargetFigures) -> Iterator[tuple[Json, ...]]:
             yield "", f"extra_runs.{number}.{name}", cells.at(run, *name.split("."))
         for name in ("outage_s", "lost_writes", "acknowledged_writes"):
             yield _figure("", f"extra_runs.{number}.{name}", Figure.of(run, name))
+    for refused in figures.get("refused_clients") or ():
+        name, bound = f"refused_clients.{refused['side']}", "it lasted until the end of the load" * refused["is_open"]
+        yield "", f"{name}.nodes", " ".join(refused["nodes"])
+        yield _figure("", f"{name}.seconds", Figure(refused["seconds"], bound))
     for field, conditions in figures.get("conditions", {}).items():
         yield "", f"conditions.{field}", conditions
     for name, value in figures.get(tipping.FIELD, {}).items():
@@ -61,6 +65,8 @@ def _rows(figures: TargetFigures) -> Iterator[tuple[Json, ...]]:
         source = f"measured {cells.conditions(figures, field)}" if cells.is_from_extra_run(figures, field) else ""
         for path in _paths(figures.get(field), (field,)):
             region, steps = (path[1], path[2:]) if field == "regions" else ("", path)
+            if steps == ("loss_duration_s",) and figures.get(field) is None:
+                continue
             if steps == ("nodes",):
                 yield region, "nodes", " ".join(figures["regions"][region]["nodes"]), None, None, Certainty.MEASURED
             else:

@@ -11,7 +11,7 @@ from typing import Literal, NotRequired, TypeAlias
 from typing_extensions import TypedDict
 
 from splitbrain.harness.contracts._documents.fields import JsonObject, VerdictName
-from splitbrain.harness.contracts._documents.run import IsolationReading
+from splitbrain.harness.contracts._documents.run import IsolationReading, RefusedClientsDocument
 
 FindingName: TypeAlias = Literal["consistent", "consistent_in_plan", "available"]
 
@@ -100,6 +100,8 @@ class Harm(TypedDict, total=False):
     """The age of the stalest read."""
     lost_writes: float | None
     """The number of acknowledged writes that were lost."""
+    loss_duration_s: float | None
+    """The longest time for which a run acknowledged writes that it lost around one fault."""
     acknowledged_writes: float | None
     """The number of writes that were acknowledged in the same runs."""
     figures: dict[str, float | None]
@@ -127,6 +129,8 @@ class _Results(Harm, total=False):
     """The number of times that another node took over as the primary."""
     outage_s: float | None
     """The longest time in which writes were requested, and none was acknowledged and kept."""
+    refused_clients: list[RefusedClientsDocument] | None
+    """The longest refusal of writes on each side that had one."""
     violation: ModelViolation | None
     invariant: InvariantResult | None
     converged: bool | None

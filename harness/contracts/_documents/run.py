@@ -236,6 +236,22 @@ class RunIsolation(IsolationReading):
     examples: list[AnomalyDocument]
 
 
+SideName = Literal["down", "cut off", "connected"]
+
+
+class RefusedClientsDocument(TypedDict):
+    """The longest time in which the clients of one node of a side asked for writes, and got none acknowledged."""
+
+    side: SideName
+    """Whether a fault had stopped the node, had cut it off from the majority, or neither."""
+    nodes: list[str]
+    """That node, and the others of its side whose clients were refused for at least half of the same time."""
+    seconds: float
+    is_open: bool
+    """Whether it lasted until the end of the load, so that `seconds` is a lower bound."""
+    lasts_until_heal: bool
+
+
 class ImpactFigures(TypedDict):
     """What the faults of a run cost, whatever is claimed. Null means that a figure was not measured."""
 
@@ -247,8 +263,12 @@ class ImpactFigures(TypedDict):
     """Whether that outage lasted until the end of the load, so that `outage_s` is a lower bound."""
     outage_share: NotRequired[float | None]
     """The share of the keys that the outage affected. Null unless other keys were served meanwhile."""
+    refused_clients: NotRequired[list[RefusedClientsDocument] | None]
+    """An entry for each side whose writes were refused. Unlike `outage_s`, it counts a lost write as served."""
     acknowledged_writes: int | None
     lost_writes: int | None
+    loss_duration_s: NotRequired[float | None]
+    """The longest time from the first to the last acknowledgement of the writes that were lost around one fault."""
     is_loss_exact: bool
     """False if `lost_writes` is a lower bound."""
     replicas_agree: bool | None

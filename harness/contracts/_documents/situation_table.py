@@ -7,6 +7,7 @@ from typing import NotRequired
 from typing_extensions import TypedDict
 
 from splitbrain.harness.contracts._documents.isolation_table import ProvingRun
+from splitbrain.harness.contracts._documents.run import RefusedClientsDocument
 
 
 class FailoverCell(ProvingRun):
@@ -26,12 +27,20 @@ class OutageCell(ProvingRun):
     """The share of the keys that the outage affected, if other keys were served meanwhile."""
 
 
+class RefusalCell(ProvingRun):
+    """Whose writes were refused in the worst run that had nothing but this situation's fault, once."""
+
+    sides: list[RefusedClientsDocument]
+
+
 class LossCell(ProvingRun):
     """The acknowledged writes that were lost in the worst run with a single fault, or else in the worst of all."""
 
     count: int
     acknowledged: int
     is_lower_bound: bool
+    duration_s: NotRequired[float]
+    """The longest time for which that run acknowledged writes that it lost around one fault."""
     is_violation: bool
     """Whether a run of the row that lost writes has violated a claim."""
 
@@ -81,6 +90,7 @@ class SituationRow(TypedDict):
     faults: list[str]
     failovers: FailoverCell | None
     outage: OutageCell | None
+    refused_clients: NotRequired[RefusalCell | None]
     lost_writes: LossCell | None
     model: StrongestModelCell | None
     replicas: AgreementCell | None

@@ -8,6 +8,7 @@ writes.py      says which operations are writes
 final_reads.py finds the reads that show what the system kept
 survivors.py   finds the system that survived, and leaves out the final reads of other nodes
 outage.py      finds the outages of writes
+refused_clients.py finds whose writes were refused, and for how long
 key_groups/    finds the groups of keys, such as shards, that failed while others were served
 losses.py      finds the acknowledged writes that were lost
 agreement.py   decides whether the copies were equal in the end

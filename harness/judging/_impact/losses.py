@@ -8,6 +8,7 @@ A write is lost if the surviving system lacks it in the end: the last primary, o
 from __future__ import annotations
 
 from bisect import bisect_left
+from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
@@ -15,11 +16,12 @@ from typing import TYPE_CHECKING, Protocol, runtime_checkable
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
 from splitbrain.harness.contracts.errors import HistoryError
-from splitbrain.harness.contracts.faults import phases
+from splitbrain.harness.contracts.faults import FaultSpan, Status, phases, spans
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging import flows
 from splitbrain.harness.judging._impact.checks import Checks, statistic_of
 from splitbrain.harness.judging._impact.survivors import has_successor_answered, of_survivors, recorded_rivals
+from splitbrain.harness.judging._impact.writes import Write
 from splitbrain.harness.judging._pass_rule import unfinished
 
 if TYPE_CHECKING:
@@ -89,6 +91,26 @@ def loss_of(checks: Checks) -> Loss:
     if total.count is None and recorded_rivals(checks.history):
         return Loss(None, "the final reads are not known to have reached the primary that took over")
     return replace(total, may_be_late=False) if total.may_be_late and has_successor_answered(checks.history) else total
+
+
+def duration_s(history: History, writes: Sequence[Write], loss: Loss) -> float | None:
+    """Returns the longest time from the first to the last acknowledgement of the lost writes nearest to one fault.
+
+    It is None unless writes were lost, and each of them is known.
+    """
+    lost = [write for write in writes if write.event in loss.events] if loss.count else []
+    if not lost or sum(write.steps for write in lost) < (loss.count or 0):
+        return None
+    faults = [fault for fault in spans(history) if fault.status is not Status.SKIPPED]
+    by_fault = defaultdict(list)
+    for time_ns in (write.completed_ns or write.invoked_ns for write in lost):
+        by_fault[_nearest(faults, time_ns)].append(time_ns)
+    return round(max(max(times_ns) - min(times_ns) for times_ns in by_fault.values()) / 1e9, 6)
+
+
+def _nearest(faults: Sequence[FaultSpan], time_ns: int) -> str:
+    distances = [(max(fault.injected_at_ns - time_ns, time_ns - fault.end_ns, 0), fault.id) for fault in faults]
+    return min(distances)[1] if distances else ""
 
 
 def reported(history: History, result: Result, statistic: Sequence[str]) -> Loss:

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import TYPE_CHECKING
@@ -16,10 +16,11 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._impact.agreement import CONVERGES, agreement_of
 from splitbrain.harness.judging._impact.checks import Checks
 from splitbrain.harness.judging._impact.failovers import failovers
-from splitbrain.harness.judging._impact.impact import Impact
+from splitbrain.harness.judging._impact.impact import Impact, RefusedClients
 from splitbrain.harness.judging._impact.ladder import Ladder
-from splitbrain.harness.judging._impact.losses import Loss, loss_of
+from splitbrain.harness.judging._impact.losses import Loss, duration_s, loss_of
 from splitbrain.harness.judging._impact.outage import Outage, longest, outages, why_unmeasurable
+from splitbrain.harness.judging._impact.refused_clients import refused_clients
 from splitbrain.harness.judging._impact.survivors import recorded_rivals, rivals_seen_by_clients
 from splitbrain.harness.judging._impact.trials import only_tried
 from splitbrain.harness.judging._impact.writes import Write, why_writes_are_unknown, writes_of
@@ -87,12 +88,22 @@ class Facts:
         return None if self.why_outage_is_unknown else longest(self._outages)
 
     @cached_property
+    def refused_clients(self) -> tuple[RefusedClients, ...] | None:
+        if self.why_writes_are_unknown or not self.writes or self._why_stalls_hide_outage():
+            return None
+        return tuple(refused_clients(self.history, self.writes, self._true_refusals))
+
+    @cached_property
+    def _true_refusals(self) -> Collection[int]:
+        return true_refusals(self.history, self.checks.workload)
+
+    @cached_property
     def _stalls(self) -> Stalls:
         return Stalls.of(self.history)
 
     @cached_property
     def _outages(self) -> list[Outage]:
-        found = outages(self.history, self.writes, self.loss.events, true_refusals(self.history, self.checks.workload))
+        found = outages(self.history, self.writes, self.loss.events, self._true_refusals)
         if not self._stalls:
             return found
         return [replace(outage, stalled_ns=self._stalls.lost_ns(outage.start_ns, outage.end_ns)) for outage in found]
@@ -154,8 +165,10 @@ class Measurement:
             "outage_s": self.figures.outage_s,
             "is_outage_open": self.figures.is_outage_open,
             "outage_share": self.figures.outage_share,
+            "refused_clients": self.figures.refused_clients_json(),
             "acknowledged_writes": self.figures.acknowledged_writes,
             "lost_writes": self.figures.lost_writes,
+            "loss_duration_s": self.figures.loss_duration_s,
             "is_loss_exact": self.figures.is_loss_exact,
             "replicas_agree": self.figures.replicas_agree,
             "rival_primaries": list(self.figures.rival_primaries),
@@ -183,8 +196,10 @@ def measured(facts: Facts, *, with_models: bool) -> Measurement:
         outage_s=outage.seconds if outage else None,
         is_outage_open=bool(outage and outage.is_open),
         outage_share=_share_of_keys(outage, loss),
+        refused_clients=facts.refused_clients,
         acknowledged_writes=None if facts.why_writes_are_unknown and loss.count is None else acknowledged,
         lost_writes=loss.count,
+        loss_duration_s=duration_s(facts.history, facts.writes, loss),
         is_loss_exact=loss.is_exact,
         replicas_agree=_HOLDS.get(facts.agreement.verdict),
         rival_primaries=tuple(facts.rivals),

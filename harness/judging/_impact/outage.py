@@ -123,17 +123,8 @@ def outages(
     """
     end_ns = load_end_ns(history)
     of_load = [write for write in writes if write.invoked_ns < end_ns]
-    kept = sorted(
-        (write.completed_ns, write)
-        for write in of_load
-        if write.is_acknowledged and write.event not in lost and write.completed_ns is not None
-        if write.completed_ns <= end_ns
-    )
-    requested = [write for write in of_load if write.event not in refused]
-    refusals = merge(rejected_writes(history), (write for write in of_load if write.event in refused))
-    served = sorted([*kept, *_long_series(refusals, requested, end_ns)])
-    found = list(_of_all_keys(requested, served, end_ns))
-    for demand in demands_of(history, of_load, {write.event for _, write in kept}, end_ns):
+    found = list(of_all_keys(of_load, rejected_writes(history), lost, refused, end_ns))
+    for demand in demands_of(history, of_load, {write.event for _, write in _kept(of_load, lost, end_ns)}, end_ns):
         observed = list(of_shards(demand)) or list(of_failovers(history, demand))
         guessed = inferred(demand, max(map(_length_ns, found), default=0))
         stretches = [*observed, *(guess for guess in guessed if not any(seen.explains(guess) for seen in observed))]
@@ -141,9 +132,27 @@ def outages(
     return found
 
 
+def of_all_keys(
+    writes: Sequence[Write], rejected: Iterable[Write], lost: Collection[int], refused: Collection[int], end_ns: int
+) -> Iterator[Outage]:
+    """Yields every outage among the given writes, whatever their keys. The load ends at `end_ns`."""
+    of_load = [write for write in writes if write.invoked_ns < end_ns]
+    requested = [write for write in of_load if write.event not in refused]
+    refusals = merge(rejected, (write for write in of_load if write.event in refused))
+    served = sorted([*_kept(of_load, lost, end_ns), *_long_series(refusals, requested, end_ns)])
+    return _between(requested, served, end_ns)
+
+
 def longest(found: Sequence[Outage]) -> Outage | None:
     """Returns None if no write was requested during the load."""
     return max(found, key=_length_ns, default=None)
+
+
+def _kept(writes: Iterable[Write], lost: Collection[int], end_ns: int) -> Iterator[tuple[int, Write]]:
+    """Yields the end and the write of each acknowledgement during the load that was not lost."""
+    for write in writes:
+        if write.is_acknowledged and write.event not in lost and _has_ended(write, end_ns):
+            yield write.completed_ns or 0, write
 
 
 def _long_series(refusals: Iterable[Write], others: Iterable[Write], end_ns: int) -> Iterator[tuple[int, Write]]:
@@ -155,7 +164,7 @@ def _long_series(refusals: Iterable[Write], others: Iterable[Write], end_ns: int
             yield from ((write.completed_ns or 0, write) for write in series if _has_ended(write, end_ns))
 
 
-def _of_all_keys(writes: Sequence[Write], kept: Sequence[tuple[int, Write]], end_ns: int) -> Iterator[Outage]:
+def _between(writes: Sequence[Write], kept: Sequence[tuple[int, Write]], end_ns: int) -> Iterator[Outage]:
     previous_ns, before, oldest = -1, None, 0
     for until_ns, after in (*kept, (end_ns, None)):
         while oldest < len(writes) and _has_ended(writes[oldest], previous_ns):

@@ -3,11 +3,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
+from splitbrain.harness.contracts._documents.run import RefusedClientsDocument
 from splitbrain.harness.judging._impact.impact import Impact, strongest_model
 
 NOT_MEASURED = "not measured"
+
+_NODES_NAMED_MAX = 3
 
 
 def seconds(value: float) -> str:
@@ -21,13 +24,43 @@ def affected(share: float | None) -> str:
     return "" if share is None else f" for {min(max(round(share * 100), 1), 99)} % of the keys"
 
 
+def lasting(loss_duration_s: float | None) -> str:
+    """Returns the words that follow the number of lost writes. The loss of a single write has no duration."""
+    return f", for {seconds(loss_duration_s)}" if loss_duration_s else ""
+
+
+def by_nodes(refused: RefusedClientsDocument) -> str:
+    """Names refused clients by their nodes, and by their side unless they were connected."""
+    nodes = refused["nodes"]
+    named = f"{len(nodes)} nodes" if len(nodes) > _NODES_NAMED_MAX else "+".join(nodes) or "clients"
+    return named if refused["side"] == "connected" else f"{named} ({refused['side']})"
+
+
+def refusals(
+    sides: Sequence[RefusedClientsDocument] | None, who: Callable[[RefusedClientsDocument], str] = by_nodes
+) -> str:
+    """Says whose writes were refused, and for how long, as in `n1 (cut off) 6.0 s, n2+n3 713 ms`."""
+    if sides is None:
+        return NOT_MEASURED
+    return ", ".join(f"{who(refused)} {_time_refused(refused)}" for refused in sides) or "none"
+
+
+def _time_refused(refused: RefusedClientsDocument) -> str:
+    """That a node which is down or cut off serves only after the heal goes without saying."""
+    duration = "at least " * refused["is_open"] + seconds(refused["seconds"])
+    waits_for_heal = refused["lasts_until_heal"] and refused["side"] == "connected" and not refused["is_open"]
+    return duration + " (until the heal)" * waits_for_heal
+
+
 def line(impact: Impact, doubts: Mapping[str, str], *, has_one_node: bool = False) -> str:
-    """States the failovers, the longest outage and the losses, and a disagreement of the replicas."""
+    """States the failovers, the longest outage, the losses, the refusals, and a disagreement of the replicas."""
     parts = [
         "" if has_one_node else _failovers(impact),
         _outage(impact, doubts.get("outage", "")),
-        losses(impact, doubts.get("lost_writes", "")),
+        losses(impact, doubts.get("lost_writes", "")) + lasting(impact.loss_duration_s),
     ]
+    if impact.refused_clients and not has_one_node:
+        parts.append(f"writes refused: {refusals(impact.refused_clients_json())}")
     if impact.rival_primaries:
         parts.append(rivalry(impact.rival_primaries))
     elif impact.replicas_agree is False:
@@ -39,10 +72,13 @@ def rows(impact: Impact, doubts: Mapping[str, str], *, has_one_node: bool = Fals
     """Returns the label and the text of each figure, and the reason why it is missing or a lower bound."""
     agreement = {True: "yes", False: "no", None: NOT_MEASURED}[impact.replicas_agree]
     outage_doubt = "until the load ended" if impact.is_outage_open else doubts.get("outage", "")
+    lost = _lost_share(impact) + lasting(impact.loss_duration_s)
     found = [
         ("longest outage of writes", _duration(impact), outage_doubt),
-        ("acknowledged writes lost", _lost_share(impact), doubts.get("lost_writes", "")),
+        ("acknowledged writes lost", lost, doubts.get("lost_writes", "")),
     ]
+    if impact.refused_clients is not None and not has_one_node:
+        found.insert(0, ("writes refused", refusals(impact.refused_clients_json()), ""))
     if not has_one_node:
         found.insert(0, ("failovers", NOT_MEASURED if impact.failovers is None else f"{impact.failovers:,}", ""))
         found.append(("replicas agreed again", agreement, doubts.get("replicas_agree", "")))

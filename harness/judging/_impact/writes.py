@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from splitbrain.harness.contracts._data_effects import UNKNOWN, WRITE, are_steps, writing_steps
 from splitbrain.harness.contracts.operation import Type
-from splitbrain.harness.judging.answers import OPEN, client_answers
+from splitbrain.harness.judging.answers import NO_NODE, OPEN, client_answers
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -30,6 +30,8 @@ class Write(NamedTuple):
     keys: tuple[str, ...]
     needed_keys: tuple[str, ...]
     """The `keys` that it writes, and those that it only reads."""
+    node: str = ""
+    """The node to which its client is bound, if any. Another node may have served it."""
 
 
 def writes_of(history: History) -> list[Write]:
@@ -62,7 +64,8 @@ def _writes(history: History, *, are_rejected: bool) -> list[Write]:
         needed = keys if key >= 0 or not keys else tuple(dict.fromkeys(str(step[1]) for step in steps))
         times_ns = answers.invoked_ns[place], None if completed_ns == OPEN else completed_ns
         sends = _sends(history[row].value) if answers.fs[f] == "consume" else 0
-        writes.append(Write(row, event, *times_ns, is_acknowledged, len(step_keys) or sends or 1, keys, needed))
+        node = "" if answers.node[place] == NO_NODE else answers.nodes[answers.node[place]]
+        writes.append(Write(row, event, *times_ns, is_acknowledged, len(step_keys) or sends or 1, keys, needed, node))
     return writes
 
 

@@ -13,7 +13,7 @@ from splitbrain.harness.batch._known_failures.run_results import Judged
 from splitbrain.harness.batch.campaign._isolation.table import system_of
 from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.batch.campaign._situations.observation import Observation
-from splitbrain.harness.batch.campaign._situations.table import weight_of_loss
+from splitbrain.harness.batch.campaign._situations.table import weight_of_loss, weight_of_refusals
 from splitbrain.harness.judging._isolation.reading import LOST_WRITE, Reading
 
 if TYPE_CHECKING:
@@ -46,6 +46,7 @@ def _of_situation(target: str, workload: str, observed: Observation) -> Facts:
     sizes = {
         "failovers": impact.failovers,
         "outage": impact.outage_s if is_controlled else None,
+        "refusals": weight_of_refusals(impact) if is_controlled and impact.refused_clients is not None else None,
         "lost writes": loss,
         "lost writes under one fault": loss if is_controlled else None,
         "rival primaries": len(impact.rival_primaries) or None,

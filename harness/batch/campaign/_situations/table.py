@@ -24,6 +24,7 @@ from splitbrain.harness.contracts._documents.situation_table import (
     FailoverCell,
     LossCell,
     OutageCell,
+    RefusalCell,
     Remark,
     SituationRow,
     StrongestModelCell,
@@ -116,6 +117,7 @@ def _row(target: str, tour: TourEntry, situation: Situation, runs: Sequence[Run]
         "faults": sorted({family for run in own for family in run.applied}),
         "failovers": _failovers(samples),
         "outage": outage_of(situation, samples),
+        "refused_clients": refusals_of(samples),
         "lost_writes": losses,
         # A model that holds under a fault must also hold before it.
         "model": model_of(tour["workload"], samples, refuting=[*related, *samples_of(runs, situation, NO_FAULT)]),
@@ -194,6 +196,20 @@ def outage_of(situation: Situation, samples: Sequence[Sample]) -> OutageCell | N
     return cell
 
 
+def refusals_of(samples: Sequence[Sample]) -> RefusalCell | None:
+    """Leaves out the runs of the search, as `outage_of` does."""
+    measured = [sample for sample in samples if sample.run.is_controlled and sample.impact.refused_clients is not None]
+    if not measured:
+        return None
+    worst = _worst(measured, weight_of_refusals)
+    return {"sides": worst.impact.refused_clients_json() or [], **_address(worst)}
+
+
+def weight_of_refusals(impact: Impact) -> float:
+    """Orders runs by the sum of the times for which their sides were refused."""
+    return sum(refused.seconds for refused in impact.refused_clients or ())
+
+
 def losses_of(samples: Sequence[Sample]) -> LossCell | None:
     """Prefers the loss of a single fault. That of a search's run grows with the number of its faults, and its load."""
     measured = [sample for sample in samples if sample.impact.lost_writes is not None]
@@ -205,13 +221,16 @@ def losses_of(samples: Sequence[Sample]) -> LossCell | None:
     is_violation = any(sample.run.failures for sample in samples if sample.shows_loss)
     measured = [sample for sample in measured if sample.run.is_controlled and sample.impact.lost_writes] or measured
     worst = _worst(measured, weight_of_loss)
-    return {
+    cell: LossCell = {
         "count": worst.impact.lost_writes or 0,
         "acknowledged": worst.impact.acknowledged_writes or 0,
         "is_lower_bound": not worst.impact.is_loss_exact,
         "is_violation": is_violation,
         **_address(worst),
     }
+    if worst.impact.loss_duration_s is not None:
+        cell["duration_s"] = worst.impact.loss_duration_s
+    return cell
 
 
 def weight_of_loss(impact: Impact) -> float:

@@ -17,9 +17,9 @@ from splitbrain.harness.contracts._documents.situation_table import (
     SituationRow,
     StrongestModelCell,
 )
-from splitbrain.harness.judging._impact.wording import affected, rivalry, seconds
+from splitbrain.harness.judging._impact.wording import affected, lasting, refusals, rivalry, seconds
 
-HEADINGS = ("situation", "failovers seen", "longest outage", "writes lost", "strongest model", "replicas agreed")
+HEADINGS = ("situation", "failovers seen", "writes refused", "writes lost", "strongest model", "replicas agreed")
 
 ONLY_COMBINED = Cell("only with other faults", is_known=False)
 
@@ -72,7 +72,7 @@ def _cells(row: SituationRow) -> list[Cell]:
         return [ONLY_COMBINED if row.get("combined_runs") else NOT_TESTED] * (len(HEADINGS) - 1)
     return [
         _failovers(row["failovers"], row),
-        _outage(row["outage"]),
+        _refusals(row),
         _losses(row["lost_writes"]),
         _model(row["model"]),
         _agreement(row["replicas"]),
@@ -91,6 +91,20 @@ def _failovers(cell: FailoverCell | None, row: SituationRow) -> Cell:
     return _shown(f"{cell['count']:,}", cell, f"in {runs}{under}")
 
 
+def _refusals(row: SituationRow) -> Cell:
+    """Falls back on the outage for the runs of earlier releases, and adds that of a shard, which no side shows."""
+    cell, outage = row.get("refused_clients"), row["outage"]
+    if cell is None:
+        return _outage(outage)
+    sides = cell["sides"]
+    is_damage = any(side["side"] == "connected" and side["lasts_until_heal"] for side in sides)
+    if outage is None or "share" not in outage:
+        return _shown(refusals(sides), cell, is_damage=is_damage)
+    of_shard = _outage(outage)
+    longer = [side for side in sides if side["seconds"] > outage["seconds"]]
+    return of_shard._replace(text=f"{refusals(longer)}, {of_shard.text}") if longer else of_shard
+
+
 def _outage(cell: OutageCell | None) -> Cell:
     if cell is None:
         return NOT_MEASURED
@@ -105,7 +119,7 @@ def _losses(cell: LossCell | None) -> Cell:
         return NOT_MEASURED
     if cell["is_lower_bound"] and not cell["count"]:
         return _shown("none seen", cell)
-    return _shown(_share(cell), cell, is_damage=bool(cell["count"]))
+    return _shown(_share(cell) + lasting(cell.get("duration_s")), cell, is_damage=bool(cell["count"]))
 
 
 def _share(cell: LossCell) -> str:
