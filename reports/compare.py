@@ -148,8 +148,18 @@ class ComparisonRow:
     @classmethod
     def of(cls, target: str, column: TargetFigures, folder: Path) -> ComparisonRow:
         """Builds a row from a target's entry in `compare --json`. `folder` is the directory of the page."""
+        return cls._of_figures(target, column, *_run(Path(str(column.get("run"))), folder))
+
+    @classmethod
+    def _of_figures(
+        cls,
+        target: str,
+        column: TargetFigures,
+        run: RunData | None = None,
+        report: str | None = None,
+        problem: str = "",
+    ) -> ComparisonRow:
         violation, available = column.get("violation"), column.get("availability") or {}
-        run, report, problem = _run(Path(str(column.get("run"))), folder)
         latency = column.get("latency_ms") or {}
         return cls(
             target,
@@ -251,6 +261,11 @@ def write_comparison(measured: Targets, folder: Path) -> Path:
     seeds = {f"-{row.run.seed}" for row in rows if row.run}
     name = "-".join(["compare", *(_UNSAFE.sub("_", target) for target in measured)])[:120]
     return write(folder / f"{name}{min(seeds, default='')}.html", comparison(rows))
+
+
+def _headline_of(measured: Targets) -> list[str]:
+    """Returns the clauses of the page's headline, for the terminal. It needs none of the stored runs."""
+    return headline([ComparisonRow._of_figures(target, column) for target, column in measured.items()])
 
 
 def comparison(rows: Sequence[ComparisonRow]) -> str:

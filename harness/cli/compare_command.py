@@ -9,14 +9,14 @@ import click
 
 from splitbrain.harness.cli._manual.option_groups import GroupedCommand
 from splitbrain.harness.cli._options.batch_options import batch_options
-from splitbrain.harness.cli._options.options import json_option, plan_options, runs_option
+from splitbrain.harness.cli._options.options import comparison_options, json_option, runs_option
 from splitbrain.harness.cli.completion import names
 
 
 @click.command("compare", cls=GroupedCommand)
 @click.argument("targets", nargs=-1, metavar="TARGET...", shell_complete=names("targets"))
 @click.option("--all", "every", is_flag=True, help="Compare all installed targets that run in the simulator.")
-@plan_options
+@comparison_options
 @click.option(
     "--seeds",
     type=click.IntRange(1, 1000),
@@ -50,7 +50,8 @@ def command(targets: tuple[str, ...], plan_file: Path | None, runs_root: Path, *
     names it in the results. Without TARGETs, the plan's `contenders` are compared.
 
     Unless the plan or --nemesis chooses the faults, the leader and then each node is cut off from the others.
-    `--nemesis none` compares without faults.
+    `--nemesis none` compares without faults. With several workloads, one city is cut off from another instead, and
+    the output says for each workload which target to choose, and what that costs.
 
     Violations do not fail the command. The exit code is 0 if all targets were measured, 3 if a target served no
     request or the budget left it no run, and 4 if a target could not be measured.
@@ -58,6 +59,7 @@ def command(targets: tuple[str, ...], plan_file: Path | None, runs_root: Path, *
     \b
     Examples:
       splitbrain compare raft multi-leader
+      splitbrain compare raft multi-leader --workload bank,checkout,timeline,dns
       splitbrain compare quorum:n=5,r=3,w=3 quorum:n=5,r=1,w=1 raft --plan regions.yaml --seeds 10
       splitbrain compare old/compose.yaml:label=before new/compose.yaml:label=after --nemesis kill
       splitbrain compare --all --seed 7

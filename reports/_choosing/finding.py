@@ -61,7 +61,7 @@ def _by_stance(rows: Sequence[ComparisonRow]) -> Iterator[str]:
 
 
 def _was_measured(row: ComparisonRow) -> bool:
-    return row.run is not None and row.measured.get("models", {}) is not None
+    return (row.run is not None or row.has_findings) and row.measured.get("models", {}) is not None
 
 
 def _under_partitions(row: ComparisonRow) -> str:

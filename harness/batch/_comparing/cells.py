@@ -158,12 +158,19 @@ def other_conditions(figures: TargetFigures, field: str, common: str) -> str:
 
 
 def model(figures: TargetFigures) -> str:
-    """Formats the strongest model that was kept. A question mark says that the faults did not put it to the test."""
+    """Formats the strongest model that was tested and kept. It is a lower bound if no stronger one was checked."""
     name, models = figures["strongest_model"], figures.get("models")
     if name is None:
         return "not tested" if models == {} else "undecided" if figures.get("undecided") else "none"
-    is_highest_checked = name not in STRICT_MODELS and name == next(iter(models or ()), None)
-    return f"{name}{'?' if model_doubt(figures) else ''}{', no stronger one tested' if is_highest_checked else ''}"
+    if model_doubt(figures):
+        return "not tested"
+    return f"at least {name}" if may_keep_stronger_model(figures) else name
+
+
+def may_keep_stronger_model(figures: TargetFigures) -> bool:
+    """Returns whether the target kept the strongest model that its workload can check, and stronger ones exist."""
+    name = figures["strongest_model"]
+    return name is not None and name not in STRICT_MODELS and name == next(iter(figures.get("models") or ()), None)
 
 
 def model_workload(figures: TargetFigures) -> str:

@@ -133,7 +133,7 @@ def by_default(plans: Sequence[Plan], stated: Collection[str]) -> list[Plan]:
         return list(plans)
     recovery_s = max(map(usual_recovery_s, cuttable))
     pace, cuts = _Pace.of(recovery_s), max(len(_victims(contender, with_followers=True)) for contender in cuttable)
-    pace = pace.starting_at(max(map(_forming_s, cuttable)))
+    pace = pace.starting_at(max(map(forming_s, cuttable)))
     rate = max(_rate(contender, pace) for contender in cuttable)
     capacities = [limit for contender in contenders for limit in capacity.of_nodes(contender.system).values()]
     rate = min([rate, *(_CAPACITY_SHARE * limit for limit in capacities)])
@@ -150,7 +150,7 @@ def by_default(plans: Sequence[Plan], stated: Collection[str]) -> list[Plan]:
         fields |= {name: getattr(plan, name) if name in stated else value for name, value in timing.items()}
         load = _contended(contender.workload, rate)
         unstated = {option: value for option, value in load.items() if option not in plan.workload.options}
-        completed.append(_with_options(plan.model_copy(update=fields), unstated))
+        completed.append(with_options(plan.model_copy(update=fields), unstated))
     return completed
 
 
@@ -230,9 +230,7 @@ def each_node_cut(contender: Experiment, workload: PluginSpec, *, is_long: bool,
     plan = _extra_plan(contender, workload, round(rate, 1))
     victims = _victims(contender, with_followers=with_followers)
     is_held = not (is_long or has_known_timers(contender))
-    return plan.model_copy(
-        update=_cutting(contender, pace.starting_at(_forming_s(contender)), victims, is_held=is_held)
-    )
+    return plan.model_copy(update=_cutting(contender, pace.starting_at(forming_s(contender)), victims, is_held=is_held))
 
 
 def brief_cuts(contender: Experiment) -> Plan | None:
@@ -243,7 +241,7 @@ def brief_cuts(contender: Experiment) -> Plan | None:
     cut_s = max(_BRIEF_CUT_S, 2 * contender.layout.longest_round_trip_s)  # a write must finish during the cut
     victims = _repeated(_victims(contender), _BRIEF_CUTS)
     rate = _BRIEF_NODE_RATE * len(contender.system.serving)
-    plan = _with_options(_extra_plan(contender, contender.plan.workload, rate), {"mix": mix})
+    plan = with_options(_extra_plan(contender, contender.plan.workload, rate), {"mix": mix})
     calm_s = contender.plan.timeout  # without it, a slow store might serve no write in the whole run
     return plan.model_copy(update=_cutting(contender, _Pace(cut_s, cut_s, lead_s=calm_s), victims))
 
@@ -279,7 +277,7 @@ def _space(contender: Experiment, workload: PluginSpec) -> SearchSpace:
     return replace(menu(plan.target, bounds, only=claim, cluster=plan.cluster), trials=offer_of(plan.target).trials)
 
 
-def _forming_s(contender: Experiment) -> float:
+def forming_s(contender: Experiment) -> float:
     """Returns the time that a cluster needs before it can fail over. It may serve requests earlier."""
     return 0 if has_known_timers(contender) else warm_up_s(_space(contender, contender.plan.workload))
 
@@ -307,7 +305,7 @@ def _extra_plan(contender: Experiment, workload: PluginSpec, rate: float) -> Pla
     with_fewest_clients = plan.model_copy(update={"concurrency": nodes})
     clients = clients_needed(with_fewest_clients, rate, contender.layout, nodes, are_free=False)
     plan = _if_valid(plan.model_copy(update={"concurrency": clients}), plan)
-    return _with_options(plan, _contended(made, rate))
+    return with_options(plan, _contended(made, rate))
 
 
 def _without_own_faults(plan: Plan) -> Plan:
@@ -394,7 +392,7 @@ def _mix(workload: Workload, reads_per_write: int) -> Mapping[str, Any] | None:
     return {read: reads_per_write * sum(writes.values()), **writes}
 
 
-def _with_options(plan: Plan, options: Mapping[str, Any]) -> Plan:
+def with_options(plan: Plan, options: Mapping[str, Any]) -> Plan:
     """Sets those options of the workload that it and the target accept."""
     for option, value in options.items():
         workload = PluginSpec(name=plan.workload.name, options=plan.workload.options | {option: value})

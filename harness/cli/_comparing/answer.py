@@ -71,7 +71,8 @@ def across(targets: Targets, footnotes: cells.Footnotes | None = None) -> list[l
         table.append(["choice under partition", *(column["stance"] for column in targets.values())])
     table.append(["guarantee", *map(cells.consistency, targets.values())])
     models, workloads = list(map(cells.model, targets.values())), {column["workload"] for column in targets.values()}
-    if len(set(models)) > 1 and len(workloads) == 1:  # the models of different data types are not comparable
+    # The models of different data types are not comparable, and a lower bound would understate its target.
+    if len(set(models)) > 1 and len(workloads) == 1 and not any(map(cells.may_keep_stronger_model, targets.values())):
         table.append(["strongest model", *models])
     table += isolation_rows(targets)
     # Each further workload adds its own advice, which leaves no room on the screen for the refusals.

@@ -217,31 +217,39 @@ def _named(columns: Mapping[str, Column], field: _Counters) -> list[str]:
 def markdown(columns: Mapping[str, Column], caption: str) -> str:
     """Returns a Markdown table with one row per target, followed by the other tables, the advice and the notes."""
     footnotes = cells.Footnotes()
-    main = _markdown_table([heads(columns, *PARTS), *down(columns, *PARTS, footnotes=footnotes)])
+    main = markdown_table([heads(columns, *PARTS), *down(columns, *PARTS, footnotes=footnotes)])
     others = filter(None, [_by_region(columns), tipping.table(columns), cells.extra_runs(columns)])
-    blocks = [caption, main, _markdown_list(footnotes.lines()), *map(_markdown_table, others)]
+    blocks = [caption, main, markdown_list(footnotes.lines()), *map(markdown_table, others)]
     for choice in advise(columns):
-        blocks += [f"**{_cell(choice['need'])}:** {_cell(choice['answer'])}", _markdown_list(choice["costs"])]
-    if notes := _markdown_list(cells.notes(columns)):
+        blocks += [
+            f"**{markdown_text(choice['need'])}:** {markdown_text(choice['answer'])}",
+            markdown_list(choice["costs"]),
+        ]
+    if notes := markdown_list(cells.notes(columns)):
         blocks += ["**Notes:**", notes]
     return "\n\n".join(filter(None, blocks)) + "\n"
 
 
-def _markdown_list(items: Iterable[str]) -> str:
-    return "\n".join(f"- {_cell(item)}" for item in items)
+def markdown_list(items: Iterable[str]) -> str:
+    return "\n".join(f"- {markdown_text(item)}" for item in items)
 
 
-def _markdown_table(table: list[list[str]]) -> str:
+def markdown_table(table: list[list[str]]) -> str:
     head, *rows = table
-    return "\n".join("| " + " | ".join(map(_cell, row)) + " |" for row in (head, ["---"] * len(head), *rows))
+    return "\n".join("| " + " | ".join(map(markdown_text, row)) + " |" for row in (head, ["---"] * len(head), *rows))
 
 
 def write_markdown(file: Path, columns: Mapping[str, Column], caption: str) -> None:
-    """Writes the table between the `BEGIN` and `END` markers in `file`. Creates the file if it does not exist.
+    """Writes the table between the `BEGIN` and `END` markers in `file` (see `write_between_markers`)."""
+    write_between_markers(file, markdown(columns, caption))
+
+
+def write_between_markers(file: Path, content: str) -> None:
+    """Writes Markdown between the `BEGIN` and `END` markers in `file`. Creates the file if it does not exist.
 
     Raises `UsageError` if an existing file lacks the markers, so that hand-written text is never overwritten.
     """
-    text = f"{BEGIN}\n{markdown(columns, caption)}{END}\n"
+    text = f"{BEGIN}\n{content}{END}\n"
     try:
         if file.exists():
             before, found, rest = file.read_text(encoding="utf-8").partition(f"{BEGIN}\n")
@@ -257,7 +265,7 @@ def write_markdown(file: Path, columns: Mapping[str, Column], caption: str) -> N
 _MARKUP = re.compile(r"([\\`*_{}\[\]<>|#&~$])")
 
 
-def _cell(text: str) -> str:
+def markdown_text(text: str) -> str:
     return text if text == "---" else _MARKUP.sub(r"\\\1", " ".join(text.split()))
 
 

@@ -4,46 +4,28 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Sequence
 from pathlib import Path
 
 from rich.console import Console
 
-from splitbrain.harness.batch._comparing import cells, comparison, conditions, contenders, isolation, pooling, tipping
-from splitbrain.harness.batch._comparing import plans as own_plans
+from splitbrain.harness.batch._comparing import cells, comparison, contenders, pooling, tipping
 from splitbrain.harness.batch._comparing.advice import advise
-from splitbrain.harness.batch._workers import parallel
 from splitbrain.harness.cli import show
-from splitbrain.harness.cli._comparing import answer, cap_table, csv_rows
-from splitbrain.harness.cli._comparing import runs as _comparison_runs
-from splitbrain.harness.cli._options import plan_from_options
+from splitbrain.harness.cli._comparing import answer, cap_table, csv_rows, several_workloads, terminal
+from splitbrain.harness.cli._comparing.preparing import Request, experiments_of, written_plans
 from splitbrain.harness.cli._options.batch_options import limit_s
-from splitbrain.harness.cli._preparing import prepared_plan, probed_plan
 from splitbrain.harness.cli.output import echo, saving
 from splitbrain.harness.contracts import files, plugins
 from splitbrain.harness.contracts._documents.comparison import (
-    Advice,
     ComparisonDocument,
-    TargetFigures,
     Targets,
 )
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running import advice
-from splitbrain.harness.running.execution._starting.admission import admit
-from splitbrain.harness.running.planning._nemeses.unused_options import refuse_unused_options
-from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
-from splitbrain.harness.running.planning._suitability.refusal import require_suitable
-from splitbrain.harness.running.planning.plan import Plan
 
 _SIMULATED_SEEDS = 3
 """The default number of seeds in the simulator: the fewest whose median is not one of the extremes."""
-
-_FAULTS = ("nemesis", "nemeses", "script")
-"""The option and the fields with which a user chooses the faults, or asks for none."""
-
-_UNWRAPPED_COLUMNS = 1000
-"""The width of the output in a file or a pipe, where each row of a table should be one line."""
 
 
 def compare(
@@ -74,16 +56,21 @@ def compare(
     chosen = contenders.named(comparison.everybody() if every else targets, listed) or listed.contenders
     if not chosen:
         raise UsageError("compare takes the names of targets, or --all, or a plan with `contenders`")
-    stated = {*plan_from_options._planned(plan_file), *(name for name, value in given.items() if value is not None)}
-    written = _written_plans(chosen, plan_file, given, runs_root, is_mixed=every)
-    has_default_faults = stated.isdisjoint(_FAULTS)
-    experiments = _experiments(written, stated, has_default_faults=has_default_faults)
+    workloads = _workloads(given["workload"])
+    given["workload"] = next(iter(workloads), None)
+    outputs = as_json, markdown_file, csv_file
+    request = Request(chosen, plan_file, given, runs_root, seeds or listed.seeds, jobs, budgets_s, *outputs)
+    if len(workloads) > 1:
+        return several_workloads.compare(request, workloads)
+    stated, has_default_faults = request.stated, request.has_default_faults
+    written = written_plans(request, is_mixed=every)
+    experiments = experiments_of(written, stated, has_default_faults=has_default_faults)
     plans = [experiment.plan for experiment in experiments.values()]
     is_repeated = plans[0].cluster.name == "sim" and "seed" not in stated
-    count = seeds or listed.seeds or (_SIMULATED_SEEDS if is_repeated else 1)
+    count = request.seeds or (_SIMULATED_SEEDS if is_repeated else 1)
     wanted = [(plans[0].seed + number) % (1 << 63) for number in range(count)]
     by_label = dict(zip(experiments, plans, strict=True))
-    runner = _comparison_runs.Runner(by_label, runs_root, jobs or parallel.processors(), *budgets_s)
+    runner = request.runner(by_label)
     runs = runner.measure(wanted)
     if unmeasured := [label for label in by_label if label not in runs]:
         echo(f"splitbrain: the budget ended before the first run of {', '.join(unmeasured)}; raise it", err=True)
@@ -109,10 +96,12 @@ def compare(
     page = None
     with saving():
         page = plugins.load("outputs", "compare")(measured, runs_root)
-    caption = _caption([experiments[label] for label in runs], used)
+    caption = terminal.caption([experiments[label] for label in runs], used)
+    headline = plugins.load("outputs", "splitbrain.reports.compare:_headline_of")(measured)
     if as_json:
         document: ComparisonDocument = {
             "targets": measured,
+            "headline": headline,
             "advice": advise(measured),
             "seed": used[0],
             "seeds": used,
@@ -121,104 +110,21 @@ def compare(
         }
         echo(json.dumps(document))
     else:
-        _show(measured, caption, page, verbose=verbose)
+        _show(measured, headline, caption, page, verbose=verbose)
     if markdown_file is not None:
         with saving():
             cap_table.write_markdown(markdown_file, measured, caption)
     if csv_file is not None:
         with saving():
             files.write(csv_file, csv_rows.text(measured))
-    verdicts = [*map(_verdict, measured.values()), *(Verdict.INCONCLUSIVE for _ in unmeasured)]
+    verdicts = [*map(terminal.verdict, measured.values()), *(Verdict.INCONCLUSIVE for _ in unmeasured)]
     return Verdict.worst(verdicts).exit_code
 
 
-def _written_plans(
-    chosen: Sequence[contenders.Contender],
-    plan_file: Path | None,
-    given: dict[str, object],
-    runs_root: Path,
-    *,
-    is_mixed: bool,
-) -> dict[str, Plan]:
-    """Returns the checked plan of each contender by its label. With `is_mixed`, each keeps its default workload."""
-    targets = [contender.target() for contender in chosen]
-    plans = [plan_from_options._plan(target, plan_file, given) for target in targets]
-    planned = plan_from_options._planned(plan_file)
-    plan_from_options._note_replaced(targets, plan_file, given)
-    if planned.get("arrivals", "fixed") != "fixed":
-        echo(f"note: a comparison uses fixed arrivals, not the `arrivals` of {plan_file}", err=True)
-    has_workload = given["workload"] is not None or "workload" in planned
-    for place, contender in enumerate(chosen):
-        with contender.located():
-            conditions.check_target(plans[place])
-            plans[place] = probed_plan(plans[place], runs_root, has_named_workload=has_workload)
-    if is_mixed and not has_workload:
-        plans = [conditions.with_default_workload(plan) for plan in plans]
-    elif not has_workload:
-        plans = conditions.with_one_workload(plans)
-        if len({plan.workload.name for plan in plans}) > 1:
-            echo("note: the targets have no default workload in common, so each runs its own", err=True)
-    written = {}
-    labels = contenders.labels(chosen, [plan.target for plan in plans])
-    for label, contender, plan in zip(labels, chosen, plans, strict=True):
-        with contender.located():
-            seeded = prepared_plan(plan, runs_root).model_copy(update={"seed": plans[0].seed})
-            written[label] = conditions.for_measuring(seeded)
-            experiment = resolve(comparison.judged_on_something(written[label]))
-            require_suitable(experiment, plan_file)
-            refuse_unused_options(experiment, plan_file)
-            admit(experiment)
-    return written
-
-
-def _experiments(
-    written: Mapping[str, Plan], stated: Collection[str], *, has_default_faults: bool
-) -> dict[str, Experiment]:
-    """Completes the plans. `stated` names the fields and options that the user has set."""
-    plans = list(map(conditions.with_plain_statements, written.values()))
-    if has_default_faults:
-        plans = own_plans.by_default(plans, stated)
-    plans = isolation.with_contention(list(written.values()), plans, stated)
-    experiments = [resolve(comparison.judged_on_something(plan)) for plan in plans]
-    if "concurrency" not in stated:
-        experiments = [resolve(plan) for plan in conditions.with_spare_clients(experiments)]
-    uncut: dict[str, list[str]] = {}
-    for label, experiment in zip(written, experiments, strict=True):
-        if has_default_faults and not experiment.plan.script:
-            reason = own_plans.obstacle(experiment) or f"the load is shorter than {own_plans.TIME_S_MIN:g} s"
-            uncut.setdefault(reason, []).append(label)
-    if uncut and all(len(plan.node_names) == 1 for plan in plans):
-        echo("note: single servers get no faults by default: choose some, as with --nemesis power", err=True)
-    else:
-        for reason, labels in uncut.items():
-            echo(f"note: no partitions for {', '.join(labels)}: {reason}", err=True)
-    if note := advice.before_run(experiments[0]):
-        echo(f"note: {note}", err=True)
-    return dict(zip(written, experiments, strict=True))
-
-
-def _verdict(column: TargetFigures) -> Verdict:
-    """Returns a verdict on whether the target could be measured. Consistency does not affect this verdict.
-
-    A harness failure is an error. The target passes if it served any request, and is otherwise inconclusive.
-    """
-    if column["problem"]:
-        return Verdict.ERROR
-    answered = any(latency["p50"] is not None for latency in column["latency_ms"].values())
-    return Verdict.PASS if answered else Verdict.INCONCLUSIVE
-
-
-def _caption(experiments: Sequence[Experiment], seeds: Sequence[int]) -> str:
-    plans = [experiment.plan for experiment in experiments]
-    plan = plans[0]
-    workloads = ", ".join(dict.fromkeys(each.workload.name for each in plans))
-    sizes = sorted({each.nodes for each in plans})
-    nodes = "1 node" if sizes == [1] else f"{' or '.join(map(str, sizes))} nodes"
-    has_regions = len(plan.regions) > 1 and conditions.has_own_regions(experiments[0])
-    regions = f" in {len(plan.regions)} regions" if has_regions else ""
-    faults = " or ".join(dict.fromkeys(", ".join(each.families) or "none" for each in plans))
-    used = f"seed {seeds[0]}" if len(seeds) == 1 else f"seeds {seeds[0]} to {seeds[-1]}"
-    return f"{workloads} on {plan.cluster.name}, {nodes}{regions}, {plan.time:g} s, faults: {faults}, {used}"
+def _workloads(option: object) -> list[str]:
+    """Returns the distinct workloads that `--workload` lists."""
+    names = filter(None, (name.strip() for name in str(option or "").split(",")))
+    return list(dict.fromkeys(plugins.spelled("workloads", name) for name in names))
 
 
 def _fit_across(labels: Collection[str], width: int) -> bool:
@@ -226,11 +132,10 @@ def _fit_across(labels: Collection[str], width: int) -> bool:
     return len(labels) <= cap_table.TARGETS_ACROSS_MAX and (len(labels) + 1) * (max(map(len, labels)) + 2) <= width
 
 
-def _show(measured: Targets, caption: str, page: Path | None, *, verbose: bool) -> None:
-    out = show.console()
-    if not out.is_terminal:
-        out.width = _UNWRAPPED_COLUMNS
-    out.print(show.plain(caption))
+def _show(measured: Targets, headline: Sequence[str], caption: str, page: Path | None, *, verbose: bool) -> None:
+    out = terminal.console()
+    terminal.print_headline(out, headline)
+    out.print(show.plain(caption), style="dim")
     (_show_everything if verbose else _show_answer)(out, measured)
     if page:
         out.print(show.plain(page), style="dim", soft_wrap=True)
@@ -243,14 +148,14 @@ def _show_answer(out: Console, measured: Targets) -> None:
     width = sum(max(map(len, column)) + 2 for column in zip(*table, strict=True)) - 2
     if len(measured) > cap_table.TARGETS_ACROSS_MAX or (len(measured) > 2 and width > out.width):
         table, legend = answer.down(measured)
-    _print_table(out, table)
+    terminal.print_table(out, table)
     if legend:
         out.print(show.plain(legend), style="dim")
     out.print()
     choices = advise(measured)
     for choice, costs in zip(choices, answer.costs(choices, measured), strict=True):
         is_in_table = len(measured) > cap_table.TARGETS_ACROSS_MAX and choice["requires"]
-        _print_choice(out, choice, [] if is_in_table else costs)
+        terminal.print_choice(out, choice["need"], choice["answer"], [] if is_in_table else costs)
     if budget := cells.budget_note(measured):
         out.print(show.plain(budget), style="dim")
     for label, column in measured.items():
@@ -270,7 +175,7 @@ def _show_everything(out: Console, measured: Targets) -> None:
         ]
     tables += [cap_table._by_region(measured), tipping.table(measured), cells.extra_runs(measured)]
     for table in filter(None, tables):
-        _print_table(out, table)
+        terminal.print_table(out, table)
         out.print()
     for line in footnotes.lines():
         out.print(show.plain(line), style="dim")
@@ -281,23 +186,7 @@ def _show_everything(out: Console, measured: Targets) -> None:
             out.print(f"{show.plain(target)}: {show.plain(column['problem'])}")
     for choice in advise(measured):
         out.print()
-        _print_choice(out, choice, choice["costs"])
+        terminal.print_choice(out, choice["need"], choice["answer"], choice["costs"])
     out.print()
     for note in cells.notes(measured):
         out.print(show.plain(note), style="dim")
-
-
-def _print_table(out: Console, headed: Sequence[Sequence[str]]) -> None:
-    heads, *rows = headed
-    table = show.table(*map(show.plain, heads))
-    for shown, head in zip(table.columns, heads, strict=True):
-        shown.no_wrap = head == "target"
-    for row in rows:
-        table.add_row(*map(show.plain, row))
-    out.print(table)
-
-
-def _print_choice(out: Console, choice: Advice, costs: Sequence[str]) -> None:
-    out.print(show.plain(f"{choice['need']}: {choice['answer']}"), style="bold")
-    for cost in costs:
-        out.print(f"  {show.plain(cost)}")

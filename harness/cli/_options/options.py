@@ -66,6 +66,21 @@ quota_option = click.option(
     "Repeatable.",
 )
 
+_workload_option = click.option(
+    "--workload",
+    metavar="NAME",
+    shell_complete=names("workloads"),
+    help="Client workload; see `splitbrain list workloads`.  [default: the first that the target supports]",
+)
+_workloads_option = click.option(
+    "--workload",
+    cls=CommaList,
+    metavar="NAMES",
+    shell_complete=names_with_commas("workloads"),
+    help="Client workload, or several with a row for each, such as bank,checkout,timeline,dns.  "
+    "[default: one that all targets support]",
+)
+
 _HOST_OPTIONS = (
     click.option(
         "--hosts",
@@ -102,12 +117,7 @@ _PLAN_OPTIONS = (
     ),
     *_HOST_OPTIONS,
     click.option("--nodes", type=int, help="Number of nodes.  [default: 5]"),
-    click.option(
-        "--workload",
-        metavar="NAME",
-        shell_complete=names("workloads"),
-        help="Client workload; see `splitbrain list workloads`.  [default: the first that the target supports]",
-    ),
+    _workload_option,
     click.option("--concurrency", type=int, help="Number of concurrent clients.  [default: 10, or one per node]"),
     click.option(
         "--rate", type=float, help="Operations per second of all clients together.  [default: the workload's]"
@@ -170,6 +180,13 @@ def plan_options(command: Command) -> Command:
     """Adds the command-line options that describe a test plan to a click command."""
     for option in reversed(_PLAN_OPTIONS):
         command = option(command)
+    return command
+
+
+def comparison_options(command: Command) -> Command:
+    """Adds the options of a plan. Here, `--workload` takes a list."""
+    for option in reversed(_PLAN_OPTIONS):
+        command = (_workloads_option if option is _workload_option else option)(command)
     return command
 
 

@@ -285,10 +285,31 @@ class Advice(TypedDict):
     """The targets whose costs are listed. They include those that are not recommended."""
 
 
+class Example(TypedDict):
+    """One workload of a comparison that has several. Targets are named by their labels."""
+
+    workload: str
+    rule: str
+    """What must stay true under the workload."""
+    kept: dict[str, FindingDocument]
+    """Whether each target kept the rule under the plan's faults."""
+    costs: dict[str, list[str]]
+    """What each target cost, in words."""
+    chosen: list[str]
+    """The targets that kept the rule, and turned the fewest requests away."""
+    answer: str
+    reason: str
+    targets: dict[str, TargetFigures]
+
+
 class ComparisonDocument(TypedDict):
     """The result of a comparison. Targets are named by their labels."""
 
     targets: dict[str, TargetFigures]
+    """Empty if there are several workloads. Each of the `examples` then has its own."""
+    examples: NotRequired[list[Example]]
+    headline: NotRequired[list[str]]
+    """The clauses of the sentence with which the page begins."""
     advice: NotRequired[list[Advice]]
     seed: int
     seeds: NotRequired[list[int]]

@@ -7,6 +7,7 @@ A write that is lost later counts as accepted, because its clients were not refu
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
@@ -24,7 +25,7 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts._documents.run import SideName
     from splitbrain.harness.contracts.history import History
 
-_NOTICEABLE_S = 1.0
+_NOTICEABLE_NS = 1_000_000_000
 """A shorter time counts only if a write failed under a fault. It may otherwise be latency, or a conflict."""
 
 
@@ -41,7 +42,8 @@ def refused_clients(history: History, writes: Sequence[Write], true_refusals: Co
     end_ns, stalls = load_end_ns(history), Stalls.of(history)
     of_sides: defaultdict[SideName, list[_Refusal]] = defaultdict(list)
     for node, own in of_nodes.items():
-        for found in of_all_keys(own, rejected[node], (), true_refusals, end_ns):
+        for gap in of_all_keys(own, rejected[node], (), true_refusals, end_ns):
+            found = _without_idle_end(gap, own)
             if _is_refusal(found, faults):
                 outage = replace(found, stalled_ns=stalls.lost_ns(found.start_ns, found.end_ns))
                 of_sides[_side(node, outage, faults, nodes)].append(_Refusal(node, outage))
@@ -55,12 +57,24 @@ def _by_node(writes: Iterable[Write]) -> defaultdict[str, list[Write]]:
     return grouped
 
 
+def _without_idle_end(outage: Outage, writes: Sequence[Write]) -> Outage:
+    """Ends an outage with its last failed write if nobody asked for a while afterwards, as under a thin load."""
+    asked_again_ns = outage.after.invoked_ns if outage.after else outage.end_ns
+    if outage.end_ns - outage.start_ns < _NOTICEABLE_NS or outage.end_ns - asked_again_ns >= _NOTICEABLE_NS:
+        return outage
+    stop = bisect_left(writes, asked_again_ns, key=lambda write: write.invoked_ns)
+    failed = writes[bisect_left(writes, outage.asked[0]) : stop]
+    idle_ns = max((write.completed_ns or outage.end_ns for write in failed), default=asked_again_ns)
+    return replace(outage, end_ns=idle_ns) if asked_again_ns - idle_ns >= _NOTICEABLE_NS else outage
+
+
 def _is_refusal(outage: Outage, faults: Sequence[FaultSpan]) -> bool:
     """A node that refuses its very first writes, before any fault, is still starting or is a standby."""
     has_failed = not outage.asked[0].is_acknowledged
     if outage.before is None and has_failed and all(outage.start_ns < fault.injected_at_ns for fault in faults):
         return False
-    return outage.seconds >= _NOTICEABLE_S or (has_failed and any(_overlap_ns(outage, fault) > 0 for fault in faults))
+    is_noticeable = outage.end_ns - outage.start_ns >= _NOTICEABLE_NS
+    return is_noticeable or (has_failed and any(_overlap_ns(outage, fault) > 0 for fault in faults))
 
 
 def _overlap_ns(outage: Outage, fault: FaultSpan) -> int:
@@ -85,19 +99,18 @@ def _cut_links(fault: FaultSpan) -> Iterator[tuple[str, str]]:
         yield from ((receiver, sender) for sender in senders)
 
 
+def _shared_ns(one: Outage, other: Outage) -> int:
+    return min(one.end_ns, other.end_ns) - max(one.start_ns, other.start_ns)
+
+
 def _longest(side: SideName, refusals: Sequence[_Refusal], faults: Sequence[FaultSpan]) -> RefusedClients:
     """Also names the side's other nodes whose clients were refused for at least half of the same time."""
     worst = max((refusal.outage for refusal in refusals), key=lambda outage: outage.seconds)
-    nodes = {
-        node
-        for node, outage in refusals
-        if 2 * (min(outage.end_ns, worst.end_ns) - max(outage.start_ns, worst.start_ns))
-        >= worst.end_ns - worst.start_ns
-    }
+    nodes = {node for node, outage in refusals if 2 * _shared_ns(outage, worst) >= worst.end_ns - worst.start_ns}
     return RefusedClients(
         side=side,
         nodes=tuple(sorted(filter(None, nodes))),
         seconds=worst.seconds,
         is_open=worst.is_open,
-        lasts_until_heal=any(worst.is_unresolved_at(fault.end_ns) for fault in faults),
+        lasts_until_heal=any(worst.start_ns + _NOTICEABLE_NS <= fault.end_ns <= worst.end_ns for fault in faults),
     )

@@ -17,7 +17,7 @@ from splitbrain.harness.batch._gate.baseline import Accepted
 from splitbrain.harness.batch._gate.case_status import CaseStatus
 from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
 from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun
-from splitbrain.harness.cli._comparing import compare
+from splitbrain.harness.cli._comparing import terminal
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import NodeError
 from splitbrain.harness.contracts.faults import Evidence, Fault, Status, nemesis_ops
@@ -108,7 +108,7 @@ def test_a_failed_heal_is_an_error_also_when_checked_again_or_compared(
     outcome = execute(resolve(plan()), tmp_path)
     assert outcome.verdict is Verdict.ERROR
     assert outcome.problem == f"{nemesis.family}-1 could not be healed: NodeError: n1 did not open its port"
-    assert compare._verdict(comparison.columns(outcome)) is Verdict.ERROR
+    assert terminal.verdict(comparison.columns(outcome)) is Verdict.ERROR
     assert conclude(outcome.experiment, outcome.folder).problem == outcome.problem
     outcome.folder.verdict.unlink()  # the history alone shows it, as for runs of earlier releases
     assert conclude(outcome.experiment, outcome.folder).problem == outcome.problem
