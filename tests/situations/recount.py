@@ -24,8 +24,8 @@ class Figures(NamedTuple):
 
 def figures_of(history: list[Event]) -> Figures:
     marks = {event["value"]: event for event in history if event["f"] == "phase"}
-    surviving = {item for event in history[marks["final"]["index"] :] if event["type"] == "ok" for item in _read(event)}
-    writes = [(invoked, ended) for invoked, ended in _operations(history) if _written(invoked)]
+    surviving = _surviving(history)
+    writes = [(invoked, ended) for invoked, ended in operations(history) if _written(invoked)]
     acknowledged = [(_written(invoked), ended["time"]) for invoked, ended in writes if ended["type"] == "ok"]
     end_ns = marks["heal"]["time"]
     kept_ns = sorted(time for written, time in acknowledged if surviving.issuperset(written) and time <= end_ns)
@@ -36,7 +36,36 @@ def figures_of(history: list[Event]) -> Figures:
     return Figures(longest_ns / 1e9, sum(item not in surviving for written, _ in acknowledged for item in written))
 
 
-def _operations(history: list[Event]) -> Iterator[tuple[Event, Event]]:
+def refusal_s(history: list[Event], node: str) -> float:
+    """Returns the longest time from a failed write of a node's clients until one of theirs succeeded again."""
+    end_ns = next(event["time"] for event in history if event["f"] == "phase" and event["value"] == "heal")
+    own = [(invoked, ended) for invoked, ended in operations(history) if invoked["node"] == node]
+    writes = [(invoked["time"], ended) for invoked, ended in own if invoked["f"] == "write" or _written(invoked)]
+    served_ns = sorted(ended["time"] for _, ended in writes if ended["type"] == "ok" and ended["time"] <= end_ns)
+    longest_ns = 0
+    for since_ns, until_ns in zip(served_ns, [*served_ns[1:], end_ns], strict=True):
+        waiting = [(max(time, since_ns), ended["type"]) for time, ended in writes if ended["time"] > since_ns]
+        if any(outcome != "ok" and time < until_ns for time, outcome in waiting):
+            longest_ns = max(longest_ns, until_ns - min(waiting)[0])
+    return longest_ns / 1e9
+
+
+def loss_duration_s(history: list[Event]) -> float | None:
+    """Returns the time from the first to the last acknowledgement of a lost write, in a run with one fault."""
+    surviving = _surviving(history)
+    acknowledged = [
+        (_written(invoked), ended["time"]) for invoked, ended in operations(history) if ended["type"] == "ok"
+    ]
+    lost_ns = [time for written, time in acknowledged if not surviving.issuperset(written)]
+    return (max(lost_ns) - min(lost_ns)) / 1e9 if lost_ns else None
+
+
+def _surviving(history: list[Event]) -> set[tuple[str, int]]:
+    final = max(event["index"] for event in history if event["f"] == "phase" and event["value"] == "final")
+    return {item for event in history[final:] if event["type"] == "ok" for item in _read(event)}
+
+
+def operations(history: list[Event]) -> Iterator[tuple[Event, Event]]:
     pending: dict[int, Event] = {}
     for event in (event for event in history if event["process"] >= 0):
         if event["type"] == "invoke":
@@ -69,7 +98,7 @@ def comparisons(answer: dict[str, Any], history_of: Callable[[str], str]) -> Ite
 
 def _has_unique_elements(history: list[Event]) -> bool:
     """A counter's `add` repeats its values."""
-    written = [item for invoked, _ in _operations(history) for item in _written(invoked)]
+    written = [item for invoked, _ in operations(history) for item in _written(invoked)]
     return 0 < len(written) == len(set(written))
 
 

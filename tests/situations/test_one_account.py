@@ -17,12 +17,14 @@ from splitbrain.harness.batch.campaign._search.search_space import Bounds, menu
 from splitbrain.harness.batch.campaign._situations import claims_file, text
 from splitbrain.harness.batch.campaign._situations.catalogue import BY_NAME, FAILOVERS, ROWS
 from splitbrain.harness.batch.campaign._situations.circumstances import Circumstances
+from splitbrain.harness.batch.campaign._situations.observation import stayed_down
 from splitbrain.harness.batch.campaign._situations.survey import SCHEDULE, Tour
 from splitbrain.harness.batch.campaign._situations.table import table
 from splitbrain.harness.cli._campaign.tables import table_lines
 from splitbrain.harness.running.planning.plan import PluginSpec
 from splitbrain.reports._campaign.page import write_campaign
 from tests.harness.batch.campaign.runs import FAIL, ran
+from tests.histories import Script, applied, indeterminate
 from tests.situations.test_situation_table import CALL, LOSSY, cells, measured, shown
 
 
@@ -59,13 +61,24 @@ def test_a_row_names_the_number_of_primaries_and_the_promotion(tmp_path: Path, t
     ],
     ids=["reported", "earlier record", "failed promotion"],
 )
-def test_a_wait_in_vain_shows_no_model_and_no_zero_and_yields_no_claim(
+def test_no_failover_shows_its_losses_and_claims_them(
     tmp_path: Path, tour: Tour, figures: dict, circumstances: dict, note: str
 ) -> None:
     run = done(measured(**figures), **circumstances)
-    assert cells(run, row=f"{note.partition(':')[0]} (no failover)")[2:4] == ["not measured"] * 2
+    assert cells(run, row=f"{note.partition(':')[0]} (no failover)")[2:4] == ["0 of 646", "not measured"]
     assert shown(run).notes[-1] == note
+    is_by_design = "problem" not in circumstances
+    assert list(claims_of(tmp_path, tour, run)) == ["primary-cut-off-lost-writes"] * is_by_design
+    assert not is_by_design or "until" not in (tmp_path / claims_file.FILE).read_text()
+    assert not claims_of(tmp_path, tour, run, measured(2)), "a failover that comes only sometimes"
+
+
+def test_a_node_that_stays_down_is_named(tmp_path: Path, tour: Tour) -> None:
+    script = Script().fault("corruption-1", 3, 6, ["n1"], healed={"n1": indeterminate("it does not start")})
+    run = done(measured(), stayed_down=stayed_down(script.history()))
+    assert shown(run).notes == ["primary cut off: n1 did not start again: it does not start"]
     assert not claims_of(tmp_path, tour, run)
+    assert not stayed_down(script.fault("kill-1", 7, 8, ["n1"], healed={"n1": applied()}).history())
 
 
 def test_a_wait_in_vain_still_shows_its_damage() -> None:
@@ -146,4 +159,5 @@ def test_the_outputs_of_a_generated_campaign_agree(tmp_path: Path, tour: Tour, s
         model = row["model"] and row["model"]["model"]
         assert f"{name}-linearizable" not in claims or model == "linearizable"
         if any(run.circumstances.vain_wait_s for run in own):
-            assert not any(id.startswith(name) for id in claims)
+            of_row = [claim["expect"] for id, claim in claims.items() if id.startswith(name)]
+            assert of_row in ([], [{"lost-writes": 0}])

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from unittest.mock import patch
 
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._search.search_space import Bounds
+from splitbrain.harness.batch.campaign._situations.catalogue import ROWS
 from splitbrain.harness.batch.campaign._situations.survey import SituationSurvey, Tour, failover_plans
 from splitbrain.harness.contracts._no_claim import NO_CLAIM
 from splitbrain.harness.running.planning._resolving.experiment import resolve
@@ -46,6 +48,13 @@ def test_without_a_claimed_fault_the_situations_have_most_of_the_runs() -> None:
 def test_later_runs_have_other_seeds_and_other_forms_of_the_fault() -> None:
     disks = [plan for plan in plans_of("disk", 20, ("disk",)) if plan.families]
     assert [(plan.seed, plan.script[0].options["kinds"]) for plan in disks[:2]] == [(1, ["error"]), (2, ["full"])]
+
+
+def test_every_fault_waits_until_real_programs_have_settled() -> None:
+    space = replace(space_claiming(Bounds(), linearizable="kill"), recovery_s=None)
+    with patch.object(type(space), "has_programs", True):
+        scripts = [Tour.of(space, None).fields(situation, Profile())["script"] for situation in ROWS[1:]]
+    assert {entry["at"] for [entry] in scripts} == {"12s"}
 
 
 def test_only_a_replicated_database_has_its_failovers_before_the_search() -> None:

@@ -14,7 +14,7 @@ from splitbrain.harness.batch.campaign._situations import text
 from splitbrain.harness.batch.campaign._situations.catalogue import situation_of
 from splitbrain.harness.batch.campaign._situations.table import table
 from splitbrain.harness.cli._campaign.summary import show_summary
-from splitbrain.harness.judging._impact.impact import Impact
+from splitbrain.harness.judging._impact.impact import Impact, RefusedClients
 from splitbrain.reports._campaign.page import write_campaign
 from tests.harness.batch.campaign.runs import FAIL, PASS, ran
 
@@ -89,6 +89,17 @@ def test_an_outage_that_only_the_heal_ends_has_no_length_of_its_own() -> None:
 def test_the_outage_of_one_shard_comes_with_its_share() -> None:
     assert cells(measured(outage_share=0.3))[1] == "11.0 s for 30 % of the keys"
     assert cells(replace(measured(outage_share=0.3), is_down_at_heal=True))[1] == "until the heal for 30 % of the keys"
+
+
+def test_a_served_minority_does_not_hide_a_refused_majority() -> None:
+    majority = RefusedClients(side="connected", nodes=("n1", "n2"), seconds=96, lasts_until_heal=True)
+    refused = measured(2, outage_s=1.3, refused_clients=(majority,), lost_writes=9, loss_duration_s=10)
+    assert cells(measured(refused_clients=()))[1] == "none"
+    assert cells(measured(refused_clients=()), refused)[1:3] == [
+        "n1+n2 96.0 s (until the heal)",
+        "9 of 646, for 10.0 s",
+    ]
+    assert Run.from_json(json.loads(json.dumps(refused.to_json())), 0) == refused
 
 
 def test_a_register_shows_only_a_lower_bound() -> None:

@@ -25,6 +25,7 @@ class Circumstances(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's b
         problem: The reason why that command failed, or why the fault had no effect.
         missed: The situation that the run would have had if its fault had taken effect.
         combined: The situations of the single faults, in a run that counts as "other faults".
+        stayed_down: A sentence about the nodes that a fault stopped, and that never started again.
     """
 
     model_config = ConfigDict(frozen=True, defer_build=True)
@@ -35,6 +36,7 @@ class Circumstances(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's b
     problem: _Text = ""
     missed: _Text = ""
     combined: tuple[_Text, ...] = Field(default=(), max_length=100)
+    stayed_down: _Text = ""
 
     @classmethod
     def from_json(cls, raw: Json) -> Self:

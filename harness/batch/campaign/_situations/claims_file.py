@@ -11,6 +11,7 @@ import os
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from math import ceil
 from pathlib import Path
 from typing import NamedTuple
@@ -107,7 +108,11 @@ def write(
             if claims := list(_held(tour, situation, samples)):
                 prefix = situation.name if len(tours) == 1 else f"{_id_of(tour.target, number)}-{situation.name}"
                 shared = {"target": _seen_from(folder, stand_ins.in_target(target, spec.options)), "seeds": _SEEDS}
-                fields = shared | tour.fields(situation, profiles.get(tour.target) or Profile())
+                # A gate would wait in vain, too, and could then not pass.
+                repeated = (
+                    replace(situation, awaits_failover=False) if _has_no_failover(situation, samples) else situation
+                )
+                fields = shared | tour.fields(repeated, profiles.get(tour.target) or Profile())
                 sections.append(_Section(table.label_of(situation, runs).capitalize(), prefix, claims, fields))
     if not sections:
         with suppress(OSError):
@@ -123,10 +128,16 @@ def _held(tour: Tour, situation: Situation, samples: Sequence[Sample]) -> Iterat
     alike = [sample for sample in own if sample.run.is_controlled and sample.run.workload == tour.workload]
     if situation is NO_FAULT:  # the short runs that measure the system have another load
         alike = [sample for sample in alike if sample.run.schedule == survey.SCHEDULE]
-    # A gate cannot pass a run whose system does not come back, or whose failover does not.
-    if not alike or any(sample.run.remark or sample.run.is_outage or sample.has_waited_in_vain for sample in own):
+    # A gate cannot pass a run whose system does not come back.
+    if not alike or any(one.run.remark or one.run.is_outage or one.run.circumstances.stayed_down for one in own):
         return
     related = [sample for sample in samples if _is_related(sample, situation, own)]
+    if any(sample.has_waited_in_vain for sample in own):
+        # The outage, and any loss, would depend on the length of the fault. A failover that comes only sometimes
+        # leaves nothing to claim.
+        if _has_no_failover(situation, own) and not any(sample.shows_loss for sample in related):
+            yield from _bound_on_losses(alike, related)
+        return
     workload = make("workloads", PluginSpec(name=tour.workload), concurrency=CLIENTS)
     outage = table.outage_of(situation, alike)
     is_exact = all(sample.impact.is_outage_exact for sample in alike)
@@ -145,6 +156,14 @@ def _held(tour: Tour, situation: Situation, samples: Sequence[Sample]) -> Iterat
     agreement = table.agreement_of(related)
     if table.agreement_of(alike) and agreement and agreement["agreed"] and CONVERGES in workload.expectations:
         yield _Claim(CONVERGES, CONVERGES)
+
+
+def _has_no_failover(situation: Situation, samples: Sequence[Sample]) -> bool:
+    """Returns whether every wait of a situation ran out, and not because the command that promotes a standby failed."""
+    own = [sample for sample in samples if sample.run.situation == situation.name]
+    waiting = [sample for sample in own if sample.run.is_controlled]
+    has_run_out = all(sample.has_waited_in_vain and not sample.run.circumstances.problem for sample in waiting)
+    return bool(waiting) and has_run_out and not any(sample.impact.failovers for sample in own)
 
 
 def _is_contended(run: Run) -> bool:

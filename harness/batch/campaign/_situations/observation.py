@@ -3,20 +3,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
 from splitbrain.harness.batch.campaign._situations.catalogue import BY_NAME, NO_FAULT, OTHER, situation_of
 from splitbrain.harness.batch.campaign._situations.circumstances import TEXT_CHARS_MAX, Circumstances
 from splitbrain.harness.contracts._documents.run import FaultDocument
-from splitbrain.harness.contracts.faults import Status
+from splitbrain.harness.contracts.faults import Status, nemesis_ops, spans
+from splitbrain.harness.contracts.faults.description import STARTING
 from splitbrain.harness.contracts.observations import markers
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._failures.crashes import RESTART
+from splitbrain.harness.judging._failures.start_errors import errors_by_node
 from splitbrain.harness.judging._impact.failovers import PRIMARY, waits
 from splitbrain.harness.judging._impact.impact import Impact
 from splitbrain.harness.judging._models.consistency_models import LADDER, TRANSACTIONAL, implies
 
 if TYPE_CHECKING:
+    from splitbrain.harness.contracts.history import History
     from splitbrain.harness.running.results.outcome import Outcome
 
 
@@ -38,6 +42,8 @@ class Observation(NamedTuple):
         is_controlled = outcome.experiment.measures_models and _has_only_its_fault(outcome, situation)
         is_down_at_heal = is_controlled and _is_down_at_heal(outcome, applied)
         circumstances = _circumstances(outcome, situation, applied)
+        if outcome.history is not None:
+            circumstances = circumstances.model_copy(update={"stayed_down": stayed_down(outcome.history)})
         return cls(_impact(outcome), situation, is_controlled, is_down_at_heal, circumstances)
 
 
@@ -60,6 +66,26 @@ def _circumstances(outcome: Outcome, situation: str, applied: Sequence[FaultDocu
         is_promoted=any(wait.is_promoted for wait in ended),
         problem=vain.problem[:TEXT_CHARS_MAX] if vain else "",
     )
+
+
+def stayed_down(history: History) -> str:
+    """Names the nodes whose last start after a fault failed, with the first one's reason. Returns "" if none did."""
+    healed = {index: fault for fault in spans(history) if fault.has(*STARTING) for index in fault.ops}
+    reasons: dict[str, str] = {}
+    for op in nemesis_ops(history):
+        is_heal = op.index in healed and op.f.startswith("stop-")
+        if not (is_heal or op.f == RESTART) or not isinstance(op.value, Mapping):
+            continue
+        for node, evidence in (op.value.get("nodes") or {}).items():
+            if evidence["status"] == Status.APPLIED:
+                reasons.pop(node, None)
+            elif evidence["status"] == Status.INDETERMINATE and is_heal:
+                reasons[node] = evidence.get("why", "")
+        reasons |= errors_by_node(op.error, healed[op.index]) if is_heal else {}
+    if not reasons:
+        return ""
+    reason = next(iter(reasons.values())).partition("\n")[0]
+    return (f"{', '.join(sorted(reasons))} did not start again" + f": {reason}" * bool(reason))[:TEXT_CHARS_MAX]
 
 
 def _has_only_its_fault(outcome: Outcome, situation: str) -> bool:

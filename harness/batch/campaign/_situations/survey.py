@@ -130,7 +130,8 @@ class Tour:
         space, nodes = self.space, self._nodes(situation)
         usual = space.trials[0].fields if space.trials else {}
         regions = {name: region.model_dump(exclude_unset=True) for name, region in space.bounds.regions.items()}
-        before_s = max(_BEFORE_S, failover_waits.warm_up_s(space) if self._awaits_failover(situation) else 0)
+        # Any fault may cause a failover, so replicas first get the time to find each other.
+        before_s = max(_BEFORE_S, failover_waits.warm_up_s(space) if situation.family and nodes > 1 else 0)
         time_s = space.bounds.time_s or ceil(before_s + _after_start_s(situation, profile))
         before_s = min(before_s, time_s - situation.lasts_s - _AFTERWARDS_S)
         return {

@@ -64,7 +64,7 @@ class Sample(NamedTuple):
 
     @property
     def lacks_failover(self) -> bool:
-        """Whether the run belongs to a row about a failover, and had none. Only its damage then means something."""
+        """Whether the run belongs to a row about a failover, and had none. It then says nothing about one."""
         return BY_NAME[self.run.situation] in FAILOVERS and (self.has_waited_in_vain or self.impact.failovers == 0)
 
 
@@ -103,7 +103,7 @@ def _row(target: str, tour: TourEntry, situation: Situation, runs: Sequence[Run]
     # A failover loses only the writes that it happens to meet, so one that lost none says little after one that did.
     lossy = [sample for sample in samples_of(runs, *FAILOVERS) if sample.impact.lost_writes]
     related = [sample for sample in lossy if sample.may_have_failed_over and has_failover(samples)]
-    losses = losses_of([sample for sample in samples if sample.shows_loss] or failed_over)
+    losses = losses_of([sample for sample in samples if sample.shows_loss] or failed_over or samples)
     is_lucky = bool(related and losses and not losses["count"]) and situation is not OTHER
     return {
         "target": target,
@@ -155,6 +155,7 @@ def _notes(situation: Situation, samples: Sequence[Sample]) -> Iterator[str]:
         yield f"the fault hit one node of a system with {primaries} primaries"
     if any(circumstances.is_promoted for circumstances in done):
         yield "the operator's command promoted a standby, and the outage includes no time for a person to react"
+    yield from [sample.run.circumstances.stayed_down for sample in samples if sample.run.circumstances.stayed_down][-1:]
     if vain := [sample.run.circumstances for sample in controlled if sample.has_waited_in_vain]:
         within = f" within {vain[-1].vain_wait_s:.0f} s" if vain[-1].vain_wait_s else ""
         share = f" in {len(vain)} of {len(controlled)} runs that waited" if len(vain) < len(controlled) else ""
