@@ -50,7 +50,7 @@ def test_every_store_is_measured_in_every_cell(splitbrain: Splitbrain, tmp_path:
     table = (tmp_path / "table.md").read_text()
     [row] = (line for line in table.splitlines() if line.startswith("| raft |"))
     assert row.startswith("| raft | not tested | linearizable: not tested | 2 |")
-    assert "| yes | linearizable? (register) | never stale | at once |" in row
+    assert "| yes | not tested (register) | never stale | at once |" in row
     page = (tmp_path / compared["report"]).read_text()
     assert "When the network split, " in page and "kept answering but returned old data" in page
 
@@ -153,7 +153,7 @@ def test_cells_are_told_with_their_units() -> None:
 
 def test_what_is_undecided_or_never_converged_is_told_so() -> None:
     cells = dict(across({"a": column(undecided="no budget", converged=False, staleness_ms=0.0)}))  # type: ignore[arg-type]
-    assert cells["strongest model not refuted"] == "linearizable? (register)"
+    assert cells["strongest model not refuted"] == "not tested (register)"
     assert cells["time to converge after healing"] == "never"
     assert cells["stalest read"] == "never stale"
 

@@ -77,4 +77,5 @@ def test_a_target_may_lack_an_example_but_not_all_targets(splitbrain: Splitbrain
     words = ("compare", "raft", "crdt", "--time", "3s", "--seed", "1", "--workload")
     printed = splitbrain(*words, "bank,set").stdout
     assert printed.startswith("When Hyderabad was cut off") and "lacks this workload" in printed
-    assert "no workload" in splitbrain(*words, "bank,bnak", expect=2).stderr
+    mistaken = splitbrain(*words, "bank,bnak")
+    assert mistaken.returncode == 2 and "bnak" in mistaken.stderr

@@ -112,7 +112,7 @@ def test_every_output_names_the_extra_run_from_which_a_figure_comes(tmp_path: Pa
     figures = targets["a"]
     assert (figures["lost_writes"], figures["acknowledged_writes"], figures["outage_s"]) == (27, 40, run["outage_s"])
     assert figures["conditions"]["lost_writes"] == source
-    assert figures["extra_run_of"] == {"lost_writes": 0, "acknowledged_writes": 0}
+    assert figures["extra_run_of"] == {"lost_writes": 0, "loss_duration_s": 0, "acknowledged_writes": 0}
     assert figures["summary"] == f"a: 27 of 40 acknowledged writes lost {source}"
 
     footnotes = cells.Footnotes()

@@ -152,7 +152,7 @@ def test_the_page_the_markdown_and_the_csv_have_the_same_figures(three_runs: dic
     assert ["'=raft", "east", "cut_off.share", "0.5", "0.25", "0.75", "measured", ""] in rows
     page = parse(comparison([ComparisonRow.of("=raft", three_runs, tmp_path)]))
     east = [" ".join(cell.text.split()) for cell in page.all("div", class_="regional")[0].all("td")]
-    assert east == ["linearizable?", "400 ms 100–900 · p99 400", "200 ms p99 200", *2 * ["50.0 % 25.0–75.0"]]
+    assert east == ["not tested", "400 ms 100–900 · p99 400", "200 ms p99 200", *2 * ["50.0 % 25.0–75.0"]]
     assert "Not tested: =raft." in page.one("section", id="choice").text
     assert "read in east: 400 ms" in page.one("figure", id="figure-choice").text
     assert "70 ms" in page.one("figure", id="figure-layout").one("div", class_="canvas").text

@@ -61,8 +61,8 @@ def test_a_standby_and_a_conflict_refuse_nobody() -> None:
 
 
 def test_a_thin_load_does_not_lengthen_a_refusal() -> None:
-    found = figures(lambda node, at: FAIL if node == "n3" and 5 <= at < 25 else OK, every_s=4)
-    assert refused(found) == "n3 (cut off) 16.0 s"
+    found = figures(lambda node, at: FAIL if node == "n3" and 5 <= at < 22 else OK, every_s=3)
+    assert refused(found) == "n3 (cut off) 15.0 s"
 
 
 def test_a_refusal_until_the_end_of_the_load_is_a_lower_bound() -> None:
