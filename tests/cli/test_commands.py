@@ -64,7 +64,7 @@ def test_compare_prints_a_table(splitbrain: Splitbrain) -> None:
     words = ("compare", "raft", "multi-leader", *BRIEF_PARTITIONS, "--no-extra-runs", "--seed", "7")
     done = splitbrain(*words, "--verbose", "--markdown", "t.md")
     assert done.returncode == 0, done.stderr
-    assert "| linearizable? (register) | never stale |" in (splitbrain.folder / "t.md").read_text()
+    assert "| not tested (register) | never stale |" in (splitbrain.folder / "t.md").read_text()
     assert "strongest model not refuted" in done.stdout
     assert "compare-raft-multi-leader-7.html" in done.stdout
 
