@@ -11,7 +11,7 @@ from splitbrain.harness.contracts._data_effects import READ, WRITE, DataEffect
 from splitbrain.harness.contracts._documents.comparison import RegionFigures, SeedFigures
 from splitbrain.harness.contracts.faults import Effect, FaultSpan, Status, load_end_ns, spans
 from splitbrain.harness.contracts.operation import Type
-from splitbrain.harness.judging._stalls.leaving_out import WithoutStalls
+from splitbrain.harness.judging._stalls import WithoutStalls
 from splitbrain.harness.judging.answers import NO_NODE, client_answers
 from splitbrain.harness.judging.partition_sides import Side, regime_at, regimes
 from splitbrain.reports._choosing import harm

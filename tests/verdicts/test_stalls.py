@@ -19,7 +19,7 @@ from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import REPLICAS, Operation
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._impact.measuring import measured
-from splitbrain.harness.judging._stalls.recorded import STALL, Stall, Stalls
+from splitbrain.harness.judging._stalls import STALL, Stall, Stalls
 from splitbrain.harness.running._launch import corrections
 from splitbrain.harness.running._launch.recorded_run import RecordedRun
 from splitbrain.harness.running.execution import lifecycle

@@ -16,7 +16,7 @@ import pytest
 import yaml
 
 from splitbrain.harness.contracts.history import History
-from splitbrain.harness.judging._stalls.recorded import Stalls
+from splitbrain.harness.judging._stalls import Stalls
 from splitbrain.harness.running.run_directory import RunFolder
 
 CLUSTERS = [pytest.param("process", marks=pytest.mark.process), pytest.param("docker", marks=pytest.mark.docker)]

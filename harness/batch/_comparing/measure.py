@@ -25,7 +25,7 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._impact.checks import Checks, statistic_of
 from splitbrain.harness.judging._impact.losses import LOST_WRITES
 from splitbrain.harness.judging._impact.measuring import Facts
-from splitbrain.harness.judging._stalls.leaving_out import WithoutStalls, is_about_time
+from splitbrain.harness.judging._stalls import WithoutStalls, is_about_time
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning._resolving.factories import checker_factory
 

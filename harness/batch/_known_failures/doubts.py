@@ -18,7 +18,7 @@ from splitbrain.harness.contracts.observations import ASSERTIONS
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule import measuring
 from splitbrain.harness.judging._pass_rule.rule import TOO_LITTLE
-from splitbrain.harness.judging._stalls.leaving_out import is_about_time
+from splitbrain.harness.judging._stalls import is_about_time
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running.results.outcome import Outcome
 

@@ -20,7 +20,7 @@ from splitbrain.harness.contracts._documents.failures import Stage
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.observations import WORKS_AGAIN
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.judging._stalls.leaving_out import is_about_time
+from splitbrain.harness.judging._stalls import is_about_time
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.planning.variations import variation
 

@@ -24,7 +24,7 @@ from splitbrain.harness.judging._impact.survivors import recorded_rivals, rivals
 from splitbrain.harness.judging._impact.trials import only_tried
 from splitbrain.harness.judging._impact.writes import Write, why_writes_are_unknown, writes_of
 from splitbrain.harness.judging._models.consistency_models import expectations_of
-from splitbrain.harness.judging._stalls.recorded import LONG_NS, MATERIAL_SHARE, Stalls
+from splitbrain.harness.judging._stalls import LONG_STALL_NS, MATERIAL_SHARE, Stalls
 from splitbrain.harness.judging._true_refusals import true_refusals
 
 if TYPE_CHECKING:
@@ -104,7 +104,7 @@ class Facts:
             return ""
         possible = max(self._outages, key=lambda outage: outage.end_ns - outage.start_ns)
         doubtful_ns = possible.end_ns - possible.start_ns - certain.seconds * 1e9
-        is_hidden = doubtful_ns >= max(LONG_NS, MATERIAL_SHARE * certain.seconds * 1e9)
+        is_hidden = doubtful_ns >= max(LONG_STALL_NS, MATERIAL_SHARE * certain.seconds * 1e9)
         return str(self._stalls.between(possible.start_ns, possible.end_ns)) if is_hidden else ""
 
     @cached_property

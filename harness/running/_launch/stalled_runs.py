@@ -21,8 +21,7 @@ from splitbrain.harness.contracts.operation import REPLICAS, Type
 from splitbrain.harness.contracts.optional_attributes import OfChecker
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._replies.verdicts import with_replies
-from splitbrain.harness.judging._stalls.leaving_out import WithoutStalls, is_about_time
-from splitbrain.harness.judging._stalls.recorded import MATERIAL_SHARE, Stalls
+from splitbrain.harness.judging._stalls import MATERIAL_SHARE, Stalls, WithoutStalls, is_about_time
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running._launch.recorded_run import RecordedRun, Verdicts, is_violated, withdrawn
 from splitbrain.harness.running.execution._settling.patience import patience_s

@@ -15,7 +15,7 @@ from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging._impact.failovers import PRIMARY
 from splitbrain.harness.judging._pass_rule.members import RETIREMENT
-from splitbrain.harness.judging._stalls.recorded import STALL, Stall
+from splitbrain.harness.judging._stalls import STALL, Stall
 from splitbrain.harness.judging._test_results.printed import as_printed
 from splitbrain.harness.judging.witness import invocations_of
 from splitbrain.harness.running._timeline import entries

@@ -8,7 +8,7 @@ from typing import Any
 
 from splitbrain.harness._core import Recorder
 from splitbrain.harness.contracts.operation import Operation, Type
-from splitbrain.harness.judging._stalls.recorded import Stall
+from splitbrain.harness.judging._stalls import Stall
 
 
 @dataclass(frozen=True, slots=True)

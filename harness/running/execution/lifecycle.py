@@ -29,7 +29,7 @@ from splitbrain.harness.contracts.optional_attributes import OfTarget, OfWorkloa
 from splitbrain.harness.contracts.quotas import EnforcesQuotas
 from splitbrain.harness.contracts.target import Replicated, WritesLogs
 from splitbrain.harness.judging._pass_rule.members import retired_nodes
-from splitbrain.harness.judging._stalls.recorded import Stall
+from splitbrain.harness.judging._stalls import Stall
 from splitbrain.harness.running.execution import interventions
 from splitbrain.harness.running.execution._clients import distant_clients, sent_statements
 from splitbrain.harness.running.execution._clients.effect_markers import MarkingEffects

@@ -8,7 +8,7 @@ import asyncio
 from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.faults.description import Effect, description_of
 from splitbrain.harness.contracts.operation import Operation
-from splitbrain.harness.judging._stalls.recorded import STALL, Stall
+from splitbrain.harness.judging._stalls import STALL, Stall
 from splitbrain.harness.running.execution._faults.injector import FaultInjector
 from splitbrain.harness.running.execution.journal import Journal
 from splitbrain.harness.running.planning._resolving.experiment import Experiment

@@ -18,7 +18,7 @@ from splitbrain.harness.judging._pass_rule.attempts import (
     is_unconditional,
     subject_of,
 )
-from splitbrain.harness.judging._stalls.recorded import Stalls
+from splitbrain.harness.judging._stalls import Stalls
 from splitbrain.harness.judging.answers import refused
 from splitbrain.harness.running.execution._probes.supplies import Supplies
 from splitbrain.harness.running.execution.journal import Journal

@@ -34,7 +34,7 @@ from splitbrain.harness.judging._pass_rule import collapses, extra_reads, outcom
 from splitbrain.harness.judging._pass_rule.breadth import Breadth, failed_last_probes, losses
 from splitbrain.harness.judging._pass_rule.coverage import coverage
 from splitbrain.harness.judging._pass_rule.unfinished import PROBES
-from splitbrain.harness.judging._stalls.recorded import Stalls
+from splitbrain.harness.judging._stalls import Stalls
 from splitbrain.harness.judging.answers import Answers, client_answers
 from splitbrain.harness.judging.flows import HasFlows
 from splitbrain.harness.running.execution._loads.commands.generators import Until

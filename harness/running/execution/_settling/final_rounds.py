@@ -22,7 +22,7 @@ from splitbrain.harness.contracts.generators.protocol import Liftable
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.observations import PROBE_TIMEOUT_S
 from splitbrain.harness.judging._pass_rule import outcomes
-from splitbrain.harness.judging._stalls.recorded import Stalls
+from splitbrain.harness.judging._stalls import Stalls
 from splitbrain.harness.judging.answers import client_answers
 from splitbrain.harness.running.execution._probes.resuming import Deferred
 from splitbrain.harness.running.execution._settling import awaited
