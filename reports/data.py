@@ -34,7 +34,7 @@ from splitbrain.harness.contracts.faults import FaultDescription
 from splitbrain.harness.contracts.faults.description import implied
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._impact.impact import Impact
-from splitbrain.harness.judging._isolation.reading import Reading
+from splitbrain.harness.judging._isolation import Reading
 from splitbrain.harness.judging.judge import violations
 from splitbrain.harness.judging.messages import Heard
 from splitbrain.harness.running._timeline.affected_nodes import affected

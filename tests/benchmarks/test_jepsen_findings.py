@@ -22,7 +22,7 @@ from benchmarks.systems.jepsen.findings import FINDINGS
 from splitbrain.harness.batch.campaign._recording.record import Failure, Run
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._impact.impact import Impact
-from splitbrain.harness.judging._isolation.reading import Reading
+from splitbrain.harness.judging._isolation import Reading
 
 CASES = {case.name: case for case in jepsen.cases()}
 PASSED = Run(1, "db", "set", (), (), 3, Verdict.PASS, {}, {}, (), "", "run", "", 1, 1.0, 1.0)

@@ -24,7 +24,7 @@ from splitbrain.harness.contracts._documents.campaign_record import RecordLine, 
 from splitbrain.harness.contracts._documents.experiments import ProfileDocument
 from splitbrain.harness.contracts.observations import Property
 from splitbrain.harness.judging._impact.impact import Impact
-from splitbrain.harness.judging._isolation.reading import Reading
+from splitbrain.harness.judging._isolation import Reading
 from splitbrain.harness.judging._overload.amplification import Ratio
 from tests.documents.declared import assert_declared
 from tests.harness.batch.campaign.accounts import STEPS, random_system, run_with

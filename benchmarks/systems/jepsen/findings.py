@@ -12,7 +12,7 @@ from benchmarks.searching.defects import CIRCUMSTANCES, symptoms
 from benchmarks.systems.jepsen import deployments
 from benchmarks.systems.jepsen.deployments import Deployment
 from splitbrain.harness.batch.campaign._recording.record import Run
-from splitbrain.harness.judging._isolation.reading import LOST_WRITE, telling
+from splitbrain.harness.judging._isolation import LOST_WRITE, notable_anomalies
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,7 +54,7 @@ class Finding:
 
 def _measured_anomalies(run: Run) -> set[str]:
     """Returns what the tables of isolation levels and of fault costs list for a run, whatever is claimed."""
-    anomalies = set(telling(run.isolation.anomalies, run.isolation.refuted)) if run.isolation else set()
+    anomalies = set(notable_anomalies(run.isolation.anomalies, run.isolation.refuted)) if run.isolation else set()
     return anomalies | {LOST_WRITE} if run.impact and run.impact.lost_writes else anomalies
 
 

@@ -31,7 +31,7 @@ from splitbrain.harness.contracts.target import NodeService, Target
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._impact import measuring
 from splitbrain.harness.judging._impact.checks import Checks
-from splitbrain.harness.judging._isolation.reading import to_json
+from splitbrain.harness.judging._isolation import reading_to_json
 from splitbrain.harness.judging._models.consistency_models import LADDER
 from splitbrain.harness.judging._pass_rule import few_successes
 from splitbrain.harness.judging.flows import HasFlows
@@ -194,7 +194,7 @@ def columns(outcome: Outcome) -> RunFigures:
         "unconfirmed_faults": 0,
         "limits": list(conditions.limits(outcome.experiment)),
         "problem": outcome.problem,
-        "isolation": to_json(outcome.isolation.reading) if outcome.isolation else None,
+        "isolation": reading_to_json(outcome.isolation.reading) if outcome.isolation else None,
     }
     if outcome.history is None or len(outcome.history) == 0:
         return measured

@@ -8,7 +8,7 @@ from collections.abc import Collection, Sequence
 from splitbrain.harness.batch import _contention
 from splitbrain.harness.contracts._documents.comparison import Targets
 from splitbrain.harness.contracts.cluster import SupervisedCluster
-from splitbrain.harness.judging._isolation.reading import TRANSACTIONAL, Reading, model_after, requested_by, words
+from splitbrain.harness.judging._isolation import TRANSACTIONAL, Reading, level_in_words, model_after, requested_by
 from splitbrain.harness.running.planning._resolving.clusters import cluster_class
 from splitbrain.harness.running.planning._resolving.factories import make
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
@@ -55,5 +55,9 @@ def _cells(reading: Reading | None) -> tuple[str, str, str]:
         return "none", _NOT_TESTED, _NOT_TESTED
     anomalies = ", ".join(reading.anomalies)
     if not reading.is_tested:
-        return words(reading.requested), _NOT_TESTED, anomalies or _NOT_TESTED
-    return words(reading.requested), words(model_after(reading.refuted) or "none"), anomalies or "none"
+        return level_in_words(reading.requested), _NOT_TESTED, anomalies or _NOT_TESTED
+    return (
+        level_in_words(reading.requested),
+        level_in_words(model_after(reading.refuted) or "none"),
+        anomalies or "none",
+    )

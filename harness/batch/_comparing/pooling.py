@@ -36,7 +36,7 @@ from splitbrain.harness.contracts._documents.comparison import (
 from splitbrain.harness.contracts._documents.fields import Json, JsonObject
 from splitbrain.harness.contracts._documents.run import IsolationReading
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.judging._isolation.reading import Reading, combined, to_json
+from splitbrain.harness.judging._isolation import Reading, combined_reading, reading_to_json
 from splitbrain.harness.judging._pass_rule.tally import RunResult, Tally
 
 _Value = TypeVar("_Value")
@@ -166,7 +166,7 @@ def _have_diverged(runs: Sequence[RunFigures]) -> bool:
 def _isolation(runs: Sequence[RunFigures]) -> IsolationReading | None:
     """Returns the requested level, and the model and the anomalies of all runs together."""
     readings = [reading for run in runs if (reading := Reading.from_json(run.get("isolation")))]
-    return to_json(combined(readings)) if readings else None
+    return reading_to_json(combined_reading(readings)) if readings else None
 
 
 def _damage(runs: AllRuns) -> list[Damage]:

@@ -20,8 +20,7 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._failures.crashes import crashes
 from splitbrain.harness.judging._impact.checks import Checks
 from splitbrain.harness.judging._impact.measuring import Facts, has_waited, measured
-from splitbrain.harness.judging._isolation.measuring import isolation_of
-from splitbrain.harness.judging._isolation.reading import requested_by
+from splitbrain.harness.judging._isolation import isolation_of, requested_by
 from splitbrain.harness.judging._pass_rule import measuring, unfinished
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running._launch import corrections, default_claims, fatal_refusals

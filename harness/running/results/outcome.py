@@ -11,7 +11,7 @@ from splitbrain.harness.contracts._documents.run import FaultDocument, RunDocume
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._impact.measuring import Measurement
-from splitbrain.harness.judging._isolation.measuring import Isolation
+from splitbrain.harness.judging._isolation import Isolation
 from splitbrain.harness.judging._pass_rule.tally import RunResult, result_of
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running._unconnected import Unconnected

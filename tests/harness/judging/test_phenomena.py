@@ -12,9 +12,7 @@ from splitbrain.harness.contracts.checker import Budget
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.judging._impact.checks import Checks
-from splitbrain.harness.judging._isolation.phenomena import RACES_MIN, phenomena_of
-from splitbrain.harness.judging._isolation.predicates import Predicates
-from splitbrain.harness.judging._isolation.vanishing import observers_of_vanishing
+from splitbrain.harness.judging._isolation import RACES_MIN, Predicates, observers_of_vanishing, phenomena_of
 from splitbrain.workloads.append import Append
 
 KEYS = range(3)

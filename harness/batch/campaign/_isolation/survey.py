@@ -29,7 +29,7 @@ from splitbrain.harness.contracts._statements import Form
 from splitbrain.harness.contracts.faults.description import Effect, installed_description
 from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.randomness import Streams
-from splitbrain.harness.judging._isolation.reading import TRANSACTIONAL, requested_by
+from splitbrain.harness.judging._isolation import TRANSACTIONAL, requested_by
 from splitbrain.harness.running.planning._loads.statements import offered_by
 from splitbrain.harness.running.planning._resolving.factories import make
 from splitbrain.harness.running.planning._targets import target_files

@@ -16,7 +16,14 @@ from splitbrain.harness.contracts._documents.isolation_table import (
     ProvingRun,
     Refutation,
 )
-from splitbrain.harness.judging._isolation.reading import MODELS, PHENOMENA, Reading, model_after, most_seen, telling
+from splitbrain.harness.judging._isolation import (
+    ISOLATION_MODELS,
+    PHENOMENA,
+    Reading,
+    model_after,
+    most_seen,
+    notable_anomalies,
+)
 
 SCHEDULE = "isolation"
 """What the record calls the schedule of the survey's runs."""
@@ -72,7 +79,7 @@ def _model(seen: Sequence[_Seen], refuting: Sequence[_Seen]) -> ModelCell:
     refutation: Refutation | None = None
     if refuted:
         proof = _best([one for one in refuting if one.reading.refuted == refuted])
-        refutation = {"model": MODELS[refuted - 1], "anomaly": proof.reading.refuted_by, **_address(proof)}
+        refutation = {"model": ISOLATION_MODELS[refuted - 1], "anomaly": proof.reading.refuted_by, **_address(proof)}
     return {
         "is_tested": bool(tested),
         "model": model_after(refuted) if tested else None,
@@ -91,7 +98,7 @@ def _anomalies(seen: Sequence[_Seen]) -> list[AnomalyCount] | None:
         return None
     refuted = max(one.reading.refuted for one in seen)
     listed: list[AnomalyCount] = []
-    for name in telling((name for one in seen for name in one.reading.anomalies), refuted):
+    for name in notable_anomalies((name for one in seen for name in one.reading.anomalies), refuted):
         showing = [one for one in seen if name in one.reading.anomalies]
         calm = [one for one in showing if not one.run.nemeses]
         count = sum(one.reading.anomalies[name] for one in showing)

@@ -13,7 +13,7 @@ from splitbrain.harness.contracts._documents.isolation_table import (
     ModelCell,
     PhenomenonCell,
 )
-from splitbrain.harness.judging._isolation.reading import PHENOMENA, words
+from splitbrain.harness.judging._isolation import PHENOMENA, level_in_words
 
 HEADINGS = ("requested", "without faults", "with faults", "anomalies", "writes lost")
 CAPTION = "the strongest model not refuted"
@@ -27,7 +27,12 @@ def by_target(rows: Sequence[IsolationRow]) -> dict[str, list[list[Cell]]]:
     tables: dict[str, list[list[Cell]]] = {}
     for row in rows:
         models = [_model(row[column]) for column in ("without_faults", "with_faults")]
-        cells = [Cell(words(row["requested"])), *models, _anomalies(row["anomalies"]), _lost(row["lost_writes"])]
+        cells = [
+            Cell(level_in_words(row["requested"])),
+            *models,
+            _anomalies(row["anomalies"]),
+            _lost(row["lost_writes"]),
+        ]
         tables.setdefault(row["target"], []).append(cells)
     return tables
 
@@ -39,7 +44,7 @@ def phenomena_by_target(rows: Sequence[IsolationRow]) -> dict[str, list[list[Cel
     for row in rows:
         if row["target"] in tested:
             cells = [_phenomenon(row.get("phenomena", {}).get(name)) for name in PHENOMENA]
-            tables.setdefault(row["target"], []).append([Cell(words(row["requested"])), *cells])
+            tables.setdefault(row["target"], []).append([Cell(level_in_words(row["requested"])), *cells])
     return tables
 
 
@@ -53,13 +58,13 @@ def _phenomenon(cell: PhenomenonCell | None) -> Cell:
 def _model(cell: ModelCell) -> Cell:
     shown = []
     if refutation := cell["refutation"]:
-        shown.append(Proof(f"{refutation['anomaly']} refutes {words(refutation['model'])}", refutation["run"]))
+        shown.append(Proof(f"{refutation['anomaly']} refutes {level_in_words(refutation['model'])}", refutation["run"]))
     if not cell["is_tested"]:
         return NOT_TESTED._replace(proofs=shown)
     if cell["model"] and cell["example"]:
         evidence = f"{cell['transactions']:,} transactions in {_runs(cell)}"
         shown.append(Proof(evidence, cell["example"]["run"]))
-    return Cell(words(cell["model"] or "none"), shown)
+    return Cell(level_in_words(cell["model"] or "none"), shown)
 
 
 def _anomalies(anomalies: Sequence[AnomalyCount] | None) -> Cell:

@@ -14,7 +14,7 @@ from splitbrain.harness.batch.campaign._isolation.table import system_of
 from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.batch.campaign._situations.observation import Observation
 from splitbrain.harness.batch.campaign._situations.table import weight_of_loss
-from splitbrain.harness.judging._isolation.reading import LOST_WRITE, Reading
+from splitbrain.harness.judging._isolation import LOST_WRITE, Reading
 
 if TYPE_CHECKING:
     from splitbrain.harness.running._launch.run import Outcome

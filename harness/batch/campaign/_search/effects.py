@@ -25,7 +25,7 @@ from splitbrain.harness.contracts.faults import Evidence, FaultDescription, Stat
 from splitbrain.harness.contracts.faults.effect_check import why_no_effect
 from splitbrain.harness.contracts.system import System
 from splitbrain.harness.judging._impact.failovers import failovers
-from splitbrain.harness.judging._isolation.reading import Reading
+from splitbrain.harness.judging._isolation import Reading
 from splitbrain.harness.judging._overload.amplification import Ratio, ratios
 from splitbrain.harness.judging._overload.service import Interval
 from splitbrain.harness.judging._overload.traffic import Traffic

@@ -14,7 +14,7 @@ from splitbrain.harness.batch.campaign._isolation.table import name_at, table
 from splitbrain.harness.batch.campaign._recording.record import Call, Record, Run
 from splitbrain.harness.batch.campaign._search.search_space import Bounds, menu
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.judging._isolation.reading import MODELS, Reading
+from splitbrain.harness.judging._isolation import ISOLATION_MODELS, Reading
 from splitbrain.harness.running.planning.plan import PluginSpec
 from splitbrain.reports._campaign.isolation import write_isolation
 from tests.supervised import needs_supervisor
@@ -40,7 +40,7 @@ def texts(*runs: Run) -> list[list[str]]:
 
 
 def test_each_model_implies_the_next() -> None:
-    assert all(levels.forbidden(strong) > levels.forbidden(weak) for strong, weak in pairwise(MODELS))
+    assert all(levels.forbidden(strong) > levels.forbidden(weak) for strong, weak in pairwise(ISOLATION_MODELS))
 
 
 def test_what_no_run_has_tested_has_no_model_and_no_zero() -> None:
