@@ -25,7 +25,7 @@ from splitbrain.checkers.recovery import Recovery
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts._cost import process_cpu_s
 from splitbrain.harness.contracts._no_claim import NO_CLAIM
-from splitbrain.harness.judging._overload.service import SECOND_NS, Interval, Service
+from splitbrain.harness.judging._overload import SECOND_NS, Interval, Service
 from splitbrain.harness.judging.answers import client_answers
 from splitbrain.harness.running._launch.run import launch, record_and_judge
 from splitbrain.harness.running.planning._resolving.experiment import resolve

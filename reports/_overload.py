@@ -8,8 +8,7 @@ from dataclasses import dataclass
 from math import ceil
 
 from splitbrain.harness.contracts.faults import load_end_ns
-from splitbrain.harness.judging._overload.service import SECOND_NS, Interval, Service
-from splitbrain.harness.judging._overload.traffic import Traffic
+from splitbrain.harness.judging._overload import SECOND_NS, Interval, Service, Traffic
 from splitbrain.harness.judging.answers import client_answers
 from splitbrain.reports.backdrop import Backdrop
 from splitbrain.reports.charts import PALETTE, UNITS, Scale, chart, line, path, stretched, tag, ticks

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from math import sqrt
 
-from splitbrain.harness.judging._overload.service import LAG_S, SECOND_NS, Interval, Service
+from splitbrain.harness.judging._overload import LAG_S, SECOND_NS, Interval, Service
 
 _DEVIATIONS = 3.5
 """The standard deviations by which a count must differ to rule out chance. A run compares some dozen windows."""

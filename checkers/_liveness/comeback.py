@@ -6,8 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from splitbrain.checkers._liveness.baseline import Baseline
-from splitbrain.harness.judging._overload.calm import REQUESTS_MIN
-from splitbrain.harness.judging._overload.service import SECOND_NS, Interval
+from splitbrain.harness.judging._overload import CALM_REQUESTS_MIN, SECOND_NS, Interval
 
 _WINDOW_S = 5.0
 """The time for which the service must hold. A low rate gets longer, so that a window has `REQUESTS_MIN` requests."""
@@ -45,7 +44,7 @@ class Comeback:
 
 
 def window_ns(baseline: Baseline) -> int:
-    return round(max(_WINDOW_S, REQUESTS_MIN / baseline.rate) * SECOND_NS)
+    return round(max(_WINDOW_S, CALM_REQUESTS_MIN / baseline.rate) * SECOND_NS)
 
 
 def comeback(baseline: Baseline, faults: Sequence[str], after: Interval, deadline_ns: int) -> Comeback:
@@ -69,7 +68,7 @@ def _turning_point_ns(baseline: Baseline, after: Interval) -> int:
 
 def _outage(baseline: Baseline, due: Interval, turn_ns: int) -> Interval | None:
     """Returns the part of the time after the deadline that refutes the claim, if any."""
-    if baseline.demand(due) < REQUESTS_MIN:
+    if baseline.demand(due) < CALM_REQUESTS_MIN:
         return None
     overdue = Interval(due.start_ns, turn_ns)
     if baseline.is_dip(overdue) and baseline.deficit(overdue) > 2:  # the very first requests may fail by chance
@@ -87,7 +86,7 @@ def _doubt(baseline: Baseline, held: Interval, due: Interval) -> str:
         return f"the clients offered less than their usual load {idle}: set `arrivals: fixed`"
     if baseline.may_be_held_back(held):
         return f"slow answers may have lowered the load {held}: set `arrivals: fixed`, or begin the faults later"
-    for part in (held, due) if baseline.demand(due) >= REQUESTS_MIN else (held,):
+    for part in (held, due) if baseline.demand(due) >= CALM_REQUESTS_MIN else (held,):
         if baseline.deficit(part) > 0:
             return f"the system served {100 * baseline.level(part):.0f} % {part}, which may be chance: raise `time`"
     if growth := baseline.service.growth(held) or baseline.service.growth(held.parts(2)[1]):

@@ -18,10 +18,19 @@ from splitbrain.harness.contracts._load.arrivals import SPARE_PROCESS
 from splitbrain.harness.contracts.checker import Anomaly, Result
 from splitbrain.harness.contracts.faults import FaultSpan, load_end_ns
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.judging._overload import SLOW_RECOVERY, SUSTAINED_OUTAGE, calm, prices
-from splitbrain.harness.judging._overload.causes import cause_of
-from splitbrain.harness.judging._overload.service import SECOND_NS, Interval, Service
-from splitbrain.harness.judging._overload.traffic import Traffic
+from splitbrain.harness.judging._overload import (
+    CALM_REQUESTS_MIN,
+    SECOND_NS,
+    SLOW_RECOVERY,
+    SUSTAINED_OUTAGE,
+    Interval,
+    Service,
+    Traffic,
+    cause_of,
+    overload_evidence,
+    warmed_up,
+    why_capacity_is_untested,
+)
 from splitbrain.harness.judging.answers import Answers
 
 if TYPE_CHECKING:
@@ -70,7 +79,9 @@ class ServedShare:
         }
         if anomalies := [self._anomaly(heal, heal.outage) for heal in heals if heal.outage]:
             return Result(Verdict.FAIL, "recovers", anomalies, stats, anomalies[0].message)
-        if missing := self._missing_evidence(heals) or (prices.doubt(self._traffic) if self._traffic else ""):
+        if missing := self._missing_evidence(heals) or (
+            why_capacity_is_untested(self._traffic) if self._traffic else ""
+        ):
             return Result(Verdict.INCONCLUSIVE, "recovers", (), stats, missing)
         why = f"{100 * self._share:g} % of the service was back after {worst_s:g} s and stayed, {self._conditions()}"
         if len(measured) < len(heals):
@@ -82,14 +93,14 @@ class ServedShare:
             raise Untested("no fault was injected")
         service, fault_ns = self._service, min(fault.injected_at_ns for fault in self._faults)
         before = service.before_fault(Interval(min(service.answers.invoked_ns, default=fault_ns), fault_ns))
-        if (offered := service.offered(before)) < calm.REQUESTS_MIN:
+        if (offered := service.offered(before)) < CALM_REQUESTS_MIN:
             raise Untested(
-                f"only {offered} requests were completed before the first fault, and {calm.REQUESTS_MIN} are needed "
+                f"only {offered} requests were completed before the first fault, and {CALM_REQUESTS_MIN} are needed "
                 "for a comparison: begin the faults later, or raise the workload's `rate`"
             )
-        if sign := calm.overload(self._history, service, before, tolerated=_TOLERATED):
+        if sign := overload_evidence(self._history, service, before, tolerated=_TOLERATED):
             raise Overloaded(f"the system was overloaded before any fault ({sign}): lower the workload's `rate`")
-        return calm.warmed_up(service, before)
+        return warmed_up(service, before)
 
     def _comeback(self, stretch: Stretch) -> Comeback:
         """Judges a heal. Service during a mild fault counts for it, but an outage may be due to that fault."""
@@ -132,7 +143,7 @@ class ServedShare:
         """Returns whether an outage was only the rest of a recovery: no relapse, and over or draining."""
         earlier, later = Interval(heal.after.start_ns, outage.start_ns), Interval(outage.end_ns, heal.after.end_ns)
         is_relapse = self._baseline.level(earlier) > self._baseline.level(outage)
-        is_over = self._service.offered(later) >= calm.REQUESTS_MIN and not is_relapse
+        is_over = self._service.offered(later) >= CALM_REQUESTS_MIN and not is_relapse
         return is_over or cause_of(self._history, self._baseline.interval, heal.after.start_ns, outage).is_draining
 
     def _missing_evidence(self, heals: Sequence[Comeback]) -> str:

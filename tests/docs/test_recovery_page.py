@@ -17,7 +17,6 @@ PACKAGES = (
     "harness.contracts",
     "harness.judging",
     "harness.judging._impact",
-    "harness.judging._overload",
     "harness.judging._pass_rule",
     "harness.running.execution._faults",
     "harness.running.execution._observing",

@@ -25,7 +25,7 @@ from splitbrain.harness.contracts._documents.experiments import ProfileDocument
 from splitbrain.harness.contracts.observations import Property
 from splitbrain.harness.judging._impact.impact import Impact
 from splitbrain.harness.judging._isolation import Reading
-from splitbrain.harness.judging._overload.amplification import Ratio
+from splitbrain.harness.judging._overload import Ratio
 from tests.documents.declared import assert_declared
 from tests.harness.batch.campaign.accounts import STEPS, random_system, run_with
 from tests.harness.batch.campaign.runs import FAIL, ran

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from splitbrain.harness.judging._overload.traffic import Traffic
+from splitbrain.harness.judging._overload import Traffic
 from splitbrain.harness.running._launch.run import Outcome, launch, record_and_judge
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from splitbrain import Verdict
-from splitbrain.harness.judging._overload.service import Interval, Service
+from splitbrain.harness.judging._overload import Interval, Service
 from splitbrain.harness.judging.answers import client_answers
 from splitbrain.harness.running._launch.run import Outcome
 from tests.api.project import Project

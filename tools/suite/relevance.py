@@ -41,7 +41,7 @@ TESTS_OF_SUBJECTS = {
     "harness/contracts/_documents/": ["documents/", "schemas/", "cli/test_stored"],
     "harness/images/": ["containers/"],
     "harness/judging/": ["verdicts/"],
-    "harness/judging/_overload/": ["overload/"],
+    "harness/judging/_overload.py": ["overload/"],
     "harness/judging/_test_results/": ["runners/"],
     "harness/pytest_plugin/": ["plugins/", "scenarios/"],
     "harness/reference/": ["docs/"],

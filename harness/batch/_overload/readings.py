@@ -6,9 +6,7 @@ from dataclasses import dataclass
 
 from splitbrain.harness.contracts.faults import load_end_ns, phases
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.judging._overload import calm
-from splitbrain.harness.judging._overload.service import Interval, Service
-from splitbrain.harness.judging._overload.traffic import Traffic
+from splitbrain.harness.judging._overload import Interval, Service, Traffic, overload_evidence, warmed_up
 from splitbrain.harness.judging.answers import client_answers
 from splitbrain.harness.running._launch.run import Outcome
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
@@ -52,7 +50,7 @@ class Gauge:
             return Reading(claim.verdict, recovery_s=share.get("worst_s") or 0.0, cause=share.get("worst_cause", ""))
         service, traffic = Service(client_answers(history)), Traffic.of(history)
         load = Interval(phases(history)["load"].time, load_end_ns(history))
-        warm = calm.warmed_up(service, load)
-        is_served = service.served(warm) and not calm.overload(history, service, load, tolerated=_TOLERATED)
+        warm = warmed_up(service, load)
+        is_served = service.served(warm) and not overload_evidence(history, service, load, tolerated=_TOLERATED)
         busy = [traffic.utilization(node, warm) for node in traffic.capacity] if traffic else []
         return Reading(Verdict.PASS if is_served else Verdict.FAIL, max(busy, default=0), epoch.cluster_ns / 1e9)

@@ -15,7 +15,7 @@ class ProvidesCapacity(Protocol):
         ...
 
     def traffic(self) -> Mapping[str, Any]:
-        """Returns the counts so far, as JSON for `harness.judging._overload.traffic.Traffic`.
+        """Returns the counts so far, as JSON for `harness.judging._overload.Traffic`.
 
         Its `origin_ns` is on the cluster's clock.
         """

@@ -28,8 +28,7 @@ from splitbrain.harness.contracts.service import system_of
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.images import _certificates as certificates
 from splitbrain.harness.judging._impact.failovers import unknown_leader
-from splitbrain.harness.judging._overload import prices
-from splitbrain.harness.judging._overload.traffic import Traffic
+from splitbrain.harness.judging._overload import Traffic, price_assumptions
 from splitbrain.harness.judging._pass_rule import denials
 from splitbrain.harness.judging._pass_rule.outcomes import killed_by_faults
 from splitbrain.harness.judging._pass_rule.rule import OWN_NODE
@@ -70,7 +69,7 @@ def with_warnings(outcome: Outcome) -> Outcome:
     experiment, folder = outcome.experiment, outcome.folder
     found = {"foreign_files": _foreign_files(_changes(folder))}
     if capacity.of_nodes(experiment.system) and outcome.history and (traffic := Traffic.of(outcome.history)):
-        found["capacity"] = prices.assumptions(traffic)
+        found["capacity"] = price_assumptions(traffic)
     if experiment.confidential.shows_password:
         found["shown_login"] = _SHOWN_PASSWORD
     if outcome.history and outcome.verdict is not Verdict.INCONCLUSIVE:  # whose reason names them already

@@ -28,8 +28,7 @@ from splitbrain.harness.contracts.system import System
 from splitbrain.harness.contracts.units import format_duration
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._impact.failovers import Ending, Wait, failovers, waits
-from splitbrain.harness.judging._overload.service import Interval
-from splitbrain.harness.judging._overload.traffic import Traffic
+from splitbrain.harness.judging._overload import Interval, Traffic
 from splitbrain.harness.judging.answers import Answers, client_answers
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.results.outcome import Outcome

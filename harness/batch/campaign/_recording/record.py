@@ -43,7 +43,7 @@ from splitbrain.harness.contracts.observations import Property
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._impact.impact import Impact
 from splitbrain.harness.judging._isolation import Reading
-from splitbrain.harness.judging._overload.amplification import Ratio
+from splitbrain.harness.judging._overload import Ratio
 from splitbrain.harness.judging._pass_rule.tally import RunResult, result_of
 from splitbrain.harness.running.planning.inputs import is_recordable
 

@@ -9,8 +9,7 @@ from math import sqrt
 from splitbrain.harness.batch._overload.tipping_point import TippingPoint
 from splitbrain.harness.batch.campaign._recording.record import Record, Run
 from splitbrain.harness.contracts._documents.campaign import Amplification, OverloadResult, OverloadSummary
-from splitbrain.harness.judging._overload.amplification import Ratio
-from splitbrain.harness.judging._overload.causes import AMPLIFIED
+from splitbrain.harness.judging._overload import AMPLIFIED, Ratio
 
 
 def tipping_points(record: Record) -> list[OverloadSummary]:

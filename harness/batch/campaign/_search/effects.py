@@ -26,9 +26,7 @@ from splitbrain.harness.contracts.faults.effect_check import why_no_effect
 from splitbrain.harness.contracts.system import System
 from splitbrain.harness.judging._impact.failovers import failovers
 from splitbrain.harness.judging._isolation import Reading
-from splitbrain.harness.judging._overload.amplification import Ratio, ratios
-from splitbrain.harness.judging._overload.service import Interval
-from splitbrain.harness.judging._overload.traffic import Traffic
+from splitbrain.harness.judging._overload import Interval, Ratio, Traffic, amplification_ratios
 from splitbrain.harness.judging._pass_rule.outcomes import killed_by_faults
 from splitbrain.harness.running._launch.run import Outcome
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
@@ -168,7 +166,7 @@ def _ratios(outcome: Outcome, system: System) -> tuple[Ratio, ...]:
     traffic = Traffic.model_validate({**counts, "roles": roles})
     traffic = traffic.model_copy(update={"origin_ns": traffic.origin_ns - epoch.utc_ns})
     load = Interval(faults.phases(history).get("load", history[0]).time, faults.load_end_ns(history))
-    return tuple(islice(ratios(traffic, faults.spans(history), load), ITEMS_MAX))
+    return tuple(islice(amplification_ratios(traffic, faults.spans(history), load), ITEMS_MAX))
 
 
 def _was_cut_short(span: FaultDocument, time: FaultTime | None) -> bool:
