@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from typing_extensions import is_typeddict
 
-from splitbrain.harness.batch._overload.tipping_point import TippingPoint
+from splitbrain.harness.batch._overload import TippingPoint
 from splitbrain.harness.batch.campaign._costs.model import USUAL
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._recording.observations import Derivation, Observations

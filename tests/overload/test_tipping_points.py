@@ -12,9 +12,7 @@ from typing import Any
 import pytest
 
 from splitbrain import Verdict
-from splitbrain.harness.batch._overload.readings import Reading
-from splitbrain.harness.batch._overload.search import Search, Step
-from splitbrain.harness.batch._overload.subject import Subject
+from splitbrain.harness.batch._overload import Reading, Search, Step, Subject
 from splitbrain.harness.batch.campaign._search.candidates import any_plan
 from splitbrain.harness.batch.campaign._search.overloading import subjects_of
 from splitbrain.harness.batch.campaign._search.search_space import Bounds, menu

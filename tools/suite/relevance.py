@@ -24,7 +24,7 @@ TESTS_OF_SUBJECTS = {
     "harness/batch/_comparing/": ["cli/test_compare_"],
     "harness/batch/_gate/": ["harness/batch/gate/", "cli/test_gate.py"],
     "harness/batch/_known_failures/": ["harness/batch/gate/", "runners/"],
-    "harness/batch/_overload/": ["overload/"],
+    "harness/batch/_overload.py": ["overload/"],
     "harness/batch/_selftest/": ["cli/test_selftest_"],
     "harness/batch/_reducing/": [
         "harness/batch/reducing/",

@@ -6,10 +6,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from splitbrain.harness.batch._overload.readings import Gauge, Reading
-from splitbrain.harness.batch._overload.search import Search, Step
-from splitbrain.harness.batch._overload.subject import Subject, share_claims
-from splitbrain.harness.batch._overload.tipping_point import TippingPoint
+from splitbrain.harness.batch._overload import Gauge, Reading, Search, Step, Subject, TippingPoint, share_claims
 from splitbrain.harness.contracts._documents.comparison import Targets
 from splitbrain.harness.running._launch.run import launch, record_and_judge
 from splitbrain.harness.running.planning._resolving.experiment import resolve

@@ -15,7 +15,7 @@ from typing import NotRequired, TypedDict, Unpack
 from zlib import crc32
 
 from splitbrain.harness.batch._judged_runs.judged_run import Keep
-from splitbrain.harness.batch._overload.subject import Subject
+from splitbrain.harness.batch._overload import Subject
 from splitbrain.harness.batch._workers import cpu_time, machines
 from splitbrain.harness.batch.campaign import runner
 from splitbrain.harness.batch.campaign._fixes import EarlierFailures

@@ -14,7 +14,7 @@ from splitbrain.harness.batch._comparing.figure import Figure
 from splitbrain.harness.batch._comparing.isolation import isolation_rows
 from splitbrain.harness.batch._comparing.regions import is_write
 from splitbrain.harness.batch._comparing.wording import is_staleness
-from splitbrain.harness.batch._overload.tipping_point import TippingPoint
+from splitbrain.harness.batch._overload import TippingPoint
 from splitbrain.harness.contracts._documents.comparison import Advice, Served, Share, TargetFigures, Targets
 
 _COUNTS_MAX, _REGIONS_MAX = 3, 3

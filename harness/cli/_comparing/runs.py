@@ -13,7 +13,7 @@ from typing import TypeVar, cast
 from splitbrain.harness._explaining.runs import execute
 from splitbrain.harness.batch._comparing import comparison, extra_runs, tipping
 from splitbrain.harness.batch._comparing.all_runs import ExtraRuns
-from splitbrain.harness.batch._overload.tipping_point import TippingPoint
+from splitbrain.harness.batch._overload import TippingPoint
 from splitbrain.harness.batch._workers import parallel, worker_processes
 from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.cli.live import Live, Overview

@@ -8,9 +8,7 @@ from dataclasses import replace
 from functools import partial
 from math import isinf
 
-from splitbrain.harness.batch._overload.readings import Gauge, Reading
-from splitbrain.harness.batch._overload.search import Search, Step
-from splitbrain.harness.batch._overload.subject import Subject, Trigger, share_claims
+from splitbrain.harness.batch._overload import Gauge, Reading, Search, Step, Subject, Trigger, share_claims
 from splitbrain.harness.batch.campaign._recording.record import ClaimKey, Recorder, Run
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Place, PlaceKind
 from splitbrain.harness.batch.campaign._search.search_space import Bounds, expanded_families, has_capacity

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from splitbrain.harness.batch._overload.subject import share_claims
+from splitbrain.harness.batch._overload import share_claims
 from splitbrain.harness.batch.campaign._search.given_schedules import UsualSchedules
 from splitbrain.harness.batch.campaign._search.loads import detected, loads, revealing
 from splitbrain.harness.contracts._documents.fields import Json, JsonObject
