@@ -97,11 +97,11 @@ def command(
 
 def _write_isolation_table(name: str, record: Record, runs_root: Path) -> str:
     """Returns the path of the file, or "" if the campaign has no such table or it cannot be written."""
-    from splitbrain.harness.batch.campaign._isolation.table import table
+    from splitbrain.harness.batch.campaign._isolation import isolation_table
     from splitbrain.harness.batch.campaign._recording.record import FOLDER
     from splitbrain.harness.contracts import plugins
 
-    if rows := table(record):
+    if rows := isolation_table(record):
         with saving():
             write = plugins.load("outputs", "splitbrain.reports._campaign.isolation:write_isolation")
             return str(write(runs_root / FOLDER / name / "isolation.md", rows, runs_root))

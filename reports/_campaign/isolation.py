@@ -6,7 +6,14 @@ import re
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from splitbrain.harness.batch.campaign._isolation import text
+from splitbrain.harness.batch.campaign._isolation import (
+    ISOLATION_CAPTION,
+    ISOLATION_HEADINGS,
+    PHENOMENA_CAPTION,
+    PHENOMENA_HEADINGS,
+    phenomena_by_target,
+    tables_by_target,
+)
 from splitbrain.harness.batch.campaign._results.cells import Rows, proofs
 from splitbrain.harness.contracts._documents.isolation_table import IsolationRow
 from splitbrain.harness.contracts.foreign_text import printable
@@ -22,15 +29,20 @@ def write_isolation(path: Path, rows: Sequence[IsolationRow], runs_root: Path) -
 
 
 def _lines(rows: Sequence[IsolationRow], runs_root: Path) -> Iterator[str]:
-    phenomena = text.phenomena_by_target(rows)
-    for target, table in text.by_target(rows).items():
-        yield from (f"# Isolation of {_escaped(target)}", "", f"The second and third columns have {text.CAPTION}.", "")
-        yield from _table(text.HEADINGS, table)
+    phenomena = phenomena_by_target(rows)
+    for target, table in tables_by_target(rows).items():
+        yield from (
+            f"# Isolation of {_escaped(target)}",
+            "",
+            f"The second and third columns have {ISOLATION_CAPTION}.",
+            "",
+        )
+        yield from _table(ISOLATION_HEADINGS, table)
         if target in phenomena:
-            yield from ("", f"The next table says {text.PHENOMENA_CAPTION}.", "")
-            yield from _table(text.PHENOMENA_HEADINGS, phenomena[target])
+            yield from ("", f"The next table says {PHENOMENA_CAPTION}.", "")
+            yield from _table(PHENOMENA_HEADINGS, phenomena[target])
         yield from ("", "## Proofs", "")
-        for cell, proof in (*proofs(text.HEADINGS, table), *proofs(text.PHENOMENA_HEADINGS, phenomena.get(target, []))):
+        for cell, proof in (*proofs(ISOLATION_HEADINGS, table), *proofs(PHENOMENA_HEADINGS, phenomena.get(target, []))):
             address = report_address(runs_root, proof.run)
             words = _escaped(proof.text)
             yield f"- {_escaped(cell)}: " + (f"[{words}]({address})" if address else words)

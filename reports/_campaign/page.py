@@ -11,8 +11,13 @@ from pathlib import Path
 from urllib.parse import quote
 
 from splitbrain.harness.batch._known_failures.confidence import percent
-from splitbrain.harness.batch.campaign._isolation import text as isolation_text
-from splitbrain.harness.batch.campaign._isolation.table import name_at
+from splitbrain.harness.batch.campaign._isolation import (
+    ISOLATION_HEADINGS,
+    PHENOMENA_HEADINGS,
+    name_at_level,
+    phenomena_by_target,
+    tables_by_target,
+)
 from splitbrain.harness.batch.campaign._overview.crash_points import points_tried
 from splitbrain.harness.batch.campaign._overview.sentences import advice, caveats, describe, impossible
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
@@ -82,7 +87,7 @@ def report_address(runs_root: Path, folder: str) -> str:
 def context(document: CampaignDocument, profiles: JsonObject) -> dict[str, object]:
     """Returns the variables of `campaign/body.html.j2`, except `address_of`. `profiles` are as in the JSON document."""
     rows = document.get("isolation", ())
-    levels = {name_at(row["target"], row["requested"]) for row in rows}
+    levels = {name_at_level(row["target"], row["requested"]) for row in rows}
     judged = (claim["target"] for claim in document["claims"] if claim["target"] not in levels)
     names = list(dict.fromkeys((*document["experiments"], *profiles, *judged)))
     failures = sorted(document["failures"], key=lambda failure: not failure["here"])[:_FAILURES_MAX]
@@ -104,10 +109,10 @@ def context(document: CampaignDocument, profiles: JsonObject) -> dict[str, objec
         "situation_headings": situation_text.HEADINGS,
         "caveats": list(caveats(document)),
         "undisturbed": [{"target": name, "why": WHY_UNDISTURBED} for name in document.get("undisturbed", ())],
-        "isolation": isolation_text.by_target(rows),
-        "isolation_headings": isolation_text.HEADINGS,
-        "phenomena": isolation_text.phenomena_by_target(rows),
-        "phenomena_headings": isolation_text.PHENOMENA_HEADINGS,
+        "isolation": tables_by_target(rows),
+        "isolation_headings": ISOLATION_HEADINGS,
+        "phenomena": phenomena_by_target(rows),
+        "phenomena_headings": PHENOMENA_HEADINGS,
         "failure_numbers": {failure["fingerprint"]: number for number, failure in enumerate(failures, 1)},
         "targets": [
             _target(name, f"target-{number}", document, profiles.get(name))

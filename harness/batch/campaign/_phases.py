@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
 from splitbrain.harness.batch._overload import Subject
-from splitbrain.harness.batch.campaign._isolation.survey import Survey
+from splitbrain.harness.batch.campaign._isolation import Survey
 from splitbrain.harness.batch.campaign._profiling import stored_profiles
 from splitbrain.harness.batch.campaign._recording.builds import of_build
 from splitbrain.harness.batch.campaign._recording.record import Record, Recorder, without_repeats

@@ -19,8 +19,7 @@ from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.batch._workers.parallel import processors
 from splitbrain.harness.batch._workers.worker_processes import Done, Pool, WorkerPool
 from splitbrain.harness.batch.campaign._costs.sizing import cost_s
-from splitbrain.harness.batch.campaign._isolation.survey import Level, Survey
-from splitbrain.harness.batch.campaign._isolation.table import SCHEDULE
+from splitbrain.harness.batch.campaign._isolation import SURVEY_SCHEDULE, Level, Survey
 from splitbrain.harness.batch.campaign._profiling.first_plans import Intent
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._recording.builds import KnownFiles, of_build
@@ -437,7 +436,9 @@ class Runner:
     def _summary(self, done: Done) -> Run:
         level = done.tag.level
         run = summary(done.tag.seed, done.tag.plan, done, self._settings.runs_root, level.name if level else "")
-        run = replace(mistakes.with_place(run), schedule=SCHEDULE if level else "", isolation=_effects(done).isolation)
+        run = replace(
+            mistakes.with_place(run), schedule=SURVEY_SCHEDULE if level else "", isolation=_effects(done).isolation
+        )
         news = self._reached.news(run.target, run.properties)
         logged, effects = self._examples.news(run.logged), _effects(done)
         if run.target in self._with_situations:

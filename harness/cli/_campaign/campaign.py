@@ -19,7 +19,7 @@ from splitbrain.harness.batch._overload import Subject
 from splitbrain.harness.batch._workers import cpu_time, machines
 from splitbrain.harness.batch.campaign import runner
 from splitbrain.harness.batch.campaign._fixes import EarlierFailures
-from splitbrain.harness.batch.campaign._isolation.survey import Survey
+from splitbrain.harness.batch.campaign._isolation import Survey
 from splitbrain.harness.batch.campaign._phases import Agenda, run_phases
 from splitbrain.harness.batch.campaign._profiling import stored_profiles
 from splitbrain.harness.batch.campaign._recording import builds

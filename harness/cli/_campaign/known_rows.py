@@ -7,8 +7,12 @@ import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from splitbrain.harness.batch.campaign._isolation import table as isolation_table
-from splitbrain.harness.batch.campaign._isolation import text as isolation_text
+from splitbrain.harness.batch.campaign._isolation import (
+    ISOLATION_HEADINGS,
+    SURVEY_SCHEDULE,
+    isolation_table,
+    tables_by_target,
+)
 from splitbrain.harness.batch.campaign._recording.record import Record, Run
 from splitbrain.harness.batch.campaign._results.cells import Cell
 from splitbrain.harness.batch.campaign._situations import table as situation_table
@@ -36,7 +40,7 @@ class KnownRows:
         The tables are computed only after their own runs. The search has so many that it would slow down.
         """
         new_runs, self._runs_seen = ended[self._runs_seen :], len(ended)
-        if not any(run.is_measuring or run.schedule == isolation_table.SCHEDULE for run in new_runs):
+        if not any(run.is_measuring or run.schedule == SURVEY_SCHEDULE for run in new_runs):
             return []
         lines = list(_lines(replace(self._record, runs=(*self._record.runs, *ended))))
         news = [line for line in lines if _gist(line) not in self._gists]
@@ -50,9 +54,9 @@ def _lines(record: Record) -> Iterator[str]:
     situations = [row for row in situation_table.table(record) if (row["target"], row["situation"]) in measured]
     for target, table in situation_text.by_target(situations).items():
         yield from (_line(f"{target}, {row[0].text}", situation_text.HEADINGS, row) for row in table.rows)
-    levels = [row for row in isolation_table.table(record) if row["anomalies"] is not None]
-    for target, rows in isolation_text.by_target(levels).items():
-        yield from (_line(f"{target} at {row[0].text}", isolation_text.HEADINGS, row) for row in rows)
+    levels = [row for row in isolation_table(record) if row["anomalies"] is not None]
+    for target, rows in tables_by_target(levels).items():
+        yield from (_line(f"{target} at {row[0].text}", ISOLATION_HEADINGS, row) for row in rows)
 
 
 def _line(name: str, headings: Sequence[str], row: Sequence[Cell]) -> str:

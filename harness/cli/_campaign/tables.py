@@ -6,7 +6,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from splitbrain.harness.batch.campaign._isolation import text as isolation_text
+from splitbrain.harness.batch.campaign._isolation import (
+    ISOLATION_CAPTION,
+    ISOLATION_HEADINGS,
+    PHENOMENA_CAPTION,
+    PHENOMENA_HEADINGS,
+    phenomena_by_target,
+    tables_by_target,
+)
 from splitbrain.harness.batch.campaign._results.cells import NOT_TESTED, Cell, Proof, Rows, proofs
 from splitbrain.harness.batch.campaign._situations import text as situation_text
 from splitbrain.harness.cli import show
@@ -23,13 +30,13 @@ _SENTENCE_CHARS_MAX = 200
 
 def table_lines(found: CampaignDocument, runs_root: Path) -> Iterator[str]:
     """Yields the tables of each target. An empty line follows each."""
-    for target, rows in isolation_text.by_target(found.get("isolation", ())).items():
-        yield f"[bold]isolation of {show.plain(target)}[/]: {isolation_text.CAPTION}"
-        yield from _aligned(isolation_text.HEADINGS, rows, _ISOLATION_ORDER)
+    for target, rows in tables_by_target(found.get("isolation", ())).items():
+        yield f"[bold]isolation of {show.plain(target)}[/]: {ISOLATION_CAPTION}"
+        yield from _aligned(ISOLATION_HEADINGS, rows, _ISOLATION_ORDER)
         yield ""
-    for target, rows in isolation_text.phenomena_by_target(found.get("isolation", ())).items():
-        yield f"[bold]phenomena of {show.plain(target)}[/]: {isolation_text.PHENOMENA_CAPTION}"
-        yield from _aligned(isolation_text.PHENOMENA_HEADINGS, rows, range(len(isolation_text.PHENOMENA_HEADINGS)))
+    for target, rows in phenomena_by_target(found.get("isolation", ())).items():
+        yield f"[bold]phenomena of {show.plain(target)}[/]: {PHENOMENA_CAPTION}"
+        yield from _aligned(PHENOMENA_HEADINGS, rows, range(len(PHENOMENA_HEADINGS)))
         yield ""
     for target, table in situation_text.by_target(found.get("situations", ())).items():
         yield f"[bold]what each fault costs {show.plain(target)}[/]"
@@ -39,11 +46,11 @@ def table_lines(found: CampaignDocument, runs_root: Path) -> Iterator[str]:
 
 def proof_lines(found: CampaignDocument, runs_root: Path) -> Iterator[str]:
     """Yields the proofs of the cells."""
-    for target, rows in isolation_text.by_target(found.get("isolation", ())).items():
-        for cell, proof in proofs(isolation_text.HEADINGS, rows):
+    for target, rows in tables_by_target(found.get("isolation", ())).items():
+        for cell, proof in proofs(ISOLATION_HEADINGS, rows):
             yield show.plain(f"{target}: {cell}: {_with_report(proof, runs_root)}")
-    for target, rows in isolation_text.phenomena_by_target(found.get("isolation", ())).items():
-        for cell, proof in proofs(isolation_text.PHENOMENA_HEADINGS, rows):
+    for target, rows in phenomena_by_target(found.get("isolation", ())).items():
+        for cell, proof in proofs(PHENOMENA_HEADINGS, rows):
             yield show.plain(f"{target}: {cell}: {_with_report(proof, runs_root)}")
     for target, table in situation_text.by_target(found.get("situations", ())).items():
         for row in table.rows:

@@ -13,7 +13,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from splitbrain.harness.batch._reducing.builds import change_in_words, changed_files
-from splitbrain.harness.batch.campaign._isolation.table import system_of
+from splitbrain.harness.batch.campaign._isolation import system_of
 from splitbrain.harness.batch.campaign._recording.record import ITEMS_MAX, Record
 from splitbrain.harness.contracts._documents.campaign import BuildChange
 from splitbrain.harness.contracts._documents.campaign_record import ProfileEntry

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from splitbrain.harness.batch.campaign._isolation.table import system_of
+from splitbrain.harness.batch.campaign._isolation import system_of
 from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.contracts._documents.campaign import ExcusedExits, RefusedFeatures
 

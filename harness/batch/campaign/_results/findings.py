@@ -16,7 +16,7 @@ from functools import cache
 from splitbrain.harness.batch._known_failures.confidence import bound, sentence
 from splitbrain.harness.batch._known_failures.identity import OUTAGES, fingerprint
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
-from splitbrain.harness.batch.campaign._isolation.table import system_of, table
+from splitbrain.harness.batch.campaign._isolation import isolation_table, system_of
 from splitbrain.harness.batch.campaign._overview.document import experiments, untried_faults
 from splitbrain.harness.batch.campaign._overview.sentences import with_own_options
 from splitbrain.harness.batch.campaign._recording.builds import latest_changes, of_build
@@ -377,7 +377,7 @@ def document(
         "refused_features": caveats.refused_features(here),
         "overload": tipping_points(record),
         "amplification": amplification(build.runs),
-        "isolation": table(build),
+        "isolation": isolation_table(build),
         "situations": situations.table(build),
     }
     if changes := latest_changes(record, call):

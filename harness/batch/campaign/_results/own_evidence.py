@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from splitbrain.harness.batch.campaign._isolation.table import system_of
+from splitbrain.harness.batch.campaign._isolation import system_of
 from splitbrain.harness.batch.campaign._recording.builds import of_build
 from splitbrain.harness.batch.campaign._recording.record import Record, Run, without_repeats
 from splitbrain.harness.contracts.verdict import Verdict

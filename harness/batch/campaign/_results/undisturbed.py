@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from splitbrain.harness.batch.campaign._isolation.table import system_of
+from splitbrain.harness.batch.campaign._isolation import system_of
 from splitbrain.harness.batch.campaign._recording.record import Record
 
 WHY_UNDISTURBED = "no fault has taken effect: repeat the command, or give --nemesis none to test it without faults"

@@ -7,8 +7,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from splitbrain.harness.batch.campaign._isolation.survey import at_level
-from splitbrain.harness.batch.campaign._isolation.table import system_of
+from splitbrain.harness.batch.campaign._isolation import at_level, system_of
 from splitbrain.harness.batch.campaign._recording.record import Record, Run
 from splitbrain.harness.batch.campaign._results.findings import Finding, findings
 from splitbrain.harness.batch.campaign._results.own_evidence import LAST_FAILURE, has_passed_since, may_repeat

@@ -18,7 +18,7 @@ from typing import NamedTuple
 import yaml
 
 from splitbrain.harness.batch._judged_runs import severity
-from splitbrain.harness.batch.campaign._isolation import table as isolation_table
+from splitbrain.harness.batch.campaign._isolation import SURVEY_SCHEDULE
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._recording.record import Record, Run
 from splitbrain.harness.batch.campaign._search.loads import CLIENTS
@@ -148,7 +148,7 @@ def _held(tour: Tour, situation: Situation, samples: Sequence[Sample]) -> Iterat
 
 
 def _is_contended(run: Run) -> bool:
-    return not run.nemeses and run.schedule in (survey.SCHEDULE, isolation_table.SCHEDULE)
+    return not run.nemeses and run.schedule in (survey.SCHEDULE, SURVEY_SCHEDULE)
 
 
 def _bound_on_losses(alike: Sequence[Sample], related: Sequence[Sample]) -> Iterator[_Claim]:

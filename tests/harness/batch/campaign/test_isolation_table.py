@@ -8,9 +8,14 @@ from itertools import pairwise
 from pathlib import Path
 
 from splitbrain.checkers import levels
-from splitbrain.harness.batch.campaign._isolation import text
-from splitbrain.harness.batch.campaign._isolation.survey import Survey
-from splitbrain.harness.batch.campaign._isolation.table import name_at, table
+from splitbrain.harness.batch.campaign._isolation import (
+    PHENOMENA_HEADINGS,
+    Survey,
+    isolation_table,
+    name_at_level,
+    phenomena_by_target,
+    tables_by_target,
+)
 from splitbrain.harness.batch.campaign._recording.record import Call, Record, Run
 from splitbrain.harness.batch.campaign._search.search_space import Bounds, menu
 from splitbrain.harness.contracts.verdict import Verdict
@@ -24,7 +29,7 @@ SKEW = {"refuted": 2, "refuted_by": "G2-item", "anomalies": {"G2-item": 3}}
 
 
 def ran(seed: int, *faults: str, level: str = "serializable", **reading) -> Run:
-    target = "db" if level == "serializable" else name_at("db", level)
+    target = "db" if level == "serializable" else name_at_level("db", level)
     isolation = Reading(requested=level, **reading)
     return replace(
         RUN, seed=seed, target=target, nemeses=faults, applied=faults, folder=f"db/{seed}", isolation=isolation
@@ -32,11 +37,11 @@ def ran(seed: int, *faults: str, level: str = "serializable", **reading) -> Run:
 
 
 def rows(*runs: Run) -> list[dict]:
-    return table(Record((Call(0, ("db",), 1, levels={"db": ("serializable", "repeatable-read")}),), runs))
+    return isolation_table(Record((Call(0, ("db",), 1, levels={"db": ("serializable", "repeatable-read")}),), runs))
 
 
 def texts(*runs: Run) -> list[list[str]]:
-    return [[cell.text for cell in row] for row in text.by_target(rows(*runs))["db"]]
+    return [[cell.text for cell in row] for row in tables_by_target(rows(*runs))["db"]]
 
 
 def test_each_model_implies_the_next() -> None:
@@ -74,12 +79,12 @@ def test_real_time_anomalies_are_listed_only_for_a_serializable_system() -> None
 def test_a_phenomenon_counts_if_any_run_shows_it() -> None:
     calm = ran(1, transactions=9, phenomena={"G0": "no", "PMP": "no", "G2": "no"})
     skewed = ran(2, transactions=9, phenomena={"G0": "no", "PMP": "writers", "G2": "yes"})
-    tested, untested = text.phenomena_by_target(rows(calm, skewed))["db"]
-    cells = dict(zip(text.PHENOMENA_HEADINGS, tested, strict=True))
+    tested, untested = phenomena_by_target(rows(calm, skewed))["db"]
+    cells = dict(zip(PHENOMENA_HEADINGS, tested, strict=True))
     assert [cells[name].text for name in ("G0", "PMP", "G2", "P4")] == ["no", "writers", "yes", "not tested"]
     assert [proof.run for proof in cells["G2"].proofs] == ["db/2"]
     assert {cell.text for cell in untested[1:]} == {"not tested"}
-    assert not text.phenomena_by_target(rows(ran(1, transactions=9)))
+    assert not phenomena_by_target(rows(ran(1, transactions=9)))
 
 
 def test_the_record_keeps_a_reading_and_ignores_a_damaged_one() -> None:
@@ -89,7 +94,7 @@ def test_the_record_keeps_a_reading_and_ignores_a_damaged_one() -> None:
     line["isolation"]["refuted"] = 99
     assert Run.from_json(line, 0) == replace(run, isolation=None)
     assert "isolation" not in RUN.to_json()
-    assert table(Record((Call(0, ("db",), 1),), (RUN,))) == []
+    assert isolation_table(Record((Call(0, ("db",), 1),), (RUN,))) == []
 
 
 def test_the_write_up_keeps_text_from_the_record_as_text(tmp_path: Path) -> None:

@@ -1,7 +1,8 @@
-"""The runs that fill the isolation table: contended transactions at each level, first without faults.
+# mypy: disallow-any-explicit
+"""Makes the isolation table of a campaign on a transactional database.
 
-The search itself stays at the target's own level. In the record, a run at another level has a target of its own name,
-so that its claims and failures are not mixed with those of other levels.
+`Survey` plans the runs that cover each isolation level, `isolation_table` computes the table from the campaign's
+record, and `tables_by_target` puts it in words for the terminal, the page and the write-up.
 """
 
 from __future__ import annotations
@@ -11,12 +12,12 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
 from random import Random
-from typing import Any
+from typing import Any, NamedTuple
 
 from splitbrain.harness.batch import _contention
-from splitbrain.harness.batch.campaign._isolation.table import SCHEDULE, name_at
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
-from splitbrain.harness.batch.campaign._recording.record import ClaimKey, Run
+from splitbrain.harness.batch.campaign._recording.record import ClaimKey, Record, Run
+from splitbrain.harness.batch.campaign._results.cells import NOT_MEASURED, NOT_TESTED, Cell, Proof
 from splitbrain.harness.batch.campaign._search.candidates import claimed_families
 from splitbrain.harness.batch.campaign._search.drafting import Draft, drafts
 from splitbrain.harness.batch.campaign._search.loads import CLIENTS, is_accepted
@@ -25,16 +26,40 @@ from splitbrain.harness.batch.campaign._search.plans import plan_of
 from splitbrain.harness.batch.campaign._search.reused_disks import with_reused_disks
 from splitbrain.harness.batch.campaign._search.schedule import Conditions, Load, RandomSchedule, fault
 from splitbrain.harness.batch.campaign._search.search_space import NothingClaimed, SearchSpace, menu
+from splitbrain.harness.contracts._documents.isolation_table import (
+    AnomalyCount,
+    IsolationRow,
+    LostWrites,
+    ModelCell,
+    PhenomenonCell,
+    ProvingRun,
+    Refutation,
+)
 from splitbrain.harness.contracts._statements import Form
 from splitbrain.harness.contracts.faults.description import Effect, installed_description
 from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.randomness import Streams
-from splitbrain.harness.judging._isolation import TRANSACTIONAL, requested_by
+from splitbrain.harness.judging._isolation import (
+    ISOLATION_MODELS,
+    PHENOMENA,
+    TRANSACTIONAL,
+    Reading,
+    level_in_words,
+    model_after,
+    most_seen,
+    notable_anomalies,
+    requested_by,
+)
 from splitbrain.harness.running.planning._loads.statements import offered_by
 from splitbrain.harness.running.planning._resolving.factories import make
 from splitbrain.harness.running.planning._targets import target_files
 from splitbrain.harness.running.planning._targets.protocol_options import ISOLATION
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
+
+# The runs that fill the isolation table: contended transactions at each level, first without faults.
+#
+# The search itself stays at the target's own level. In the record, a run at another level has a target of its own name,
+# so that its claims and failures are not mixed with those of other levels.
 
 _CONDITIONS = Conditions(nodes=(3,), variants=0, is_harsh=False)
 _LOAD = Load(rates=(100,), crowds=0, operations=1200, patience=1)
@@ -101,7 +126,7 @@ class Survey:
         for space in menus:
             self._add(space)
         for level in self._levels:
-            level.runs = sum(run.target == level.name and run.schedule == SCHEDULE for run in earlier)
+            level.runs = sum(run.target == level.name and run.schedule == SURVEY_SCHEDULE for run in earlier)
         measured = {run.target for run in earlier if run.isolation}
         self._fixed = [level for level in self._fixed if level.name not in measured]
         # One more than a multiple of the number of targets, so that no target always loses its turn in the search.
@@ -123,7 +148,9 @@ class Survey:
         for level in self.rows[name]:
             with suppress(NothingClaimed):  # its row says that it was not tested
                 spec = at_level(space.target, level)
-                self._levels.append(own if level == requested else Level(name_at(name, level), menu(spec, bounds)))
+                self._levels.append(
+                    own if level == requested else Level(name_at_level(name, level), menu(spec, bounds))
+                )
 
     def __bool__(self) -> bool:
         """Whether any of the campaign's runs are the survey's."""
@@ -155,7 +182,7 @@ class Survey:
 
     def plan(self, level: Level, seed: int) -> Plan:
         """Returns the next plan of a level. After the first runs, it has each fault in turn, and then none."""
-        random = Streams(seed).stream(SCHEDULE)
+        random = Streams(seed).stream(SURVEY_SCHEDULE)
         loads = level.loads
         if level.runs < len(loads):
             return self._reusing(level, _without_faults(level, loads[level.runs], seed))
@@ -171,7 +198,7 @@ class Survey:
         return with_reused_disks(level.space, self._profile(level), plan)
 
     def _with_fault(self, level: Level, family: str, load: Mapping[str, Any], seed: int, random: Random) -> Plan | None:
-        schedule = RandomSchedule(SCHEDULE, [[fault(family)]], load=_LOAD, conditions=_CONDITIONS)
+        schedule = RandomSchedule(SURVEY_SCHEDULE, [[fault(family)]], load=_LOAD, conditions=_CONDITIONS)
         draft = max(drafts(level.space, schedule, random), key=lambda draft: len(draft.checked), default=None)
         if draft is None:
             return None
@@ -197,7 +224,7 @@ def at_level(target: PluginSpec, level: str) -> PluginSpec:
 def _without_faults(level: Level, load: Mapping[str, Any], seed: int) -> Plan:
     bounds = replace(level.space.bounds, time_s=level.space.bounds.time_s or _contention.TIME_S)
     space = replace(level.space, bounds=bounds)
-    schedule = RandomSchedule(SCHEDULE, load=_LOAD, conditions=_CONDITIONS)
+    schedule = RandomSchedule(SURVEY_SCHEDULE, load=_LOAD, conditions=_CONDITIONS)
     nodes = bounds.nodes or (1 if space.is_standalone else _CONDITIONS.nodes[0])
     plan = plan_of(space, Profile(), Draft(schedule, level.workload, nodes, checked=space.claims), seed, 0)
     return _contended(level, plan, load, _contention.rate_on(bounds.cluster))
@@ -215,3 +242,194 @@ def _contended(level: Level, plan: Plan, load: Mapping[str, Any], rate: float) -
     if level.space.runs_programs:
         fields["cluster"] = PluginSpec(name=plan.cluster.name, options=plan.cluster.options | _contention.LATENCY)
     return plan.model_copy(update=fields)
+
+
+# The isolation table, computed from all runs in a campaign's record.
+
+SURVEY_SCHEDULE = "isolation"
+"""What the record calls the schedule of the survey's runs."""
+
+_SEEDS_LISTED = 100
+
+
+class _Seen(NamedTuple):
+    run: Run
+    reading: Reading
+
+
+def name_at_level(target: str, level: str) -> str:
+    """Returns the name under which the record has the runs of a target at another level than its own."""
+    return f"{target}:isolation={level}"
+
+
+def system_of(run: Run) -> str:
+    """Reverses `name_at_level`."""
+    return run.target.partition(name_at_level("", ""))[0]
+
+
+def isolation_table(record: Record) -> list[IsolationRow]:
+    """Returns a row for each level that an invocation was to cover."""
+    planned = (call.levels.items() for call in reversed(record.calls))
+    rows: dict[tuple[str, str], list[_Seen]] = {
+        (target, level): [] for targets in planned for target, levels in targets for level in levels
+    }
+    for run in record.runs:
+        if run.isolation and (row := (system_of(run), run.isolation.requested)) in rows:
+            rows[row].append(_Seen(run, run.isolation))
+    return [_row(target, level, seen) for (target, level), seen in rows.items()]
+
+
+def _row(target: str, level: str, seen: Sequence[_Seen]) -> IsolationRow:
+    calm = [one for one in seen if not one.run.nemeses]
+    faulty = [one for one in seen if one.run.nemeses]
+    return {
+        "target": target,
+        "requested": level,
+        "without_faults": _model(calm, refuting=calm),
+        # A model that holds under faults must also hold between them.
+        "with_faults": _model(faulty, refuting=[*calm, *faulty]),
+        "anomalies": _anomalies(seen),
+        "lost_writes": _lost_writes(seen),
+        "phenomena": _phenomena(seen),
+    }
+
+
+def _model(seen: Sequence[_Seen], refuting: Sequence[_Seen]) -> ModelCell:
+    refuted = max((one.reading.refuted for one in refuting), default=0)
+    tested = [one for one in seen if one.reading.is_tested]
+    refutation: Refutation | None = None
+    if refuted:
+        proof = _best([one for one in refuting if one.reading.refuted == refuted])
+        refutation = {"model": ISOLATION_MODELS[refuted - 1], "anomaly": proof.reading.refuted_by, **_address(proof)}
+    return {
+        "is_tested": bool(tested),
+        "model": model_after(refuted) if tested else None,
+        "refutation": refutation,
+        "runs": len(tested),
+        "transactions": sum(one.reading.transactions for one in tested),
+        "faults": sorted({family for one in tested for family in one.run.applied}),
+        "seeds": [one.run.seed for one in tested if not one.run.is_measuring][:_SEEDS_LISTED],
+        "example": _address(_best(tested)) if tested else None,
+    }
+
+
+def _anomalies(seen: Sequence[_Seen]) -> list[AnomalyCount] | None:
+    """Returns None if no run could have shown any."""
+    if not any(one.reading.is_tested or one.reading.anomalies for one in seen):
+        return None
+    refuted = max(one.reading.refuted for one in seen)
+    listed: list[AnomalyCount] = []
+    for name in notable_anomalies((name for one in seen for name in one.reading.anomalies), refuted):
+        showing = [one for one in seen if name in one.reading.anomalies]
+        calm = [one for one in showing if not one.run.nemeses]
+        count = sum(one.reading.anomalies[name] for one in showing)
+        proof = _best([one for one in calm if one.run.folder] or showing)
+        listed.append({"type": name, "count": count, "runs": len(showing), "needs_faults": not calm, **_address(proof)})
+    return listed
+
+
+def _phenomena(seen: Sequence[_Seen]) -> dict[str, PhenomenonCell]:
+    cells: dict[str, PhenomenonCell] = {}
+    for name in PHENOMENA:
+        if most := most_seen((one.reading for one in seen), name):
+            showing = [one for one in seen if one.reading.phenomena.get(name) == most]
+            cells[name] = {"seen": most, "runs": len(showing), **_address(_best(showing))}
+    return cells
+
+
+def _lost_writes(seen: Sequence[_Seen]) -> LostWrites | None:
+    """Returns None if no run has measured them."""
+    measured = [one for one in seen if one.reading.lost_writes is not None]
+    if not measured:
+        return None
+    return {
+        "count": sum(one.reading.lost_writes or 0 for one in measured),
+        "runs": len(measured),
+        "faults": sorted({family for one in measured for family in one.run.applied}),
+        **_address(_best([one for one in measured if one.reading.lost_writes] or measured)),
+    }
+
+
+def _best(seen: Sequence[_Seen]) -> _Seen:
+    """Returns the last run that was saved, which is the least likely to have been deleted since."""
+    return next((one for one in reversed(seen) if one.run.folder), seen[0])
+
+
+def _address(seen: _Seen) -> ProvingRun:
+    return {"seed": seen.run.seed, "run": seen.run.folder}
+
+
+# The cells of the isolation table in words.
+
+ISOLATION_HEADINGS = ("requested", "without faults", "with faults", "anomalies", "writes lost")
+ISOLATION_CAPTION = "the strongest model not refuted"
+
+PHENOMENA_HEADINGS = ("requested", *PHENOMENA)
+PHENOMENA_CAPTION = "whether each phenomenon of Hermitage occurred; `writers` means only in transactions that write"
+
+
+def tables_by_target(rows: Sequence[IsolationRow]) -> dict[str, list[list[Cell]]]:
+    """Returns the table of each target, given the rows of the JSON document. Its columns are `ISOLATION_HEADINGS`."""
+    tables: dict[str, list[list[Cell]]] = {}
+    for row in rows:
+        models = [_model_cell(row[column]) for column in ("without_faults", "with_faults")]
+        cells = [
+            Cell(level_in_words(row["requested"])),
+            *models,
+            _anomalies_cell(row["anomalies"]),
+            _lost_writes_cell(row["lost_writes"]),
+        ]
+        tables.setdefault(row["target"], []).append(cells)
+    return tables
+
+
+def phenomena_by_target(rows: Sequence[IsolationRow]) -> dict[str, list[list[Cell]]]:
+    """Like `tables_by_target`, for `PHENOMENA_HEADINGS`. A target has this table only if a run tested any of them."""
+    tested = {row["target"] for row in rows if row.get("phenomena")}
+    tables: dict[str, list[list[Cell]]] = {}
+    for row in rows:
+        if row["target"] in tested:
+            cells = [_phenomenon_cell(row.get("phenomena", {}).get(name)) for name in PHENOMENA]
+            tables.setdefault(row["target"], []).append([Cell(level_in_words(row["requested"])), *cells])
+    return tables
+
+
+def _phenomenon_cell(cell: PhenomenonCell | None) -> Cell:
+    if cell is None:
+        return NOT_TESTED
+    runs = "1 run" if cell["runs"] == 1 else f"{cell['runs']:,} runs"
+    return Cell(cell["seen"], [] if cell["seen"] == "no" else [Proof(f"in {runs}", cell["run"])])
+
+
+def _model_cell(cell: ModelCell) -> Cell:
+    shown = []
+    if refutation := cell["refutation"]:
+        shown.append(Proof(f"{refutation['anomaly']} refutes {level_in_words(refutation['model'])}", refutation["run"]))
+    if not cell["is_tested"]:
+        return NOT_TESTED._replace(proofs=shown)
+    if cell["model"] and cell["example"]:
+        evidence = f"{cell['transactions']:,} transactions in {_runs(cell)}"
+        shown.append(Proof(evidence, cell["example"]["run"]))
+    return Cell(level_in_words(cell["model"] or "none"), shown)
+
+
+def _anomalies_cell(anomalies: Sequence[AnomalyCount] | None) -> Cell:
+    if anomalies is None:
+        return NOT_TESTED
+    shown = [
+        Proof(f"{one['type']}: {one['count']:,}" + ", only with faults" * one["needs_faults"], one["run"])
+        for one in anomalies
+    ]
+    return Cell(", ".join(one["type"] for one in anomalies) or "none", shown)
+
+
+def _lost_writes_cell(lost: LostWrites | None) -> Cell:
+    if lost is None:
+        return NOT_MEASURED
+    conditions = "" if lost["faults"] else " without faults"
+    return Cell(f"{lost['count']:,}{conditions}", [Proof(f"in {_runs(lost)}", lost["run"])])
+
+
+def _runs(cell: ModelCell | LostWrites) -> str:
+    runs = "1 run" if cell["runs"] == 1 else f"{cell['runs']:,} runs"
+    return f"{runs}, under {', '.join(cell['faults'])}" if cell["faults"] else runs
