@@ -12,7 +12,7 @@ from splitbrain.harness.batch._gate.progress import run_count, share_done
 from splitbrain.harness.batch._gate.runs import Purpose
 from splitbrain.harness.batch._reducing import automatic
 from splitbrain.harness.batch._workers import cpu_time
-from splitbrain.harness.cli._progress.time_left import share_and_time_left
+from splitbrain.harness.cli._progress import share_and_time_left
 from splitbrain.harness.cli._reducing import Reducing
 from splitbrain.harness.cli.ticker import Ticker
 from splitbrain.harness.contracts.verdict import Verdict

@@ -16,7 +16,7 @@ from splitbrain.harness.batch.campaign._results.findings import Finding, finding
 from splitbrain.harness.batch.campaign.runner import Runner
 from splitbrain.harness.cli._campaign import wording
 from splitbrain.harness.cli._campaign.known_rows import KnownRows
-from splitbrain.harness.cli._progress.time_left import share_and_time_left
+from splitbrain.harness.cli._progress import share_and_time_left
 from splitbrain.harness.cli._reducing import Reducing
 from splitbrain.harness.cli.output import echo
 from splitbrain.harness.cli.ticker import Ticker

@@ -1,4 +1,4 @@
-"""The part of a progress line that gives the share done and the time left."""
+"""Words the part of a progress line that gives the share of the work that is done, and the time left."""
 
 from __future__ import annotations
 
