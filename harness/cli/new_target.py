@@ -10,10 +10,23 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from splitbrain.harness.cli import ci_job
-from splitbrain.harness.cli._starter import database, fault_test, schemas, texts
-from splitbrain.harness.cli._starter.fault_test import FaultTest
-from splitbrain.harness.cli._starter.texts import as_yaml, template
+from splitbrain.harness.cli import _starter, ci_job
+from splitbrain.harness.cli._starter import (
+    DATABASE_BUDGET,
+    DATABASE_CLAIMS,
+    SCHEMAS_FOLDER,
+    FaultTest,
+    as_yaml,
+    chosen_database,
+    database_hints,
+    database_questions,
+    database_settings,
+    fault_test_for_compose,
+    fault_test_for_server,
+    is_protocol,
+    template,
+    with_schemas,
+)
 from splitbrain.harness.contracts import files, plugins
 from splitbrain.harness.contracts._checker_names import printed
 from splitbrain.harness.contracts.errors import UsageError
@@ -22,7 +35,7 @@ from splitbrain.harness.running.planning._targets import target_files
 from splitbrain.harness.running.planning._targets.compose_starter import Starter
 from splitbrain.harness.running.planning._targets.stand_ins import StandIns
 
-TEMPLATES = texts.TEMPLATES
+TEMPLATES = _starter.TEMPLATES
 
 
 @dataclass(frozen=True, slots=True)
@@ -137,11 +150,11 @@ def write(folder: Path, language: str, client: str, own: str | None, *, with_tes
     start = _from(folder, own) if own else f"{server.start} {{address}} {{port}} {{first}} {{data}}/log"
     stand_ins = StandIns([{"command": start}])
     start = stand_ins.in_settings({"command": start})["command"]
-    test = fault_test.for_server(folder, language, start) if with_test else None
+    test = fault_test_for_server(folder, language, start) if with_test else None
     is_cluster = bool(_PEER.search(start))
     claims = (CLAIMS if is_cluster else _SINGLE_CLAIMS).format(name=folder.name)
-    if database.is_protocol(client):
-        claims = database.CLAIMS.format(name=folder.name)
+    if is_protocol(client):
+        claims = DATABASE_CLAIMS.format(name=folder.name)
     elif test and test.target:
         claims += "".join(f"  {line}\n" for line in _fault_test_claims(f"target: {test.target}, "))
     settings = as_yaml(command=start) + ("" if is_cluster else _ONE_NODE) + described
@@ -178,16 +191,16 @@ def _write_for_starter(
     kept, ports = dict(starter.settings), starter.ports
     if client and "client" in kept:
         raise UsageError(f"{compose} already has a client: leave out --client")
-    test = fault_test.for_compose(folder, language, starter, kept) if with_test else None
-    if tested := database.chosen(starter, client, compose, with_test=with_test):
-        settings = as_yaml(**kept) + database.settings(tested, kept)
-        claims = database.CLAIMS.format(name=folder.name)
+    test = fault_test_for_compose(folder, language, starter, kept) if with_test else None
+    if tested := chosen_database(starter, client, compose, with_test=with_test):
+        settings = as_yaml(**kept) + database_settings(tested, kept)
+        claims = DATABASE_CLAIMS.format(name=folder.name)
         told = f"the system is taken to be a database, which clients reach with the protocol {tested.protocol}\n"
-        told += database.questions(tested, kept)
+        told += database_questions(tested, kept)
         return told + _write(folder, settings, claims, {}, [], compose, test=test)
     has_other_load = client or any(kept.get(name) for name in ("test", "client", "api"))
     if test and test.target and not has_other_load:
-        return database.hints(starter) + _write_fault_test(folder, test, test.target, compose)
+        return database_hints(starter) + _write_fault_test(folder, test, test.target, compose)
     role = next((role for role in reversed(list(ports)) if ports[role]), list(ports)[-1])
     described, sources, builds = _client(language, client or "http")
     usual = {"clients": role, "port": next(iter(ports[role]), 8080)}
@@ -199,13 +212,13 @@ def _write_for_starter(
         settings += _TESTS.format(node=as_yaml(node=list(ports)[-1]).strip())
     if "client" not in kept:
         settings += _CLIENT + (described if client else "".join(f"# {line}\n" for line in described.splitlines()))
-    if database.is_protocol(kept.get("client")):
-        claims = database.CLAIMS.format(name=folder.name)
+    if is_protocol(kept.get("client")):
+        claims = DATABASE_CLAIMS.format(name=folder.name)
     else:
         expectations = _expectations(kept | ({"client": {}} if client else {}))
         claims = _compose_claims(folder.name, starter, expectations, test.target if test else None)
     guessed = "".join(f"the service {name} is taken to be the test: see `test`\n" for name in starter.guessed)
-    hints = "" if client or "client" in kept else database.hints(starter)
+    hints = "" if client or "client" in kept else database_hints(starter)
     if test and not has_other_load:  # a scenario, which needs the settings but not a run of them
         contents = {f"{folder.name}.yaml": settings, "claims.yaml": claims, **test.files}
         written = _create(folder, contents, _job_steps(test, claims), compose)
@@ -333,12 +346,12 @@ def _create(
     if folder.exists():
         raise UsageError(f"{folder} already exists: choose another name")
     contents = {**contents, ".gitignore": "".join(f"/{path}\n" for path in dict.fromkeys(["runs", *outputs]))}
-    for file, text in schemas.with_schemas(contents).items():
+    for file, text in with_schemas(contents).items():
         (folder / file).parent.mkdir(parents=True, exist_ok=True)
         files.write(folder / file, text)
-    is_of_database = contents["claims.yaml"] == database.CLAIMS.format(name=folder.name)
-    job = ci_job.write(folder, builds, compose, budget=database.BUDGET if is_of_database else None)
-    return [f"wrote {', '.join(contents)}, {schemas.FOLDER}/", *job]
+    is_of_database = contents["claims.yaml"] == DATABASE_CLAIMS.format(name=folder.name)
+    job = ci_job.write(folder, builds, compose, budget=DATABASE_BUDGET if is_of_database else None)
+    return [f"wrote {', '.join(contents)}, {SCHEMAS_FOLDER}/", *job]
 
 
 def _built_from(source: str) -> str | None:

@@ -1,0 +1,292 @@
+"""Generates the parts of the projects that `splitbrain new target` writes."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import sys
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from importlib import resources
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+from splitbrain.harness.cli._manual.docs_command import MANUAL
+from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.foreign_text import printable
+from splitbrain.harness.running.planning._targets.compose_starter import Database, Starter
+
+TEMPLATES = "splitbrain.harness.templates"
+
+
+def template(name: str) -> str:
+    return resources.files(TEMPLATES).joinpath(name).read_text(encoding="utf-8")
+
+
+def as_yaml(**fields: object) -> str:
+    return yaml.safe_dump(fields, width=sys.maxsize, allow_unicode=True, sort_keys=False)
+
+
+# The first fault test of a generated project, with the helper for the fault API and the settings that run it.
+#
+# Everything that a test needs at run time is below `tests`, so that a compose service can mount that directory alone.
+
+_OVERRIDE = "tests/service.yaml"
+_TEST_SERVICE = "fault-tests"
+_PORT = 8080
+_JUNIT = "junit-platform-console-standalone"
+
+_LOAD_SETTINGS = ("name", "test", "client", "api", "claims", "clients", "port")
+"""The settings that describe another load, which the fault test replaces."""
+
+
+@dataclass(frozen=True, slots=True)
+class FaultTest:
+    """The text of each file, and the commands that build and run the test in the project's directory.
+
+    `target` is the file with the test's settings. A scenario has none. `outputs` are the directories of the builds.
+    """
+
+    files: Mapping[str, str]
+    builds: Sequence[str]
+    run: str
+    target: str | None = None
+    outputs: Sequence[str] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class _Runner:
+    """How one language's tests are built outside the simulation, and run inside it.
+
+    `restart` is the test of the generated store, and `outage` that of any HTTP service. In `builds` and `command`,
+    `{test}` stands for the chosen one, and `{tests}` for the directory as the node sees it.
+    """
+
+    restart: str
+    outage: str
+    helpers: Sequence[str] = ()
+    builds: Sequence[str] = ()
+    command: str = ""
+    report: str | None = None
+    image: str = "debian:stable-slim"
+    outputs: Sequence[str] = ("tests/build",)
+
+
+_RUNNERS = {
+    "go": _Runner(
+        "restart_test.go",
+        "outage_test.go",
+        helpers=("faults_test.go", "go.mod.in"),
+        builds=(
+            "env CGO_ENABLED=0 go test -C tests -c -o build/tests",
+            "env CGO_ENABLED=0 go build -o tests/build/test2json cmd/test2json",
+        ),
+        command="{tests}/build/test2json -p tests {tests}/build/tests -test.v=test2json",
+        report="output",
+    ),
+    "rust": _Runner(
+        "restart.rs",
+        "outage.rs",
+        helpers=("faults.rs", "Cargo.toml.in", "copy.toml"),
+        builds=("cargo test --manifest-path tests/Cargo.toml --config tests/copy.toml",),
+        command="{tests}/build/tests --test-threads=1",
+        outputs=("tests/build", "tests/target"),
+    ),
+    "java": _Runner(
+        "RestartTest.java",
+        "OutageTest.java",
+        helpers=("Faults.java",),
+        builds=(
+            f"mvn -q dependency:copy -Dartifact=org.junit.platform:{_JUNIT}:1.13.4 -Dmdep.stripVersion "
+            "-DoutputDirectory=tests/build",
+            f"javac --release 17 -cp tests/build/{_JUNIT}.jar -d tests/build/classes tests/Faults.java tests/{{test}}",
+        ),
+        command=f"java -jar {{tests}}/build/{_JUNIT}.jar execute --class-path {{tests}}/build/classes "
+        "--scan-class-path --reports-dir reports",
+        report="reports",
+        image="eclipse-temurin:21-jre",
+    ),
+    "node": _Runner(
+        "restart.test.mjs",
+        "outage.test.mjs",
+        helpers=("faults.mjs", "faults.d.mts"),
+        command="node --test --test-reporter=tap {tests}/{test}",
+        report="output",
+        image="node:22-slim",
+        outputs=("tests/node_modules",),
+    ),
+    "python": _Runner("test_restart.py.in", "test_outage.py.in"),
+}
+"""Python has no command and no helper: its test is a scenario."""
+
+
+def fault_test_for_server(folder: Path, language: str, start: str) -> FaultTest:
+    """Returns a test of the key-value store that the command `start` runs in `folder`."""
+    runner = _RUNNERS[language]
+    sources = _sources(folder, language, runner.restart, {})
+    if not runner.command:
+        return _scenario(sources)
+    command = runner.command.format(tests="{folder}/tests", test=runner.restart)
+    settings = as_yaml(
+        roles={"store": {"port": _PORT, "command": start}, "tests": {"idle": True}},
+        spare=["tests"],
+        test=[_entry(runner, name="tests", command=command, when="once")],
+    )
+    return _with_settings(folder, sources, settings, runner, runner.restart)
+
+
+def fault_test_for_compose(folder: Path, language: str, starter: Starter, settings: Mapping[str, Any]) -> FaultTest:
+    """Returns a test of the likeliest service. It runs in a service of its own, which an override file adds."""
+    runner, front, files = _RUNNERS[language], starter.front, starter.files
+    assert front is not None
+    sources = _sources(folder, language, runner.outage, {"NODE": front.node, "PORT": str(front.port or _PORT)})
+    if not runner.command:
+        return _scenario(sources)
+    # Compose resolves the paths in all files against the directory of the first.
+    mounted = os.path.relpath(folder / "tests", (folder / files[0]).parent)
+    service = {
+        "image": runner.image,
+        "command": runner.command.format(tests="/tests", test=runner.outage),
+        "volumes": [{"type": "bind", "source": f"./{mounted}".replace("$", "$$"), "target": "/tests"}],
+        **({"networks": list(front.networks)} if front.networks else {}),
+    }
+    sources[_OVERRIDE] = as_yaml(services={_TEST_SERVICE: service})
+    kept = {name: value for name, value in settings.items() if name not in _LOAD_SETTINGS}
+    # Without a health check, only `clients` makes the test wait until the service listens.
+    awaited = {"clients": [front.node], "port": front.port} if front.port else {}
+    own = {"compose": [*files, _OVERRIDE], **awaited, "test": [_entry(runner, service=_TEST_SERVICE)]}
+    return _with_settings(folder, sources, as_yaml(**kept | own), runner, runner.outage)
+
+
+def _sources(folder: Path, language: str, test: str, names: Mapping[str, str]) -> dict[str, str]:
+    """Returns the files of the test and its helpers. The suffix `.in` hides a template from this project's tools."""
+    values = {"FIRST_TEST": test, "TARGET_FILE": json.dumps(f"{folder.name}.yaml", ensure_ascii=False), **names}
+    placeholder = re.compile(rf"\b(?:{'|'.join(values)})\b")
+    texts = {name: template(f"{language}/tests/{name}") for name in (test, *_RUNNERS[language].helpers)}
+    return {
+        f"tests/{name.removesuffix('.in')}": placeholder.sub(lambda match: values[match[0]], text)
+        if name == test or name.endswith(".in")
+        else text
+        for name, text in texts.items()
+    }
+
+
+def _scenario(sources: Mapping[str, str]) -> FaultTest:
+    return FaultTest(sources, [], "pytest tests")
+
+
+def _entry(runner: _Runner, **fields: str) -> dict[str, str]:
+    return fields | ({"report": runner.report} if runner.report else {})
+
+
+def _with_settings(folder: Path, sources: Mapping[str, str], settings: str, runner: _Runner, test: str) -> FaultTest:
+    file = "tests.yaml" if folder.name != "tests" else "fault-tests.yaml"
+    builds, run = [build.format(test=test) for build in runner.builds], f"splitbrain run {file}"
+    heading = "".join(f"# {step}\n" for step in [*builds, run])
+    return FaultTest({file: heading + settings, **sources}, builds, run, file, runner.outputs)
+
+
+# The settings, claims and next steps for a compose file whose database is the system under test.
+
+PROTOCOL_KIND = "protocols"
+
+_DATABASE_CLIENT = """
+# splitbrain's own client sends operations to these services, and takes its login from the compose file.
+# For other settings, write `client: {{{protocol}: {{OPTION: VALUE}}}}`: see `splitbrain list protocols`.
+"""
+
+DATABASE_CLAIMS = """\
+# splitbrain gate claims.yaml
+defaults: {{target: {name}.yaml, time: 10s, seeds: 2}}
+claims:
+  # The gate asks the running servers what they promise. It tests each of those claims, with every workload and under
+  # every fault that applies, and says what it leaves out. To narrow that, add `workload` or `nemeses` to the defaults.
+  - default-claims
+  # A weaker setting of the servers also weakens the default claims. List what must hold with any setting, as in
+  # `- {{workload: WORKLOAD, nemeses: [kill], expect: CHECKER}}`; the gate's output shows the names.
+"""
+"""The claims file of a database. It has few seeds, because they apply to each workload."""
+
+DATABASE_BUDGET = "30m"
+"""The time that the CI job gives to these claims. A SQL database has eight workloads, each with runs of its own."""
+
+
+def chosen_database(starter: Starter, client: str | None, compose: Path, *, with_test: bool) -> Database | None:
+    """Returns the database to test: the one that `client` names, or else one that is the whole system and has no load.
+
+    Raises `UsageError` if no service seems to speak the protocol `client`, and the settings name none.
+    """
+    if client is None:
+        has_load = with_test or any(starter.settings.get(name) for name in ("test", "client", "api"))
+        return next((database for database in starter.databases if database.is_whole_system and not has_load), None)
+    if client not in plugins.names(PROTOCOL_KIND):
+        return None
+    for database in starter.databases:
+        if database.protocol == client:
+            return database
+    if not starter.settings.get("clients") and len(starter.ports) > 1:
+        raise UsageError(
+            f"cannot tell which service of {compose} speaks {client}: add its usual port to the service's `expose`"
+        )
+    [(role, ports), *_] = starter.ports.items()
+    return Database(client, [role], {role: ports[0]} if ports and not starter.settings.get("clients") else {}, False)
+
+
+def is_protocol(client: object) -> bool:
+    """Returns whether the value of the field `client` names a protocol, with or without options."""
+    names = client if isinstance(client, Mapping) else [client]
+    return any(name in plugins.names(PROTOCOL_KIND) for name in names)
+
+
+def database_hints(starter: Starter) -> str:
+    """Returns a line for each database that the project does not test by itself."""
+    return "".join(
+        f"to test {', '.join(database.clients)} as a database instead, add --client {database.protocol}\n"
+        for database in starter.databases
+    )
+
+
+def database_settings(database: Database, kept: Mapping[str, Any]) -> str:
+    """Returns the YAML of the settings that `kept` lacks."""
+    missing: dict[str, Any] = {} if "clients" in kept else {"clients": list(database.clients)}
+    if database.ports and not _is_settled(kept):
+        [port, *others] = set(database.ports.values())
+        missing |= {"ports": dict(database.ports)} if others else {"port": port}
+    asked = "".join(f"# {line}\n" for line in database_questions(database, kept).splitlines())
+    return _DATABASE_CLIENT.format(protocol=database.protocol) + asked + as_yaml(**missing, client=database.protocol)
+
+
+def database_questions(database: Database, kept: Mapping[str, Any]) -> str:
+    """Returns a line for each choice that the user must check, unless the settings `kept` have made it."""
+    lines = [f"could not read {what}" for what in database.unread]
+    if lines:
+        lines.append("please check: the ports, the roles and the login come from the other settings")
+    lines += [f"please check: {question}" for question in database.questions]
+    return "" if _is_settled(kept) else "".join(f"{printable(line)}\n" for line in lines)
+
+
+def _is_settled(kept: Mapping[str, Any]) -> bool:
+    return not kept.keys().isdisjoint(("clients", "port", "ports"))
+
+
+# The JSON Schemas with which editors check the YAML files of a project.
+#
+# The project gets its own copy of each schema. A URL would need a network, and the path of the installation would exist
+# neither in another checkout nor outside the launcher's container.
+
+SCHEMAS_FOLDER = ".schemas"
+
+
+def with_schemas(contents: Mapping[str, str]) -> dict[str, str]:
+    """Adds the schemas to the files of a project, and names one in the first line of each target and claims file."""
+    project = {**contents, f"{SCHEMAS_FOLDER}/.gitattributes": "*.json linguist-generated -diff\n"}
+    for file, text in contents.items():
+        if file.endswith(".yaml") and "/" not in file:  # the others are compose files
+            schema = "claims.json" if file == "claims.yaml" else "target.json"
+            project[file] = f"# yaml-language-server: $schema={SCHEMAS_FOLDER}/{schema}\n{text}"
+            project[f"{SCHEMAS_FOLDER}/{schema}"] = (MANUAL / "schemas" / schema).read_text(encoding="utf-8")
+    return project
