@@ -7,8 +7,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import asdict, replace
 
 from splitbrain.harness.clusters.docker import wiring
-from splitbrain.harness.clusters.linux._forwarding.callers import TEST_VARIABLE
-from splitbrain.harness.clusters.linux._forwarding.forwarder import Route
+from splitbrain.harness.clusters.linux._forwarding import TEST_VARIABLE, Route
 from splitbrain.harness.contracts._load.command_suite import HasCommandSuite
 from splitbrain.harness.contracts.errors import ClusterError
 from splitbrain.harness.contracts.system import Command, System

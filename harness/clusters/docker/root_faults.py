@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from splitbrain.harness.clusters.docker.launch import DATA, isolate
 from splitbrain.harness.clusters.docker.node import DockerNode, Placement
 from splitbrain.harness.clusters.linux import cgroups, nft
-from splitbrain.harness.clusters.linux._forwarding.forwarder import Forwarder, Route
+from splitbrain.harness.clusters.linux._forwarding import Forwarder, Route
 from splitbrain.harness.clusters.linux.capabilities import NodeCapabilities
 from splitbrain.harness.clusters.linux.cgroups import Group
 from splitbrain.harness.clusters.linux.disks.volume import Volume

@@ -28,7 +28,7 @@ from splitbrain.harness.clusters.docker._pid_one.namespace import CAPABILITY, Pr
 from splitbrain.harness.clusters.docker.launch import DATA, LOGS
 from splitbrain.harness.clusters.linux import commands, logs, nft, processes
 from splitbrain.harness.clusters.linux._clocks import gate
-from splitbrain.harness.clusters.linux._forwarding.forwarder import Forwarder
+from splitbrain.harness.clusters.linux._forwarding import Forwarder
 from splitbrain.harness.clusters.linux.agent import beside
 from splitbrain.harness.clusters.linux.capabilities import NodeCapabilities, problems
 from splitbrain.harness.clusters.linux.cgroups import CPU, MEMORY, Group

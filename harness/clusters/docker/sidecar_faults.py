@@ -37,7 +37,7 @@ from splitbrain.harness.contracts.errors import ClusterError
 if TYPE_CHECKING:
     from docker import APIClient
 
-    from splitbrain.harness.clusters.linux._forwarding.forwarder import Route
+    from splitbrain.harness.clusters.linux._forwarding import Route
 
 MODULE = "splitbrain.harness.clusters.docker.sidecar"
 
