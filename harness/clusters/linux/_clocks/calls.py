@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from splitbrain.harness.clusters.linux._clocks.setting import WALL_CLOCKS
-from splitbrain.harness.contracts._arch.abi import Abi
+from splitbrain.harness.contracts._arch import Abi
 
 ABSOLUTE = 1
 """TIMER_ABSTIME, and TFD_TIMER_ABSTIME."""

@@ -23,7 +23,7 @@ from typing import NamedTuple
 from splitbrain.harness.clusters.linux import processes
 from splitbrain.harness.clusters.linux._clocks import calls, elf
 from splitbrain.harness.contracts import _arch
-from splitbrain.harness.contracts._arch.abi import Abi
+from splitbrain.harness.contracts._arch import Abi
 
 SETTING = struct.Struct("<3xIqqq")
 """The version and the `Setting`, which follow the first byte of the clock code."""

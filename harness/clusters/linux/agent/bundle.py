@@ -17,11 +17,11 @@ _OLD_NAMES = tuple(
 OUTSIDE = ("__init__.py", "__init__.pyi", *_OLD_NAMES)
 _MODELS = ("cluster", "dependencies", "operation", "optional_attributes", "service", "system", "target", "versions")
 _BASICS = ("__init__", "_placement", "_plugin_references", "_spelling", "errors", "plugins", "renamed", "suggestions")
-_PARTS_OF_MODELS = ("_output_limits", "_plugin_view", "_published_ports")
+_PARTS_OF_MODELS = ("_arch", "_output_limits", "_plugin_view", "_published_ports")
 CONTRACTS = tuple(f"{name}.py" for name in (*_BASICS, *_MODELS, *_PARTS_OF_MODELS))
 CLUSTERS = ("__init__.py", "damage.py")
 FILES = ("__init__.py", *(f"contracts/{one}" for one in CONTRACTS), *(f"clusters/{one}" for one in CLUSTERS))
-FOLDERS = ("contracts/_abilities", "contracts/_arch", "contracts/faults", "node", "clusters/linux")
+FOLDERS = ("contracts/_abilities", "contracts/faults", "node", "clusters/linux")
 
 _EPOCH = (1980, 1, 1, 0, 0, 0)
 
