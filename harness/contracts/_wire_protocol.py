@@ -11,7 +11,7 @@ from splitbrain.harness.contracts._plugin_view import PluginView
 from splitbrain.harness.contracts.cluster import RunsCommands
 
 if TYPE_CHECKING:
-    from splitbrain.harness.contracts._service_settings.settings import ServiceSettings
+    from splitbrain.harness.contracts._service_settings import ServiceSettings
     from splitbrain.harness.contracts.client import Client, SyncClient
     from splitbrain.harness.contracts.cluster import Cluster
     from splitbrain.harness.contracts.system import System

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 
-from splitbrain.harness.contracts._service_settings.settings import ServiceSettings, is_variable
+from splitbrain.harness.contracts._service_settings import ServiceSettings, is_variable
 from splitbrain.targets.request_errors import Malformed, NotSent, Unanswered, plain
 
 

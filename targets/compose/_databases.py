@@ -6,8 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
 from splitbrain.harness.contracts import plugins
-from splitbrain.harness.contracts._service_settings.mounted import Mounted
-from splitbrain.harness.contracts._service_settings.settings import ServiceSettings
+from splitbrain.harness.contracts._service_settings import Mounted, ServiceSettings
 from splitbrain.harness.contracts.errors import SplitbrainError
 from splitbrain.harness.running.planning._targets.compose_starter import Database
 from splitbrain.targets.compose import references

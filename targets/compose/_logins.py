@@ -6,8 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from splitbrain.harness.contracts._service_settings.mounted import Mounted, Unreadable
-from splitbrain.harness.contracts._service_settings.settings import ServiceSettings
+from splitbrain.harness.contracts._service_settings import Mounted, ServiceSettings, Unreadable
 from splitbrain.targets.compose.planned import PlannedService, role_of
 
 _FROM_FILE = "_FILE"

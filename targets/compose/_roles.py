@@ -6,8 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 
-from splitbrain.harness.contracts._service_settings.commands import Command
-from splitbrain.harness.contracts._service_settings.settings import ServiceSettings
+from splitbrain.harness.contracts._service_settings import Command, ServiceSettings
 from splitbrain.harness.contracts._wire_protocol import FindsLogin, KnowsImages, OfProtocol
 from splitbrain.targets.compose.fields import Service
 from splitbrain.targets.compose.planned import role_of

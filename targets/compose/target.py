@@ -15,7 +15,7 @@ from pydantic import Field, ValidationError
 
 from splitbrain.harness.clusters import voidstar
 from splitbrain.harness.contracts._load.command_suite import CommandSuite
-from splitbrain.harness.contracts._service_settings.settings import ServiceSettings
+from splitbrain.harness.contracts._service_settings import ServiceSettings
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import PlanError
 from splitbrain.harness.contracts.observations import ASSERTIONS

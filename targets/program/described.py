@@ -19,7 +19,7 @@ from splitbrain.harness.contracts._copies import Copies, ReadsCopies
 from splitbrain.harness.contracts._described_requests import SentRequest
 from splitbrain.harness.contracts._load.command_suite import WORKLOAD, CommandSuite
 from splitbrain.harness.contracts._load.traits import traits_of
-from splitbrain.harness.contracts._service_settings.settings import ServiceSettings
+from splitbrain.harness.contracts._service_settings import ServiceSettings
 from splitbrain.harness.contracts._statements import VariesStatements
 from splitbrain.harness.contracts._wire_protocol import OfProtocol
 from splitbrain.harness.contracts.claims import Claim, Expectation

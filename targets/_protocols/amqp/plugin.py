@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any
 
-from splitbrain.harness.contracts._service_settings.settings import ServiceSettings
+from splitbrain.harness.contracts._service_settings import ServiceSettings
 from splitbrain.harness.contracts._wire_protocol import Servers
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.operation import Operation

@@ -8,7 +8,7 @@ from functools import partial
 from typing import Any
 
 from splitbrain.harness.contracts._copies import Copies
-from splitbrain.harness.contracts._service_settings.settings import ServiceSettings
+from splitbrain.harness.contracts._service_settings import ServiceSettings
 from splitbrain.harness.contracts._wire_protocol import Servers
 from splitbrain.harness.contracts.options import duration, flag
 from splitbrain.targets._promises.claims import reason

@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from splitbrain.harness.contracts._service_settings.settings import ServiceSettings
+from splitbrain.harness.contracts._service_settings import ServiceSettings
 from splitbrain.targets._protocols.kafka.brokers import PORT
 from splitbrain.targets._protocols.logins import first_listed
 

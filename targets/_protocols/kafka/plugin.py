@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from splitbrain.harness.contracts._service_settings.settings import ServiceSettings
+from splitbrain.harness.contracts._service_settings import ServiceSettings
 from splitbrain.harness.contracts._wire_protocol import Servers
 from splitbrain.harness.contracts.client import Client
 from splitbrain.harness.contracts.operation import Operation

@@ -9,7 +9,7 @@ from itertools import pairwise
 from typing import Any
 
 from splitbrain.harness.contracts._copies import Copies
-from splitbrain.harness.contracts._service_settings.settings import ServiceSettings
+from splitbrain.harness.contracts._service_settings import ServiceSettings
 from splitbrain.harness.contracts._wire_protocol import Servers
 from splitbrain.harness.contracts.options import integer
 from splitbrain.harness.contracts.workload import Workload

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from splitbrain.harness.contracts._service_settings.settings import ServiceSettings
+from splitbrain.harness.contracts._service_settings import ServiceSettings
 from splitbrain.targets._protocols.logins import first_of
 from splitbrain.targets._protocols.postgresql.flavor import FLAVOR
 from splitbrain.targets._protocols.sql.logins import from_url, from_variables, is_bitnami_replica

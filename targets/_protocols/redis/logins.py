@@ -8,9 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import takewhile
 from pathlib import PurePosixPath
 
-from splitbrain.harness.contracts._service_settings.commands import without_comments
-from splitbrain.harness.contracts._service_settings.formats import directives_in
-from splitbrain.harness.contracts._service_settings.settings import ServiceSettings
+from splitbrain.harness.contracts._service_settings import ServiceSettings, directives_in, without_comments
 from splitbrain.targets._protocols.logins import checked
 
 _SHELLS = ("sh", "bash", "ash", "dash")

@@ -10,7 +10,7 @@ from typing import Any
 
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts._copies import Copies, ReadsCopies
-from splitbrain.harness.contracts._service_settings.settings import ServiceSettings
+from splitbrain.harness.contracts._service_settings import ServiceSettings
 from splitbrain.harness.contracts._wire_protocol import (
     ACCEPTED,
     PROBE,
