@@ -20,8 +20,7 @@ from splitbrain.harness.contracts.generators.table import Table
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.options import flag, integer
 from splitbrain.harness.contracts.workload import LOST_WRITES
-from splitbrain.workloads._logs.base import PolledLogs
-from splitbrain.workloads._logs.polls import poll
+from splitbrain.workloads._logs import PolledLogs, poll
 from splitbrain.workloads.commits import committing, list_committed
 from splitbrain.workloads.connected import Connected
 from splitbrain.workloads.final_reads import tried

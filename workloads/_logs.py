@@ -1,14 +1,20 @@
-"""The operation `poll`, and the final polls, which read each log to its end."""
+"""What the workloads `log` and `stream` share: their base class, the operation `poll`, and the final polls."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
+from copy import copy
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
-from splitbrain.harness.contracts.generators import Context, Generator, limit
+from splitbrain.harness.contracts.generators import Context, Generator, concat, limit
 from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, Pending, node
 from splitbrain.harness.contracts.operation import Operation, Type
-from splitbrain.workloads.final_reads import FINAL_PAUSE_S, FINAL_TRIES
+from splitbrain.workloads.base import BaseWorkload
+from splitbrain.workloads.final_reads import FINAL_PAUSE_S, FINAL_TRIES, tried
+
+if TYPE_CHECKING:
+    from splitbrain.harness.contracts.history import History
 
 _EMPTY_POLLS = 3
 """The empty polls in a row that show the end. One does not, because a client library may fetch in the background."""
@@ -118,3 +124,25 @@ def _last_offsets(polled: Operation) -> Iterator[tuple[str, int]]:
                 match messages:
                     case [*_, [int(offset), _]]:
                         yield str(key), offset
+
+
+class PolledLogs(BaseWorkload):
+    """A workload that `ReadsAgain` if its logs are `retained`. Otherwise, expiry would look like a loss or a skip."""
+
+    retained = False
+    _positions = Positions(())
+
+    @property
+    def _ends_with_new_clients(self) -> bool:
+        return self.retained
+
+    def _final_after(self, history: History) -> Generator:
+        informed = copy(self)
+        informed._positions = Positions(history)
+        return informed.final()  # a user's subclass may override it
+
+    def _final_polls(self, assign: Operation | None = None) -> Generator:
+        """Returns the final polls of one thread."""
+        if self.retained:
+            return polls_to_the_end(self._positions, assign)
+        return concat(tried(assign), tried(poll())) if assign else tried(poll())
