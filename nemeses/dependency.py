@@ -20,8 +20,7 @@ from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection
 from splitbrain.harness.contracts.nemesis import FaultImpact
 from splitbrain.harness.contracts.system import System
-from splitbrain.nemeses._connections.behaviours import BEHAVIOURS, USERS, fields_of
-from splitbrain.nemeses._connections.clients import callers_in
+from splitbrain.nemeses._connections import BEHAVIOURS, BEHAVIOURS_BY_OPTION, callers_in, disruption_fields
 from splitbrain.nemeses.endpoints import LINKS, OnDependencies, links_of, pick
 from splitbrain.nemeses.victims import SEED_BITS
 
@@ -85,7 +84,9 @@ class Dependency(OnDependencies):
         )
         self.needs = frozenset(DISRUPTIONS[kind].capability for kind in self.kinds)
         self.delay_s = None if delay is None else options.duration(own, "delay", delay, min_s=0.001, max_s=60)
-        self._fields = fields_of(own, self.kinds, jitter=jitter, loss=loss, rate=rate, size=size, direction=direction)
+        self._fields = disruption_fields(
+            own, self.kinds, jitter=jitter, loss=loss, rate=rate, size=size, direction=direction
+        )
         if self.delay_s:
             self._fields["delay_ms"] = round(self.delay_s * 1000)
 
@@ -101,7 +102,7 @@ class Dependency(OnDependencies):
             self.needs |= {CLIENTS}
 
     def unused_options(self, source: Source) -> Mapping[str, str]:
-        return unless_scheduled(source) | unless_chosen("behaviours", self.kinds, **USERS)
+        return unless_scheduled(source) | unless_chosen("behaviours", self.kinds, **BEHAVIOURS_BY_OPTION)
 
     def draw(self, random: _random.Random) -> Mapping[str, Any]:
         """Returns the random parameters of one fault: `kind`, `seed` and, for a delay, `delay_ms`."""

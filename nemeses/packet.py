@@ -18,8 +18,7 @@ from splitbrain.harness.contracts.dependencies import CLIENTS, DISRUPTIONS, Disr
 from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection
 from splitbrain.harness.contracts.nemesis import FaultImpact
 from splitbrain.harness.contracts.system import System
-from splitbrain.nemeses._connections import clients as of_clients
-from splitbrain.nemeses._connections.behaviours import rate_kbit
+from splitbrain.nemeses._connections import extend_to_clients, heal_with_clients, rate_kbit, suggest_clients
 from splitbrain.nemeses.targeted import Targeted
 from splitbrain.nemeses.victims import resolve
 
@@ -95,7 +94,7 @@ class Packet(Targeted):
         self._has_peers = len(system.nodes) > 1
 
     def check_nodes(self, nodes: Sequence[str]) -> None:
-        with of_clients.suggested():
+        with suggest_clients():
             super().check_nodes(nodes)
 
     def unused_options(self, source: Source) -> Mapping[str, str]:
@@ -125,11 +124,11 @@ class Packet(Targeted):
         kind = next(kind for kind, field in _FOR_CLIENTS.items() if field in shape)
         disruption = Disruption(kind, direction="replies", **shape)
         links = [(CLIENTS, node) for node in nodes]  # `shape` has covered the nodes that run test commands
-        return await of_clients.extend(injection, network, fault.id, links, disruption)
+        return await extend_to_clients(injection, network, fault.id, links, disruption)
 
     async def heal(self, cluster: Cluster, fault: Fault) -> Mapping[str, Evidence]:
         if self._reaches_clients:
-            return await of_clients.mend(_network(cluster), fault.id)
+            return await heal_with_clients(_network(cluster), fault.id)
         return await _network(cluster).mend(fault.id)
 
     async def teardown(self, cluster: Cluster) -> None:

@@ -24,7 +24,7 @@ from splitbrain.harness.running.execution._faults.schedule import (
     PRIMARIES,
 )
 from splitbrain.nemeses import fault_timing, grudges
-from splitbrain.nemeses._connections import clients as of_clients
+from splitbrain.nemeses._connections import callers_in, extend_to_clients, heal_with_clients, suggest_clients
 from splitbrain.nemeses.targeted import Targeted
 from splitbrain.nemeses.victims import SEED_BITS, Victims, require_nodes, resolve
 
@@ -112,7 +112,7 @@ class Partition:
         self.description = replace(self.description, action=action, nodes_min=1)
 
     def meet_system(self, system: System) -> None:
-        self._client_callers = of_clients.callers_in(system)
+        self._client_callers = callers_in(system)
 
     def isolate_from(self, others: Sequence[str]) -> None:
         """Records the nodes that have other roles. A partition also separates them from the targeted nodes.
@@ -150,7 +150,7 @@ class Partition:
         The check fails if there are fewer than two nodes, if a requested grudge does not fit the cluster, or if
         `targets` would cut no link.
         """
-        with of_clients.suggested():
+        with suggest_clients():
             require_nodes(self.family, self.description.nodes_min, [*nodes, *self._others])
         for grudge in () if self._by_default else self.grudges:
             _drops(nodes, {"grudge": grudge, "seed": 0})
@@ -176,11 +176,11 @@ class Partition:
         isolated = resolve(fault.draw, cluster.nodes) if self._cuts_clients else []
         links = [(caller, node) for node in isolated for caller in self._client_callers if caller != node]
         disruption = Disruption(_FOR_CLIENTS[fault.draw.get("manner", "drop")])
-        return await of_clients.extend(Injection({"drops": drops}, nodes), network, fault.id, links, disruption)
+        return await extend_to_clients(Injection({"drops": drops}, nodes), network, fault.id, links, disruption)
 
     async def heal(self, cluster: Cluster, fault: Fault) -> Mapping[str, Evidence]:
         if self._cuts_clients:
-            return await of_clients.mend(_network(cluster), fault.id)
+            return await heal_with_clients(_network(cluster), fault.id)
         return await _network(cluster).mend(fault.id)
 
     async def teardown(self, cluster: Cluster) -> None:
