@@ -13,7 +13,7 @@ from splitbrain.targets.compose import references
 from splitbrain.targets.compose._roles import Roles, Software, declared_ports, roles_of
 from splitbrain.targets.compose.fields import ComposeFile, Service
 from splitbrain.targets.compose.planned import role_of
-from splitbrain.targets.program._protocol import settings
+from splitbrain.targets.program._protocol import PROTOCOL_KIND, create_protocol
 
 
 def databases(services: Mapping[str, Service], file: ComposeFile) -> list[Database]:
@@ -31,9 +31,9 @@ def databases(services: Mapping[str, Service], file: ComposeFile) -> list[Databa
 
 
 def _software() -> Iterator[tuple[str, Software]]:
-    for protocol in plugins.names(settings.KIND):
+    for protocol in plugins.names(PROTOCOL_KIND):
         try:
-            yield protocol, Software(plugins.load(settings.KIND, protocol), settings.create(protocol, {}).port)
+            yield protocol, Software(plugins.load(PROTOCOL_KIND, protocol), create_protocol(protocol, {}).port)
         except SplitbrainError:  # a third party's protocol may be broken, or have required options
             continue
 

@@ -29,7 +29,7 @@ from splitbrain.targets.compose import _logins as logins
 from splitbrain.targets.compose import suite_services
 from splitbrain.targets.compose.planned import PlannedService, ServiceName, unescaped
 from splitbrain.targets.program import readiness
-from splitbrain.targets.program._protocol.service import logins_of
+from splitbrain.targets.program._protocol import logins_of
 from splitbrain.targets.program.described import Described
 from splitbrain.targets.program.field_types import Port
 from splitbrain.targets.program.fields import TestFields

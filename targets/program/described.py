@@ -42,7 +42,7 @@ from splitbrain.targets.program._api.settings import HOST_REFUSALS, LOCAL_HOST
 from splitbrain.targets.program._api.settings import WORKLOAD as API
 from splitbrain.targets.program._leader_answers import named_nodes, quotable
 from splitbrain.targets.program._operator_programs import rejoin
-from splitbrain.targets.program._protocol.service import ProtocolService
+from splitbrain.targets.program._protocol import ProtocolService
 from splitbrain.targets.program.fields import DELETE, Leader, Promise, Ready, TestFields
 from splitbrain.targets.program.fields import Client as ClientFields
 from splitbrain.targets.program.http import Answer, Requests

@@ -33,7 +33,7 @@ from splitbrain.harness.running.planning._reading.documents import Location
 from splitbrain.harness.running.planning._reading.plugin_types import EXPECTATION
 from splitbrain.targets.program import command_line, result_paths, start_dates, templates
 from splitbrain.targets.program._api import settings as api_settings
-from splitbrain.targets.program._protocol import settings as protocol_settings
+from splitbrain.targets.program._protocol import PROTOCOL_KIND, described_protocol, filled_options, read_options
 from splitbrain.targets.program.field_types import (
     AS_TYPED,
     NODE,
@@ -224,7 +224,7 @@ class Client(Strict):
     @model_validator(mode="before")
     @classmethod
     def _names_exist(cls, raw: Any, info: ValidationInfo) -> Any:
-        protocols = plugins.names(protocol_settings.KIND)
+        protocols = plugins.names(PROTOCOL_KIND)
         if isinstance(raw, str):
             if re.search("[@=]|:/|//", raw):  # not quoted, because it may hold a password
                 raise ValueError(
@@ -241,7 +241,7 @@ class Client(Strict):
             if spelled(str(name), known) not in known:
                 raise invalid((name,), no_such("field or protocol", str(name), known))
         fields = {spelled(name, known): value for name, value in raw.items()}
-        return fields | {name: protocol_settings.read(name, fields[name], info) for name in protocols if name in fields}
+        return fields | {name: read_options(name, fields[name], info) for name in protocols if name in fields}
 
     @model_validator(mode="after")
     def _one_kind(self) -> Client:
@@ -274,7 +274,7 @@ class Client(Strict):
 
     @property
     def protocol_options(self) -> dict[str, Any]:
-        return protocol_settings.filled(next(iter((self.model_extra or {}).values()), {}))
+        return filled_options(next(iter((self.model_extra or {}).values()), {}))
 
     @property
     def usual_port(self) -> int | None:
@@ -289,7 +289,7 @@ class Client(Strict):
 
     def _described_protocol(self) -> WireProtocol:
         """Creates the protocol to read its attributes, which is possible before the secrets are known."""
-        return protocol_settings.described(str(self.protocol), self.protocol_options)
+        return described_protocol(str(self.protocol), self.protocol_options)
 
 
 def _promise(raw: object) -> object:

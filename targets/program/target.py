@@ -19,7 +19,7 @@ from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.running.planning._reading import documents
 from splitbrain.harness.running.planning._secrets.logins import Logins
 from splitbrain.targets.program import command_line, templates
-from splitbrain.targets.program._protocol.service import logins_of
+from splitbrain.targets.program._protocol import logins_of
 from splitbrain.targets.program.described import ANSWER_S_MAX as ANSWER_S_MAX
 from splitbrain.targets.program.described import POLL_S as POLL_S
 from splitbrain.targets.program.described import READY_S_MAX as READY_S_MAX

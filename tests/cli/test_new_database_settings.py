@@ -10,7 +10,7 @@ import pytest
 
 from splitbrain.harness.contracts import _service_settings, plugins
 from splitbrain.harness.contracts._service_settings import Mounted, ServiceSettings
-from splitbrain.targets.program._protocol.service import logins_of
+from splitbrain.targets.program._protocol import logins_of
 from tests.cli.test_new_database import generated
 
 PADDING = "# port 1, in a comment of the stock file\n" * 3000
