@@ -22,10 +22,16 @@ from splitbrain.harness.batch._comparing.tradeoff import turned_away
 from splitbrain.harness.contracts._documents.comparison import RefusalCounts, RegionFigures, TargetFigures, Targets
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.reports import figures, lanes
-from splitbrain.reports._choosing import partition
-from splitbrain.reports._choosing.finding import headline, undrawn_costs
-from splitbrain.reports._choosing.latency_chart import latency_chart
-from splitbrain.reports._choosing.layout_picture import layout_picture
+from splitbrain.reports._choosing import (
+    PARTITION_MARGIN,
+    PARTITION_WIDTH,
+    headline,
+    latency_chart,
+    layout_picture,
+    most_telling_partition,
+    partitions,
+    undrawn_costs,
+)
 from splitbrain.reports.backdrop import Backdrop
 from splitbrain.reports.data import RunData
 from splitbrain.reports.html import save
@@ -293,10 +299,9 @@ def comparison(rows: Sequence[ComparisonRow]) -> str:
 def _trade_off(rows: Sequence[ComparisonRow]) -> dict[str, object]:
     """Returns the variables of the picture of one partition. `drawn_fault` is None if no client was cut off."""
     of_targets = [
-        partition.partitions(row.run, (row.measured.get("runs") or [row.measured])[0]) if row.run else {}
-        for row in rows
+        partitions(row.run, (row.measured.get("runs") or [row.measured])[0]) if row.run else {} for row in rows
     ]
-    fault = partition.most_telling(of_targets)
+    fault = most_telling_partition(of_targets)
     drawn = [of_target.get(fault or "") for of_target in of_targets]
     return {
         "drawn_fault": fault,
@@ -305,8 +310,8 @@ def _trade_off(rows: Sequence[ComparisonRow]) -> dict[str, object]:
             (row, cut, list(undrawn_costs(row, cut.outcomes if cut else set())))
             for row, cut in zip(rows, drawn, strict=True)
         ],
-        "lane_width": partition.WIDTH,
-        "lane_margin": partition.MARGIN,
+        "lane_width": PARTITION_WIDTH,
+        "lane_margin": PARTITION_MARGIN,
     }
 
 

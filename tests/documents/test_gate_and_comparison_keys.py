@@ -22,7 +22,7 @@ OF_GATES = [
 OF_COMPARISONS = [
     "harness/batch/_comparing/*.py",
     "harness/cli/_comparing/*.py",
-    "reports/_choosing/*.py",
+    "reports/_choosing.py",
     "reports/compare.py",
 ]
 NOT_FIELDS = (

@@ -9,8 +9,7 @@ import pytest
 
 from splitbrain.harness.batch._comparing import comparison, conditions, pooling
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.reports._choosing import harm
-from splitbrain.reports._choosing.partition import partitions
+from splitbrain.reports._choosing import lost_write_requests, partitions, stale_read_requests
 from splitbrain.reports.compare import write_comparison
 from splitbrain.reports.data import RunData
 from tests.reports.chromium import Chromium
@@ -50,8 +49,8 @@ def test_the_picture_has_the_requests_that_the_table_counts(measured: dict[str, 
             lanes = [partition.sides[side].lanes["answered"] for partition in drawn]
             assert sum(lane.among for lane in lanes) == sum(kind["asked"] for kind in kinds.values()) > 0
             assert sum(lane.count.value for lane in lanes) == sum(kind["served"] for kind in kinds.values())
-        assert len(harm.lost_writes(run, figures).events) == figures["lost_writes"]
-        assert len(harm.stale_reads(run, figures).events) >= figures["stale_reads"]["stale"]
+        assert len(lost_write_requests(run, figures).events) == figures["lost_writes"]
+        assert len(stale_read_requests(run, figures).events) >= figures["stale_reads"]["stale"]
 
 
 def test_each_store_shows_its_own_half_of_the_trade_off(measured: dict[str, Any], tmp_path: Path) -> None:
