@@ -14,7 +14,7 @@ from splitbrain.harness.contracts._documents.anomalies import anomaly_of
 from splitbrain.harness.contracts._documents.run_commands import CheckDocument
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.reports import figures
-from splitbrain.reports._workspace.answers import wrong_answers
+from splitbrain.reports._workspace import wrong_answers
 from splitbrain.reports.backdrop import OUTCOME_LOOKS, Backdrop
 from splitbrain.reports.counterexample import counterexample
 from splitbrain.reports.data import ClaimRecord, installed_version

@@ -29,7 +29,7 @@ from splitbrain.reports.transactions import is_transaction, lines
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
-    from splitbrain.reports._workspace.answers import WrongAnswer
+    from splitbrain.reports._workspace import WrongAnswer
 
 OPS_MAX = 40
 

@@ -39,7 +39,7 @@ from splitbrain.reports.series import Series, series
 from splitbrain.reports.text import clean, count, duration, flatten, number, percent, share, show
 
 if TYPE_CHECKING:
-    from splitbrain.reports._workspace.proofs import Proofs
+    from splitbrain.reports._workspace import Proofs
     from splitbrain.reports.counterexample import Counterexample
     from splitbrain.reports.lamport import Lamport
 
@@ -138,7 +138,7 @@ def _charts(run: RunData, counted: Series, back: Backdrop) -> list[figures.Figur
 def _proofs(run: RunData) -> Proofs | None:
     if not run.anomalies and run.verdict is not Verdict.FAIL:
         return None
-    from splitbrain.reports._workspace.proofs import proofs_of  # this takes as long as the report of a passing run
+    from splitbrain.reports._workspace import proofs_of  # this takes as long as the report of a passing run
 
     return proofs_of(run, ANOMALIES_DRAWN_MAX)
 

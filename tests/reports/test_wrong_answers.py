@@ -11,9 +11,7 @@ from splitbrain.harness._explaining.story.subject import subject_of
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Operation, Type
-from splitbrain.reports._workspace.answers import wrong_answers
-from splitbrain.reports._workspace.narrowing import filter_of_proof
-from splitbrain.reports._workspace.registers import permitted_values
+from splitbrain.reports._workspace import filter_of_proof, permitted_values, wrong_answers
 from tests.reports.synthetic import history
 
 Timed = tuple[int, int, str, object, Type]
