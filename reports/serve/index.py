@@ -17,8 +17,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 
-from splitbrain.reports.serve._commands.groups import Group, grouped
-from splitbrain.reports.serve._commands.records import Records
+from splitbrain.reports.serve._commands import Group, Records, group_by_command
 from splitbrain.reports.serve.facts import RunFacts, Signature, read, signature
 from splitbrain.reports.serve.store import Missing, RunName, Store
 
@@ -108,7 +107,7 @@ class Index:
         runs = sorted(
             (facts for _, facts in self._known.values()), key=lambda one: (one.began_s, one.name), reverse=True
         )
-        latest = Snapshot(tuple(runs), unread, grouped(runs, self._records.runs))
+        latest = Snapshot(tuple(runs), unread, group_by_command(runs, self._records.runs))
         with self._change:
             self._latest = latest
 

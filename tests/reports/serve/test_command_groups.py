@@ -7,7 +7,7 @@ from contextlib import closing
 from pathlib import Path
 
 from splitbrain.harness.contracts import _origin
-from splitbrain.reports.serve._commands.records import Records
+from splitbrain.reports.serve._commands import Records
 from splitbrain.reports.serve.index import Index
 from splitbrain.reports.serve.store import Store
 from tests.reports.serve.folders import TIMEOUT_S, judged
