@@ -13,7 +13,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from itertools import cycle
 from math import inf
-from typing import Any, NamedTuple, cast
+from typing import NamedTuple, cast
 
 from pydantic import BaseModel
 
@@ -153,7 +153,7 @@ class Subject:
     def triggered(self, rate: float, trigger: Trigger, start_s: float) -> Plan:
         """Returns the plan of a trigger. `start_s` is the time that the system takes to start."""
         within_s = _RECOVERY_FACTOR * trigger.lasts_s
-        claims: dict[str, Any] = {"expect": [{"recovers": {"within": f"{within_s:g}s", "share": _SHARE}}]}
+        claims: dict[str, object] = {"expect": [{"recovers": {"within": f"{within_s:g}s", "share": _SHARE}}]}
         if self.claim:
             within_s = duration_s(self.claim.expect.options.get("within") or within_s)
             claims = self._checking_only(self.claim)
@@ -162,13 +162,13 @@ class Subject:
         entry = Entry.of(trigger.family, trigger.options, at_s=at_s, lasts_s=trigger.lasts_s)
         return self._plan(rate, script=[entry], time=round(healed_s + within_s + _steady_s(rate)), **claims)
 
-    def _checking_only(self, claim: Claim) -> dict[str, Any]:
+    def _checking_only(self, claim: Claim) -> dict[str, object]:
         offered = self.experiment.offer.claims
         if claim not in offered:
             return {"expect": [claim.expect.to_json()]}
         return {"skip": sorted({other.id for other in offered} - {claim.id})}
 
-    def _plan(self, rate: float, **fields: Any) -> Plan:
+    def _plan(self, rate: float, **fields: object) -> Plan:
         base = self.experiment.plan
         workload = PluginSpec(name=base.workload.name, options=base.workload.options | {"rate": rate})
         kept = {name: getattr(base, name) for name in _KEPT}

@@ -12,7 +12,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
 from random import Random
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from splitbrain.harness.batch import _contention
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
@@ -84,7 +84,7 @@ class Level:
         return next(iter(self.space.regimes))
 
     @property
-    def loads(self) -> list[dict[str, Any]]:
+    def loads(self) -> list[dict[str, object]]:
         """The options of the workload. A target with SQL statements also gets a load that tests predicates."""
         loads = _contention.loads(make("workloads", PluginSpec(name=self.workload), concurrency=CLIENTS))
         return [*loads, loads[-1] | _INSERTING] if self.forms else loads
@@ -197,7 +197,9 @@ class Survey:
     def _reusing(self, level: Level, plan: Plan) -> Plan:
         return with_reused_disks(level.space, self._profile(level), plan)
 
-    def _with_fault(self, level: Level, family: str, load: Mapping[str, Any], seed: int, random: Random) -> Plan | None:
+    def _with_fault(
+        self, level: Level, family: str, load: Mapping[str, object], seed: int, random: Random
+    ) -> Plan | None:
         schedule = RandomSchedule(SURVEY_SCHEDULE, [[fault(family)]], load=_LOAD, conditions=_CONDITIONS)
         draft = max(drafts(level.space, schedule, random), key=lambda draft: len(draft.checked), default=None)
         if draft is None:
@@ -221,7 +223,7 @@ def at_level(target: PluginSpec, level: str) -> PluginSpec:
     return PluginSpec(name=target.name, options=options)
 
 
-def _without_faults(level: Level, load: Mapping[str, Any], seed: int) -> Plan:
+def _without_faults(level: Level, load: Mapping[str, object], seed: int) -> Plan:
     bounds = replace(level.space.bounds, time_s=level.space.bounds.time_s or _contention.TIME_S)
     space = replace(level.space, bounds=bounds)
     schedule = RandomSchedule(SURVEY_SCHEDULE, load=_LOAD, conditions=_CONDITIONS)
@@ -230,10 +232,10 @@ def _without_faults(level: Level, load: Mapping[str, Any], seed: int) -> Plan:
     return _contended(level, plan, load, _contention.rate_on(bounds.cluster))
 
 
-def _contended(level: Level, plan: Plan, load: Mapping[str, Any], rate: float) -> Plan:
+def _contended(level: Level, plan: Plan, load: Mapping[str, object], rate: float) -> Plan:
     """Returns the plan with a load under which transactions overlap and conflict."""
     workload = PluginSpec(name=level.workload, options={**load, "rate": rate})
-    fields: dict[str, Any] = {"timeout": max(plan.timeout, _contention.TIMEOUT_S)}
+    fields: dict[str, object] = {"timeout": max(plan.timeout, _contention.TIMEOUT_S)}
     if is_accepted(make("targets", plan.target), workload):
         clients = max(_contention.CLIENTS, len(level.space.system_with(plan.nodes).serving))
         fields |= {"workload": workload, "concurrency": clients}
