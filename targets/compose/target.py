@@ -15,7 +15,7 @@ from pydantic import Field, ValidationError
 
 from splitbrain.harness.clusters import voidstar
 from splitbrain.harness.contracts._load.command_suite import CommandSuite
-from splitbrain.harness.contracts._service_settings.settings import ServiceSettings
+from splitbrain.harness.contracts._service_settings import ServiceSettings
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import PlanError
 from splitbrain.harness.contracts.observations import ASSERTIONS
@@ -29,7 +29,7 @@ from splitbrain.targets.compose import _logins as logins
 from splitbrain.targets.compose import suite_services
 from splitbrain.targets.compose.planned import PlannedService, ServiceName, unescaped
 from splitbrain.targets.program import readiness
-from splitbrain.targets.program._protocol.service import logins_of
+from splitbrain.targets.program._protocol import logins_of
 from splitbrain.targets.program.described import Described
 from splitbrain.targets.program.field_types import Port
 from splitbrain.targets.program.fields import TestFields

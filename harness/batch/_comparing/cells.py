@@ -107,7 +107,7 @@ def refused_clients(figures: TargetFigures) -> str:
         whole = [name for name in regions if regions[name] <= nodes]
         return "+".join(whole) if whole and nodes == set().union(*map(regions.__getitem__, whole)) else refused["side"]
 
-    return of_impact.refusals(figures.get("refused_clients"), who)
+    return of_impact.refusals(figures.get("refused_clients"), lambda one: f"{who(one)} {of_impact.time_refused(one)}")
 
 
 def timed_losses(figures: Harm) -> str:

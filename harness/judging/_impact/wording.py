@@ -29,27 +29,26 @@ def lasting(loss_duration_s: float | None) -> str:
     return f", for {seconds(loss_duration_s)}" if loss_duration_s else ""
 
 
-def by_nodes(refused: RefusedClientsDocument) -> str:
-    """Names refused clients by their nodes, and by their side unless they were connected."""
+def time_refused(refused: RefusedClientsDocument) -> str:
+    return "at least " * refused["is_open"] + seconds(refused["seconds"])
+
+
+def _by_nodes(refused: RefusedClientsDocument) -> str:
+    """That a node which is down or cut off serves only after the heal goes without saying."""
     nodes = refused["nodes"]
     named = f"{len(nodes)} nodes" if len(nodes) > _NODES_NAMED_MAX else "+".join(nodes) or "clients"
-    return named if refused["side"] == "connected" else f"{named} ({refused['side']})"
+    if refused["side"] != "connected":
+        return f"{named} ({refused['side']}) {time_refused(refused)}"
+    return f"{named} {time_refused(refused)}" + " (until the heal)" * (
+        refused["lasts_until_heal"] and not refused["is_open"]
+    )
 
 
 def refusals(
-    sides: Sequence[RefusedClientsDocument] | None, who: Callable[[RefusedClientsDocument], str] = by_nodes
+    sides: Sequence[RefusedClientsDocument] | None, describe: Callable[[RefusedClientsDocument], str] = _by_nodes
 ) -> str:
     """Says whose writes were refused, and for how long, as in `n1 (cut off) 6.0 s, n2+n3 713 ms`."""
-    if sides is None:
-        return NOT_MEASURED
-    return ", ".join(f"{who(refused)} {_time_refused(refused)}" for refused in sides) or "none"
-
-
-def _time_refused(refused: RefusedClientsDocument) -> str:
-    """That a node which is down or cut off serves only after the heal goes without saying."""
-    duration = "at least " * refused["is_open"] + seconds(refused["seconds"])
-    waits_for_heal = refused["lasts_until_heal"] and refused["side"] == "connected" and not refused["is_open"]
-    return duration + " (until the heal)" * waits_for_heal
+    return NOT_MEASURED if sides is None else ", ".join(map(describe, sides)) or "none"
 
 
 def line(impact: Impact, doubts: Mapping[str, str], *, has_one_node: bool = False) -> str:
