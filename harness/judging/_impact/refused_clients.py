@@ -19,7 +19,7 @@ from splitbrain.harness.judging import partition_sides
 from splitbrain.harness.judging._impact.impact import SIDES, RefusedClients
 from splitbrain.harness.judging._impact.outage import Outage, of_all_keys
 from splitbrain.harness.judging._impact.writes import Write, rejected_writes
-from splitbrain.harness.judging._stalls.recorded import Stalls
+from splitbrain.harness.judging._stalls import Stalls
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts._documents.run import SideName

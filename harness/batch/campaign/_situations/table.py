@@ -227,7 +227,8 @@ def losses_of(samples: Sequence[Sample]) -> LossCell | None:
         "acknowledged": worst.impact.acknowledged_writes or 0,
         "is_lower_bound": not worst.impact.is_loss_exact,
         "is_violation": is_violation,
-        **_address(worst),
+        "seed": worst.run.seed,
+        "run": worst.run.folder,
     }
     if worst.impact.loss_duration_s is not None:
         cell["duration_s"] = worst.impact.loss_duration_s
