@@ -1,4 +1,6 @@
-"""Finds register writes that a store acknowledged and then discarded, even if a later write hides the loss.
+"""Infers the register writes that a store has discarded, for the option `discarded` of `lost-writes`.
+
+This is no proof: a stale cache or a periodic snapshot can produce the same reads. No figure of a run uses it.
 
 A read *overlooks* a write if it begins after the acknowledgement and returns an older value. A lagging replica does
 that too, so one such read proves nothing. Three observations tell a discarded write from a late one:
@@ -13,8 +15,6 @@ that too, so one such read proves nothing. Three observations tell a discarded w
 
 A store whose nodes all read from a periodic snapshot passes for one that discards: a write that is replaced between two
 snapshots is never read. The first two observations are therefore ignored if their reads show that all nodes lag.
-
-The result is a lower bound.
 """
 
 from __future__ import annotations
@@ -68,15 +68,7 @@ class Overlooked:
         return self.write.start_ns <= stop_ns and all(read.end_ns >= restart.injected_at_ns for read in self.reads)
 
 
-@dataclass(frozen=True, slots=True)
-class Discarded:
-    """The discarded writes in order. `is_by_restart` is true if a restart dropped some of them."""
-
-    writes: Sequence[Overlooked] = ()
-    is_by_restart: bool = False
-
-
-def discarded(operations: Sequence[Request], initial: str, faults: Sequence[FaultSpan]) -> Discarded:
+def discarded(operations: Sequence[Request], initial: str, faults: Sequence[FaultSpan]) -> list[Overlooked]:
     """Returns the discarded writes of a register history. `initial` is the `repr` of the initial value."""
     by_key: dict[str | None, list[Request]] = defaultdict(list)
     for operation in operations:
@@ -84,7 +76,7 @@ def discarded(operations: Sequence[Request], initial: str, faults: Sequence[Faul
     registers = [_Register(of_key, initial) for of_key in by_key.values()]
     overlooked = [write for register in registers for write in register.overlooked()]
     if not overlooked:
-        return Discarded()
+        return []
     nodes = {operation.node for operation in operations}
     writes = sum(len(register.acknowledged) for register in registers)
     unread_share = sum(register.unread for register in registers) / writes
@@ -94,7 +86,7 @@ def discarded(operations: Sequence[Request], initial: str, faults: Sequence[Faul
     if _lag_explains(suspects, overlooked, nodes):
         suspects = []
     by_row = {missed.write.start: missed for missed in (*suspects, *dropped)}
-    return Discarded([by_row[row] for row in sorted(by_row)], is_by_restart=bool(dropped))
+    return [by_row[row] for row in sorted(by_row)]
 
 
 def _lag_explains(suspects: Sequence[Overlooked], overlooked: Sequence[Overlooked], nodes: set[str | None]) -> bool:

@@ -1,7 +1,7 @@
 """Lost writes: no acknowledged write to a register, or append to a list, disappears.
 
-A stale read during the load does not prove a loss, because the replica may only be lagging. `checkers._discarded`
-infers losses from the pattern of such reads.
+A loss needs proof: the final reads of the surviving system lack the write, or a compare-and-set has passed over it. A
+stale read during the load is no proof, because a replica or a cache may only lag.
 """
 
 from __future__ import annotations
@@ -18,7 +18,6 @@ from splitbrain.checkers._losses.vanished import VanishedElements
 from splitbrain.checkers.collection import count
 from splitbrain.checkers.values import json_text
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Checker, Result
-from splitbrain.harness.contracts.faults import phases
 from splitbrain.harness.contracts.option_signatures import ANY, COUNT, FLAG, Kind, Takes, declared
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._impact.losses import LOST_WRITES, Loss
@@ -42,15 +41,15 @@ class LostWrites(JudgesEveryNode):
     Args:
         max: number of acknowledged writes that may be lost; `{lost-writes: 0}` is short for `{lost-writes: {max: 0}}`.
         initial: value of every register before the first write.
-        discarded: whether reads during the load can show that a write was discarded even in a history without final
-            reads; in any other, they always can.
+        discarded: whether to also infer losses of overwritten registers from stale reads during the load, which may
+            accuse a store that only lags.
         model: `register`, or `list-append` for transactions; the workload sets it.
     """
 
     judges_final_reads = True
     unseen_writes = PARTLY_SEEN
     measures: ClassVar[Mapping[str, Sequence[str]]] = {"lost_writes": ("lost",)}
-    measuring_options: ClassVar[Mapping[str, Any]] = {"discarded": True}
+    measuring_options: ClassVar[Mapping[str, Any]] = {}
 
     @declared("lost-writes")
     def __init__(
@@ -77,9 +76,9 @@ class LostWrites(JudgesEveryNode):
     def check(self, history: History, *, budget: Budget) -> Result:
         """Counts lost writes. `stats` has `lost`, `acknowledged`, `keys`, `keys_failed` and `keys_undecided`.
 
-        A key is undecided if a compare-and-set or a final read saw a value that was written to the key twice. In that
-        case, `lost` is only a lower bound. The result is inconclusive, unless this lower bound already exceeds `max`.
-        So it is if all final reads of a key have failed.
+        A key is undecided if a compare-and-set or a final read saw a value that was written to the key twice, or never.
+        In that case, `lost` is only a lower bound. The result is inconclusive, unless this lower bound already exceeds
+        `max`. So it is if all final reads of a key have failed.
 
         The check takes near-linear time and ignores the budget. Raises `HistoryError` if the history is not a register
         history.
@@ -98,8 +97,7 @@ class LostWrites(JudgesEveryNode):
         return registers.loss()
 
     def _registers(self, history: History) -> Registers:
-        """Until the final reads, a write that seems discarded may yet appear."""
-        return Registers(history, self.initial, infers=self.discarded or "final" in phases(history))
+        return Registers(history, self.initial, infers=self.discarded)
 
     def _of_registers(self, registers: Registers) -> Result:
         lost, acknowledged = len(registers.lost), registers.acknowledged
@@ -114,7 +112,7 @@ class LostWrites(JudgesEveryNode):
             "acknowledged": acknowledged,
             "keys": len(registers.keys),
             "keys_failed": len(of_keys),
-            "keys_undecided": sum(key["unsure"] is not None for key in registers.keys),
+            "keys_undecided": sum(bool(key["unsure"] or key["unwritten"]) for key in registers.keys),
             PARTLY_SEEN: registers.partly_seen,
         }
         if acknowledged and lost <= self.max and registers.doubt:
@@ -154,8 +152,9 @@ class LostWrites(JudgesEveryNode):
             return Result(Verdict.INCONCLUSIVE, "lost_writes", anomalies, stats | {"keys_undecided": len(unread)}, why)
         if lost:
             why = f"{lost:,} of {acknowledged:,} acknowledged writes were lost, {self.max:,} are allowed"
-        elif self.model == "register":  # a later write may have hidden one
-            why = f"the final reads show no loss among {acknowledged:,} acknowledged writes"
+        elif self.model == "register":
+            visible = "the last write" if stats["keys"] == 1 else f"the last write to each of {stats['keys']:,} keys"
+            why = f"no loss among {acknowledged:,} acknowledged writes is proven; final reads show only {visible}"
         else:
             why = f"none of {acknowledged:,} acknowledged writes was lost"
         return Result(Verdict.PASS, "lost_writes", anomalies, stats, why)

@@ -198,12 +198,14 @@ class LostRegisterWrites(TypedDict):
     """The numbers of acknowledged and lost writes of one key, with a message and events for the first few losses.
 
     `unsure` names an operation that observed a value written twice, in which case more writes may have been lost.
+    `unwritten` names one that observed a value which nobody wrote to the key.
     """
 
     key: str | None
     acknowledged: int
     lost: int
     unsure: str | None
+    unwritten: str | None
     witnesses: list[tuple[str, list[int]]]
 
 class SessionsVerdict(TypedDict):

@@ -53,7 +53,7 @@ class Register(BaseWorkload):
         keys: number of registers.
         mix: relative frequency of `read`, `write`, `cas` and `delete`; `{read: 5, write: 4, cas: 1}` by default.
         writes_per_key: if set, the load uses eight keys at a time, and replaces the oldest after this many writes. The
-            others keep old values and deletions, whose loss no write hides. After the last key comes the first.
+            others keep old values and deletions, whose loss no write hides. The last eight stay in use.
     """
 
     name: ClassVar[str] = "register"
@@ -132,7 +132,7 @@ class Load(KeyedLoad[int | None]):
     def _key(self, fraction: float) -> int:
         if not self.writes_per_key:
             return int(fraction * self.keys)
-        oldest = self.fresh // self.writes_per_key
+        oldest = min(self.fresh // self.writes_per_key, max(self.keys - _KEYS_IN_USE, 0))
         return (oldest + int(fraction * _KEYS_IN_USE)) % self.keys
 
     def _with(self, fresh: int, seen: Seen) -> Load:

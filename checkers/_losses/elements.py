@@ -9,6 +9,7 @@ import json
 from collections import Counter
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import product
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from splitbrain.checkers.collection import count
@@ -16,7 +17,7 @@ from splitbrain.checkers.findings import at
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.errors import HistoryError
 from splitbrain.harness.contracts.operation import Operation
-from splitbrain.harness.judging._impact.final_reads import Read, final_reads, reads_after
+from splitbrain.harness.judging._impact.final_reads import Read, final_reads, may_be_cached, reads_after
 from splitbrain.harness.judging._impact.losses import Loss
 from splitbrain.harness.judging._impact.writes import Write, writes_of
 
@@ -132,11 +133,29 @@ class Elements:
             return Loss(None, "no write was acknowledged")
         if not self.lost:
             return Loss(None if self.unread else 0, why, partly_seen=partly_seen)
+        if misplaced := self._misplaced():
+            return Loss(None, misplaced)
         events = frozenset(element.write.event for element in self.lost)
         return Loss(len(self.lost), why, events, self.anomaly(self.lost[0]), not self._has_vanished(), partly_seen)
 
+    def _misplaced(self) -> str:
+        """Describes a final read that has only another key's elements, as if it were the reply to another request."""
+        written: dict[str, set[Hashable]] = {}
+        for write in writes_of(self._history):
+            for key, value in self._dialect.written(self._history[write.row]):
+                written.setdefault(key, set()).add(_hashable(value))
+        for key, reads in self._reads.items():
+            foreign = (found for _, found in reads if found and found.isdisjoint(written.get(key, ())))
+            for found, (other, values) in product(foreign, written.items()):
+                if found <= values:
+                    return f"a final read of key {key} returned the elements of key {other}"
+        return ""
+
     def _has_vanished(self) -> bool:
         """Returns whether a read had returned one of the missing elements, which shows that they are not just late."""
+        lacking = (read for element in self.lost for read, _ in self._reads[element.key])
+        if may_be_cached(self._history, self.lost[0].write.event, lacking):
+            return False
         missing: dict[str, set[Hashable]] = {}
         for element in self.lost:
             missing.setdefault(element.key, set()).add(_hashable(element.value))

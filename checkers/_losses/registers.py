@@ -8,15 +8,15 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from splitbrain.checkers import _discarded
+from splitbrain.checkers._discarded import discarded
 from splitbrain.checkers.core_results import refusal
 from splitbrain.checkers.findings import at
-from splitbrain.checkers.requests import Request, requests
+from splitbrain.checkers.requests import NEVER_NS, Request, requests
 from splitbrain.harness import _core
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.faults import phases, spans
 from splitbrain.harness.contracts.operation import Operation, Type
-from splitbrain.harness.judging._impact.final_reads import Read, final_reads, reads_after
+from splitbrain.harness.judging._impact.final_reads import Read, final_reads, may_be_cached, reads_after
 from splitbrain.harness.judging._impact.losses import OVERWRITTEN, Loss, first_completed
 from splitbrain.harness.judging._impact.writes import writes_of
 
@@ -37,7 +37,10 @@ class Registers:
     """The acknowledged writes that the registers of a history have lost. `initial` is their first value, as JSON.
 
     A write is lost if a compare-and-set, or the newest final read of its key, saw an older value. If `infers` is true,
-    so is a write that was discarded before a later one replaced it (`checkers._discarded`).
+    so is a write that seems to have been discarded before a later one replaced it (`checkers._discarded`).
+
+    If one of those operations saw a value that nobody wrote to its key, none of them proves a loss: the system may give
+    a client the reply to another request.
 
     Raises `HistoryError` if the history is not one of registers.
     """
@@ -49,28 +52,30 @@ class Registers:
         self.keys = self._findings(self._history)
         self.acknowledged: int = sum(key["acknowledged"] for key in self.keys)
         self.unread = _unread_keys(history, [key["key"] for key in self.keys if key["acknowledged"]], newest)
-        self.lost = self._witnessed(self._history, self.keys)
-        operations = requests(self._history, "read", "write", "cas") if infers else []
-        self._add(self._missing_from_copies(operations, newest))
-        lacking = self._witnessed(history, self._findings(history)) if stale else []
-        self._is_past_waiting = self._add_discarded(operations)
+        with_stale = self._findings(history) if stale else self.keys
+        self._unwritten = _first(with_stale, "unwritten")
+        self.lost: list[LostWrite] = []
+        lacking = []
+        if not self._unwritten:
+            self.lost = self._witnessed(self._history, self.keys)
+            self._add(self._missing_from_copies(newest))
+            lacking = self._witnessed(history, with_stale) if stale else []
+        if infers:
+            self._add(self._discarded())
         self.partly_seen = len({write.event for write in lacking} - {write.event for write in self.lost})
         """The number of writes that some final reads lack, and others have."""
 
     @property
     def doubt(self) -> str:
         """Why the values of a key do not show which writes they stem from, or "" if they all do."""
-        for key in self.keys:
-            if key["unsure"] is not None:
-                return key["unsure"] if key["key"] is None else f"key {key['key']}: {key['unsure']}"
-        return ""
+        return self._unwritten or _first(self.keys, "unsure")
 
     def loss(self) -> Loss:
         """Returns a lower bound, because a write can vanish and be overwritten without any read in between."""
         if not self.lost:
             return Loss(0, OVERWRITTEN, partly_seen=self.partly_seen)
         events = frozenset(write.event for write in self.lost if write.event is not None)
-        may_be_late = not self._is_past_waiting and self._may_be_late(events)
+        may_be_late = self._may_be_late(events)
         return Loss(len(self.lost), OVERWRITTEN, events, self.lost[0].proof, may_be_late, self.partly_seen)
 
     def _findings(self, history: History) -> Sequence[Any]:
@@ -87,51 +92,58 @@ class Registers:
             for message, events in key["witnesses"]
         ]
 
-    def _add(self, writes: Iterator[LostWrite]) -> int:
-        """Adds the writes that are in no proof yet, and returns their number.
+    def _add(self, writes: Iterator[LostWrite]) -> None:
+        """Adds the writes that are in no proof yet.
 
         Of two compare-and-sets that replaced the same value, either may be the lost one, but not both.
         """
         cited = {event for write in self.lost for event in write.proof.ops}
-        further = [write for write in writes if write.event not in cited]
-        self.lost += further
-        return len(further)
+        self.lost += [write for write in writes if write.event not in cited]
 
-    def _missing_from_copies(self, operations: Sequence[Request], newest: dict[str, Read]) -> Iterator[LostWrite]:
+    def _missing_from_copies(self, newest: dict[str, Read]) -> Iterator[LostWrite]:
         """Yields the writes that the read of a node's own copy lacks. The core sees only the reads of clients."""
         copies = {key: done for key, (_, done) in newest.items() if not _is_of_client(done)}
         if not copies:
             return
-        writes = [write for write in operations if write.f != "read" and not write.failed and str(write.key) in copies]
-        written_by_ns = dict.fromkeys(copies, -1)
+        attempts = requests(self._history, "read", "write", "cas")
+        writes = [write for write in attempts if write.f != "read" and not write.failed and str(write.key) in copies]
+        written_by_ns = {key: -1 for key, read in copies.items() if read.value == json.loads(self._initial)}
         for write in writes:
             key = str(write.key)
             if _written(write.f, write.asked) == copies[key].value:
-                written_by_ns[key] = max(written_by_ns[key], write.end_ns)
+                written_by_ns[key] = max(written_by_ns.get(key, -1), write.end_ns)
         for write in writes:
             read = copies[str(write.key)]
-            if write.ok and written_by_ns[str(write.key)] < write.start_ns:
+            if write.ok and written_by_ns.get(str(write.key), NEVER_NS) < write.start_ns:
                 yield _lost(write, f"{read.node} still had {json.dumps(read.value)} at {at(read.time)}", [read.index])
 
-    def _add_discarded(self, operations: Sequence[Request]) -> bool:
-        """Returns whether no wait could have undone some loss: the write was overwritten, or a restart dropped it."""
-        discarded = _discarded.discarded(operations, repr(json.loads(self._initial)), spans(self._history))
-        overwritten = self._add(
-            _lost(write, f"{read.node} returned the older {json.dumps(read.got)} at {at(read.end_ns)}", read.ops)
-            for write, read in ((missed.write, missed.latest) for missed in discarded.writes)
-        )
-        return bool(overwritten) or discarded.is_by_restart
+    def _discarded(self) -> Iterator[LostWrite]:
+        operations = requests(self._history, "read", "write", "cas")
+        for missed in discarded(operations, repr(json.loads(self._initial)), spans(self._history)):
+            read = missed.latest
+            evidence = f"{read.node} returned the older {json.dumps(read.got)} at {at(read.end_ns)}"
+            yield _lost(missed.write, evidence, read.ops)
 
     def _may_be_late(self, events: frozenset[int]) -> bool:
-        """Returns whether only reads miss the lost writes, and none had returned one of them."""
+        """Returns whether only reads miss the lost writes, and either none had returned one or a cache may be stale."""
         history, indices = self._history, self._history.column("index")
         for write in self.lost:
             cited = [history[bisect_left(indices, event)] for event in write.proof.ops]
             if all(op.f != "read" and _is_of_client(op) for op in cited):
                 return False
+        if may_be_cached(history, min(events), final_reads(history, "read")):
+            return True
         writes = (history[bisect_left(indices, event)] for event in events)
         values = {(write.key, repr(_written(write.f, write.value))) for write in writes if write.value is not None}
         return all((read.key, repr(read.value)) not in values for _, read in reads_after(history, "read", min(events)))
+
+
+def _first(keys: Sequence[Any], field: str) -> str:
+    """Returns the first message that the core's findings have in a field, with its key."""
+    for key in keys:
+        if message := key[field]:
+            return str(message) if key["key"] is None else f"key {key['key']}: {message}"
+    return ""
 
 
 def _lost(write: Request, evidence: str, events: Sequence[int]) -> LostWrite:

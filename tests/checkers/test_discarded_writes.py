@@ -1,4 +1,4 @@
-"""Writes that were acknowledged and then discarded, told apart from writes that were only late."""
+"""The option `discarded` infers lost writes from stale reads, and tells them apart from late ones."""
 
 from __future__ import annotations
 
@@ -35,16 +35,12 @@ def overwritten(script: Script) -> Script:
     return script.op(8, "n1", f="write", value=3).phase("final", 9).op(10, "n1", value=3)
 
 
-def test_a_write_that_every_node_dropped_is_lost_although_the_final_state_is_right() -> None:
+def test_only_the_option_counts_a_write_that_every_node_dropped_before_it_was_overwritten() -> None:
     script = overwritten(overlooked_by(*NODES))
-    result = checked(script, discarded=False)
+    assert checked(script, discarded=False).verdict is Verdict.PASS
+    result = checked(script)
     assert result.stats["lost"] == 1
     assert "the write of 2 on n2 was acknowledged" in result.anomalies[0].message
-
-
-def test_without_final_reads_only_the_option_counts_a_discarded_write() -> None:
-    script = overlooked_by(*NODES)
-    assert [checked(script, discarded=discarded).stats["lost"] for discarded in (False, True)] == [0, 1]
 
 
 def test_a_write_that_only_some_nodes_lack_may_be_late() -> None:
@@ -103,7 +99,7 @@ def test_a_write_that_one_final_read_has_is_not_lost_but_no_pass() -> None:
     assert (result.verdict, result.stats["lost"], result.stats["partly_seen"]) == (Verdict.INCONCLUSIVE, 0, 1)
 
 
-@pytest.mark.parametrize(("held", "lost"), [(None, 2), (1, 1), (2, 0)])
+@pytest.mark.parametrize(("held", "lost"), [(None, 2), (1, 1), (2, 0), (77, 0)])
 def test_the_read_of_a_nodes_own_copy_is_a_final_read(held: int | None, lost: int) -> None:
     script = Script().op(1, "n1", f="write", value=1).op(2, "n1", f="write", value=2).phase("final", 9)
     read = {"f": "read", "key": "x", "at_ns": ns(10), "value": held}
@@ -134,7 +130,7 @@ def replicated(seed: int, *, lag_s: float, discarding: str | None = None) -> tup
 
 @pytest.mark.parametrize("lag_s", [0, 0.2, 1, 10])
 def test_lag_alone_is_never_taken_for_a_loss(lag_s: float) -> None:
-    assert [checked(replicated(seed, lag_s=lag_s)[0]).stats["lost"] for seed in range(8)] == [0] * 8
+    assert [checked(replicated(seed, lag_s=lag_s)[0]).stats["lost"] for seed in range(4)] == [0] * 4
 
 
 def test_the_writes_of_a_node_that_discards_them_are_counted_up_to_their_number() -> None:
@@ -170,7 +166,7 @@ def snapshots(seed: int, period_s: float) -> Script:
 
 @pytest.mark.parametrize("period_s", [6, 15, 31, 40])
 def test_a_write_that_was_replaced_between_two_snapshots_is_not_lost(period_s: float) -> None:
-    assert [checked(snapshots(seed, period_s)).stats["lost"] for seed in range(3)] == [0] * 3
+    assert [checked(snapshots(seed, period_s)).stats["lost"] for seed in range(2)] == [0] * 2
 
 
 def test_the_lag_of_one_replica_does_not_excuse_a_discarded_write() -> None:

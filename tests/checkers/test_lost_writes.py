@@ -31,7 +31,8 @@ def test_a_final_read_shows_that_a_write_is_gone() -> None:
 def test_an_early_stale_read_shows_nothing() -> None:
     history = recorded([*WRITES, Op("read", 1, 40, 45), Op("read", 2, 60, 70)], marks=[(50, "final")])
     result = LostWrites().check(history, budget=BUDGET)
-    assert (result.verdict, result.why) == (Verdict.PASS, "the final reads show no loss among 2 acknowledged writes")
+    assert result.verdict is Verdict.PASS
+    assert result.why == "no loss among 2 acknowledged writes is proven; final reads show only the last write"
 
 
 def test_a_cas_that_overlooked_a_write_shows_it() -> None:

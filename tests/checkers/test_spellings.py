@@ -33,4 +33,4 @@ def test_an_expectation_is_judged_under_the_installed_name(workload: str, writte
 def test_a_history_is_judged_by_either_name() -> None:
     writes = history(done(0, "write", "1"))
     for name in ("lost-writes", "lost_writes"):
-        assert check(writes, name).why == "the final reads show no loss among 1 acknowledged writes"
+        assert check(writes, name).why.startswith("no loss among 1 acknowledged writes is proven")

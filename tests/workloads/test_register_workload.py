@@ -247,8 +247,8 @@ def test_with_writes_per_key_the_load_leaves_its_earlier_keys_alone(writes_per_k
     assert None in last_values.values() and any(last_values.values())
 
 
-def test_with_writes_per_key_the_first_key_follows_the_last() -> None:
-    assert {op.key for op in invocations(played(keys=12, writes_per_key=3))[-500:]} == set(range(12))
+def test_with_writes_per_key_the_load_never_returns_to_its_first_keys() -> None:
+    assert {op.key for op in invocations(played(keys=12, writes_per_key=3))[-500:]} == set(range(4, 12))
 
 
 @pytest.mark.parametrize("writes_per_key", [0, -1, "many", 1.5])

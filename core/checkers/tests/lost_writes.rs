@@ -11,18 +11,19 @@ fn overlooks(history: &RegisterHistory, final_from: Option<u32>, write: &Registe
         _ => false,
     };
     let older = |seen: Value| history.ops.iter().all(|op| op.action.written() != Some(seen) || op.ret < write.call);
+    let has_age = |seen: Value| seen == 0 || history.ops.iter().any(|op| op.action.written() == Some(seen));
     decides
         && !write.is_pending()
         && write.action.written().is_some()
         && !shown_by.is_pending()
         && write.ret < shown_by.call
-        && shown_by.action.observed().is_some_and(older)
+        && shown_by.action.observed().is_some_and(|seen| has_age(seen) && older(seen))
 }
 
 fn surplus(history: &RegisterHistory, from: Value) -> usize {
     let cas = history.ops.iter().filter(|op| !op.is_pending() && matches!(op.action, Action::Cas(u, _) if u == from));
     let sources = history.ops.iter().filter(|op| op.action.written() == Some(from)).count() + usize::from(from == 0);
-    cas.count().saturating_sub(sources)
+    cas.count().saturating_sub(sources.max(1))
 }
 
 #[test]
@@ -73,4 +74,12 @@ fn an_acknowledged_write_that_no_final_read_sees() {
     let history = RegisterHistory { ops, values: 3, aborted: vec![] };
     assert_eq!(lost_writes(&history, Some(8)), [LostWrite { write: 1, shown_by: 2 }]);
     assert_eq!(lost_writes(&history, None), [], "before the end it may only be late");
+}
+
+#[test]
+fn the_value_of_a_failed_write_proves_no_loss() {
+    let op = |id, call, ret, action| RegisterOp { call, ret, action, id };
+    let ops = vec![op(0, 0, 1, Action::Write(1)), op(4, 6, 7, Action::Cas(2, 3)), op(8, 10, 11, Action::Read(2))];
+    let history = RegisterHistory { ops, values: 4, aborted: vec![(2, 2)] };
+    assert_eq!(lost_writes(&history, Some(8)), []);
 }

@@ -5,8 +5,8 @@ use pyo3::types::PyDict;
 use splitbrain_checkers::events::{between, milliseconds, moment, Events};
 use splitbrain_checkers::fast_verdict::FastVerdict;
 use splitbrain_checkers::register::{
-    ambiguous, explain, prove, versions, Action, Ambiguous, Decision, FailedCas, KeyVerdict, Labels, Late, LostWrite,
-    Method, Reading, Register, RegisterOp, Registers, Staleness, Versions,
+    ambiguous, explain, prove, versions, Action, Ambiguous, Decision, FailedCas, KeyVerdict, Labels, Late, Losses,
+    LostWrite, Method, Reading, Register, RegisterOp, Registers, Staleness, Versions,
 };
 use splitbrain_checkers::search::{Resource, Stopped};
 
@@ -229,13 +229,14 @@ fn lost_register_writes<'py>(
         let answers = registers.lost_writes();
         Ok(registers.into_all().into_iter().zip(answers).collect::<Vec<_>>())
     })?;
-    type Lost = (Vec<LostWrite>, Option<Ambiguous>);
-    let dict = |(register, (lost, unsure)): &(Register<'_, Timeline<'_>>, Lost)| -> PyResult<Bound<'py, PyDict>> {
+    let dict = |(register, losses): &(Register<'_, Timeline<'_>>, Losses)| -> PyResult<Bound<'py, PyDict>> {
+        let Losses { lost, ambiguous, unwritten } = losses;
         let dict = PyDict::new(py);
         dict.set_item("key", register.key)?;
         dict.set_item("acknowledged", register.acknowledged_writes())?;
         dict.set_item("lost", lost.len())?;
-        dict.set_item("unsure", unsure.map(|unsure| ambiguous_text(register, &unsure)))?;
+        dict.set_item("unsure", ambiguous.map(|ambiguous| ambiguous_text(register, &ambiguous)))?;
+        dict.set_item("unwritten", unwritten.map(|observer| unwritten_text(register, observer)))?;
         let witness = |lost: &LostWrite| {
             let ops = [lost.write, lost.shown_by].map(|op| register.history.ops[op as usize]);
             (lost_text(register, &ops[0], &ops[1]), rows.events_of(ops.map(|op| op.id)))
@@ -260,6 +261,16 @@ fn ambiguous_text(register: &Register<'_, Timeline<'_>>, found: &Ambiguous) -> S
         register.value(observer.action.observed().unwrap_or_default()),
         register.moment(observer.ret),
         by(second),
+    )
+}
+
+fn unwritten_text(register: &Register<'_, Timeline<'_>>, observer: u32) -> String {
+    let observer = &register.history.ops[observer as usize];
+    format!(
+        "process {} saw {} at {}, which nobody wrote to this key",
+        register.process(observer.id),
+        register.value(observer.action.observed().unwrap_or_default()),
+        register.moment(observer.ret),
     )
 }
 

@@ -51,7 +51,7 @@ class Checks:
 
     def result(self, name: str, options: Mapping[str, object] | None = None, seconds: float | None = None) -> Result:
         """Returns the result of a checker, which is an error if the checker cannot read the history."""
-        if name in self.claimed and not options and not _measuring_options(name):
+        if name in self.claimed and not options:
             return self.claimed[name]
         known = repr((name, sorted((options or {}).items())))
         if known not in self._results:
@@ -68,7 +68,7 @@ class Checks:
     def prepared(self, name: str, options: Mapping[str, object] | None = None) -> tuple[Checker, History]:
         """Returns a checker with the options that the workload sets, and the part of the history that it judges."""
         flow, given = flows.separate({**self.workload.checker_options(name), **(options or {})}, self.workload)
-        checker = plugins.load("checkers", name)(**{**_measuring_options(name), **given})
+        checker = plugins.load("checkers", name)(**given)
         if isinstance(checker, CountsTrueRefusals):
             checker = checker._for_workload(self.workload)
         return checker, flows.select(self.history, flow)
@@ -77,8 +77,3 @@ class Checks:
 def statistic_of(checker: str, measure: str) -> Sequence[str] | None:
     """Returns the path of the statistic in which a checker reports a standard measure, if it does."""
     return OfChecker(plugins.load("checkers", checker)).measures.get(measure)
-
-
-def _measuring_options(checker: str) -> Mapping[str, object]:
-    options: Mapping[str, object] = getattr(plugins.load("checkers", checker), "measuring_options", {})
-    return options

@@ -3,11 +3,11 @@
 
 from __future__ import annotations
 
-from bisect import bisect_right
-from collections.abc import Iterator
+from bisect import bisect_left, bisect_right
+from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING
 
-from splitbrain.harness.contracts.faults import phases
+from splitbrain.harness.contracts.faults import Effect, phases, spans
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging._pass_rule import extra_reads
 from splitbrain.harness.judging.answers import client_answers
@@ -24,6 +24,20 @@ def final_reads(history: History, f: str, *, after: int = -1) -> list[Read]:
     final = phases(history).get("final")
     of_clients = reads_after(history, f, max(after, final.index if final else after))
     return [*of_clients, *(read for read in extra_reads.latest(history, f) if read[1].type is Type.OK)]
+
+
+def has_restart_since(history: History, event: int) -> bool:
+    """Returns whether a fault has restarted a node after an event."""
+    time_ns = history[bisect_left(history.column("index"), event)].time
+    return any(fault.applied and fault.has(Effect.RESTARTS) and fault.end_ns >= time_ns for fault in spans(history))
+
+
+def may_be_cached(history: History, write_event: int, lacking: Iterable[Read]) -> bool:
+    """Returns whether one node's stale cache may explain the final reads that are `lacking` a write.
+
+    A cache can return a new value and then an older one, so that alone does not show that the write is gone.
+    """
+    return len({done.node for _, done in lacking}) == 1 and not has_restart_since(history, write_event)
 
 
 def reads_after(history: History, f: str, event: int) -> Iterator[Read]:

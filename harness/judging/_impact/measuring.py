@@ -16,6 +16,7 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._impact.agreement import CONVERGES, agreement_of
 from splitbrain.harness.judging._impact.checks import Checks
 from splitbrain.harness.judging._impact.failovers import failovers
+from splitbrain.harness.judging._impact.final_reads import has_restart_since
 from splitbrain.harness.judging._impact.impact import Impact
 from splitbrain.harness.judging._impact.ladder import Ladder
 from splitbrain.harness.judging._impact.losses import Loss, loss_of
@@ -47,15 +48,18 @@ class Facts:
     """What one history shows. Each fact is computed when it is first needed.
 
     Unless the run `has_waited` for slow replicas, a write that may only be late is not lost, and copies that still
-    differ have not diverged.
+    differ have not diverged. A system that `has_one_node` cannot get back a write that it lacks after a restart.
     """
 
-    def __init__(self, checks: Checks, *, has_waited: bool, correct: Correct = _unchanged) -> None:
+    def __init__(
+        self, checks: Checks, *, has_waited: bool, has_one_node: bool = False, correct: Correct = _unchanged
+    ) -> None:
         self.correct = correct
         self.checks = checks
         self.history = checks.history
         self.ladder = Ladder(checks, lambda: self.loss, lambda: self.agreement)
         self._has_waited = has_waited
+        self._has_one_node = has_one_node
 
     @cached_property
     def models(self) -> dict[str, Result]:
@@ -71,6 +75,8 @@ class Facts:
     def loss(self) -> Loss:
         loss = loss_of(self.checks)
         if not loss.may_be_late or self._has_waited:
+            return loss
+        if self._has_one_node and loss.events and has_restart_since(self.history, min(loss.events)):
             return loss
         return Loss(None, f"{loss.count:,} acknowledged writes were still missing, but the run did not wait for them")
 

@@ -143,9 +143,11 @@ def _with_impact(outcome: Outcome, history: History) -> Outcome:
     experiment = outcome.experiment
     is_cut_off = unfinished.is_cut_off(history)
     checks = Checks(history, experiment.workload, experiment.budget, outcome.claims, is_cut_off=is_cut_off)
-    has_no_replica = OfTarget(experiment.target).is_database and len(experiment.system.nodes) == 1
+    has_one_node = len(experiment.system.nodes) == 1
+    has_no_replica = has_one_node and OfTarget(experiment.target).is_database
     correct = partial(corrections.corrected_results, RecordedRun.of(outcome))
-    facts = Facts(checks, has_waited=has_no_replica or has_waited(history, patience_s(experiment)), correct=correct)
+    is_settled = has_no_replica or has_waited(history, patience_s(experiment))
+    facts = Facts(checks, has_waited=is_settled, has_one_node=has_one_node, correct=correct)
     impact = measured(facts, with_models=experiment.measures_models)
     return replace(outcome, impact=impact, claims=[_with_headline(claim, facts) for claim in outcome.claims])
 

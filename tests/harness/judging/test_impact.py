@@ -186,6 +186,48 @@ def test_a_register_that_lags_has_lost_nothing() -> None:
     assert (found.lost_writes, found.is_loss_exact, found.replicas_agree) == (0, False, False)
 
 
+def test_the_value_of_a_failed_write_proves_no_loss() -> None:
+    script = registers(3, 3).op(9, "n2", FAIL, f="write", value=3)
+    assert measure(script, "register").figures.lost_writes == 0
+
+
+def test_a_value_of_another_key_shows_that_the_final_reads_prove_nothing() -> None:
+    script = registers(1).op(2, f="write", key="y", value=7).op(36, key="y", value=2)
+    found = measure(script, "register")
+    assert found.figures.lost_writes is None
+    assert "saw 2 at 36,010 ms, which nobody wrote to this key" in found.doubts["lost_writes"]
+    assert checked(script, "lost_writes", "register").verdict is Verdict.INCONCLUSIVE
+    sets = (
+        phases().op(1, f="add", value=1).op(2, f="add", key="y", value=7).op(36, value=[7]).op(36, key="y", value=[7])
+    )
+    assert measure(sets).doubts["lost_writes"] == "a final read of key x returned the elements of key y"
+
+
+def test_stale_reads_of_a_value_that_was_then_overwritten_are_no_loss() -> None:
+    script = registers(3).op(6, value=1).op(7, value=1).op(9, f="write", value=3)
+    assert measure(script, "register").figures.lost_writes == 0
+
+
+@pytest.mark.parametrize(
+    ("is_read", "restart_s", "has_one_node", "lost"),
+    [
+        (True, None, True, None),
+        (True, 3, True, None),
+        (True, 9, False, 1),
+        (False, 9, False, None),
+        (False, 9, True, 1),
+    ],
+)
+def test_without_a_wait_one_node_may_answer_from_a_stale_cache(
+    is_read: bool, restart_s: int | None, has_one_node: bool, lost: int | None
+) -> None:
+    script = registers(1).op(6, value=2 if is_read else 1)
+    if restart_s:
+        script.fault("kill-1", restart_s, restart_s + 1, ["n1"])
+    checks = Checks(script.history(), workload("register"), Budget())
+    assert Facts(checks, has_waited=False, has_one_node=has_one_node).loss.count == lost
+
+
 def test_a_lost_write_leaves_only_eventual_consistency() -> None:
     found = measure(registers(1, 1), "register")
     assert (found.figures.lost_writes, found.figures.outage_s, found.figures.is_outage_open) == (1, 25, True)

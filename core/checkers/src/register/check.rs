@@ -1,8 +1,8 @@
 //! Checks all registers of a history in parallel.
-use super::ambiguous::{ambiguous, Ambiguous};
+use super::ambiguous::ambiguous;
 use super::columns::{Reading, Register};
 use super::decide::{by_search, by_zones, fast_search, Decision, Method, Verdict};
-use super::lost_writes::{decides, lost_writes, LostWrite};
+use super::lost_writes::{decides, lost_writes, unwritten, Losses};
 use super::op::{RegisterHistory, RegisterOp};
 use super::staleness::{staleness, Staleness};
 use super::zones::{judge, Outcome};
@@ -98,14 +98,15 @@ impl<'a, E: Events> Registers<'a, E> {
 
     /// Returns the lost writes of each key. A read counts as final if it was invoked after the start of the `final`
     /// phase.
-    ///
-    /// A key's list may be incomplete if an operation saw a value that was written twice. In that case, the result also
-    /// includes that operation.
-    pub fn lost_writes(&self) -> Vec<(Vec<LostWrite>, Option<Ambiguous>)> {
+    pub fn lost_writes(&self) -> Vec<Losses> {
         let final_from = phase_mark(self.events, "final").map(|row| row as u32);
         let answer = |register: &Register<'a, E>| {
             let history = &register.history;
-            (lost_writes(history, final_from), ambiguous(history, |op| decides(op, final_from)))
+            Losses {
+                lost: lost_writes(history, final_from),
+                ambiguous: ambiguous(history, |op| decides(op, final_from)),
+                unwritten: unwritten(history, final_from),
+            }
         };
         parallel::map(&self.registers, answer)
     }

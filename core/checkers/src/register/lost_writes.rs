@@ -5,7 +5,12 @@
 //! final read, made after all faults have healed and the system has settled. If such an operation saw a value older
 //! than an acknowledged write, that write is lost. If a value was written once but several compare-and-sets replaced
 //! it, all but one of those compare-and-sets are also lost.
+//!
+//! A value without a writer proves no loss, because its age is unknown. It may stem from a write that was reported as
+//! failed, and that replaced the acknowledged ones.
+use super::ambiguous::Ambiguous;
 use super::op::{RegisterHistory, RegisterOp, Value, INITIAL};
+use crate::model::NEVER;
 use crate::sorting::sort_by_integer;
 
 /// An acknowledged write, and the operation that shows it was lost. Both fields are indices into `ops`.
@@ -13,6 +18,16 @@ use crate::sorting::sort_by_integer;
 pub struct LostWrite {
     pub write: u32,
     pub shown_by: u32,
+}
+
+/// What the compare-and-sets and final reads of one register show.
+#[derive(Clone, Debug)]
+pub struct Losses {
+    pub lost: Vec<LostWrite>,
+    /// An operation that saw a value which was written twice. `lost` may then be incomplete.
+    pub ambiguous: Option<Ambiguous>,
+    /// The index in `ops` of an operation that saw a value which was never written.
+    pub unwritten: Option<u32>,
 }
 
 /// Returns all lost writes, sorted by the `write` field. Takes O(n log n).
@@ -30,16 +45,28 @@ pub fn lost_writes(history: &RegisterHistory, final_from: Option<u32>) -> Vec<Lo
 }
 
 /// Returns, for each value, the time at which its last writer returned. Any write invoked after that time is newer than
-/// the value.
+/// the value. The time is `NEVER` for a value without a writer.
 fn last_written(history: &RegisterHistory) -> Vec<i64> {
-    let mut written = vec![i64::MIN; history.values as usize];
+    let mut written = vec![None; history.values as usize];
+    written[INITIAL as usize] = Some(i64::MIN);
     for op in &history.ops {
         if let Some(value) = op.action.written() {
             let last = &mut written[value as usize];
-            *last = op.ret.max(*last);
+            *last = Some(op.ret).max(*last);
         }
     }
-    written
+    written.into_iter().map(|last| last.unwrap_or(NEVER)).collect()
+}
+
+/// Returns the first compare-and-set or final read that saw a value which no operation has even tried to write.
+pub fn unwritten(history: &RegisterHistory, final_from: Option<u32>) -> Option<u32> {
+    let mut is_known = vec![false; history.values as usize];
+    let written = history.ops.iter().filter_map(|op| op.action.written());
+    for value in written.chain(history.aborted.iter().map(|&(_, value)| value)).chain([INITIAL]) {
+        is_known[value as usize] = true;
+    }
+    let saw_unwritten = |op: &RegisterOp| op.action.observed().is_some_and(|value| !is_known[value as usize]);
+    history.ops.iter().position(|op| decides(op, final_from) && saw_unwritten(op)).map(|index| index as u32)
 }
 
 fn is_acknowledged_write(op: &RegisterOp) -> bool {
@@ -102,7 +129,7 @@ fn forked(history: &RegisterHistory, known: &[LostWrite]) -> Vec<LostWrite> {
     let is_known = |write: u32| known.binary_search_by_key(&write, |lost| lost.write).is_ok();
     let mut lost = Vec::new();
     for group in successors.chunk_by(|a, b| a.0 == b.0) {
-        let surplus = group.len().saturating_sub(sources[group[0].0 as usize]);
+        let surplus = group.len().saturating_sub(sources[group[0].0 as usize].max(1));
         let already = group.iter().filter(|successor| is_known(successor.2)).count();
         let survivor = group[group.len() - 1].2;
         let more = group.iter().filter(|successor| !is_known(successor.2)).take(surplus.saturating_sub(already));

@@ -27,7 +27,7 @@ pub use columns::{FailedCas, Reading, Register};
 pub use conflict::Conflict;
 pub use decide::{by_zones, decide, numbered, Decision, Method, Proof, Verdict};
 pub use explain::{explain, Labels};
-pub use lost_writes::{lost_writes, LostWrite};
+pub use lost_writes::{lost_writes, Losses, LostWrite};
 pub use machine::RegisterMachine;
 pub use online::Standing;
 pub use op::{Action, RegisterHistory, RegisterOp, Value, INITIAL};

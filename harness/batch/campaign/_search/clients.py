@@ -20,7 +20,7 @@ from splitbrain.harness.contracts._data_effects import CONSUME, READ, WITH_STEPS
 from splitbrain.harness.contracts.observations import DEFAULT_CLAIMS
 from splitbrain.harness.contracts.units import format_duration
 from splitbrain.harness.contracts.workload import LOST_WRITES
-from splitbrain.harness.running.execution._loads.rereading import REGISTERS
+from splitbrain.harness.running.planning._loads.resting_keys import REGISTERS, going_through
 from splitbrain.harness.running.planning._resolving.factories import make
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
@@ -83,9 +83,7 @@ def with_resting_keys(plan: Plan) -> Plan:
     if plan.workload.name not in REGISTERS:
         return plan
     load = make("workloads", plan.workload, concurrency=plan.concurrency)
-    writes = plan.time * load.rate * (load.mix["write"] + load.mix["cas"]) / sum(load.mix.values())
-    options = plan.workload.options | {"writes_per_key": max(ceil(writes / load.keys), 1)}
-    return plan.model_copy(update={"workload": PluginSpec(name=plan.workload.name, options=options)})
+    return going_through(plan, load, keys=load.keys)
 
 
 def _churning_mix(space: SearchSpace, draft: Draft) -> dict[str, int]:

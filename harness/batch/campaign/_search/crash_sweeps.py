@@ -36,7 +36,7 @@ from splitbrain.harness.contracts._draws.points import (
 )
 from splitbrain.harness.contracts._load.traits import traits_of
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.execution._loads.rereading import REGISTERS
+from splitbrain.harness.running.planning._loads.resting_keys import REGISTERS
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
 _LOADS_MIN = 3

@@ -34,11 +34,12 @@ from splitbrain.harness.running.execution._loads.arrivals import fixed_arrivals
 from splitbrain.harness.running.execution._loads.extension import extended, has_coverage
 from splitbrain.harness.running.execution._loads.plan_clock import HeldFaults, OnPlanClock, PlanClock, Requests
 from splitbrain.harness.running.execution._loads.racing import Racing
-from splitbrain.harness.running.execution._loads.rereading import REGISTERS, rereading
+from splitbrain.harness.running.execution._loads.rereading import rereading
 from splitbrain.harness.running.execution._loads.standing_in import StandingIn
 from splitbrain.harness.running.execution._observing.traffic import InferredLeaders
 from splitbrain.harness.running.execution.live_checks import Recorded
 from splitbrain.harness.running.planning._loads.fixed_load import fixed_rate
+from splitbrain.harness.running.planning._loads.resting_keys import REGISTERS
 from splitbrain.harness.running.planning._nemeses.aiming import Aimed
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 

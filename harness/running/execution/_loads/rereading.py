@@ -12,9 +12,6 @@ from splitbrain.harness.contracts.generators.context import Context
 from splitbrain.harness.contracts.generators.protocol import Answer, Generator, node
 from splitbrain.harness.contracts.operation import Operation, Type
 
-REGISTERS = ("register", "read-write")
-"""The workloads that overwrite their keys. The keys are numbered from 0."""
-
 
 def rereading(load: Generator, families: Collection[str]) -> Generator:
     """Replaces the updates of a key by reads until one has succeeded since the last fault of `families`."""

@@ -37,7 +37,14 @@ from splitbrain.harness.contracts.versions import Successor, Upgrades
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.judging import judge
 from splitbrain.harness.judging._pass_rule.planned import Planned
-from splitbrain.harness.running.planning._loads import capacity, fixed_load, large_values, open_load, statements
+from splitbrain.harness.running.planning._loads import (
+    capacity,
+    fixed_load,
+    large_values,
+    open_load,
+    resting_keys,
+    statements,
+)
 from splitbrain.harness.running.planning._loads.offer import Offer
 from splitbrain.harness.running.planning._loads.scenario.description import Scenario
 from splitbrain.harness.running.planning._nemeses import nemesis_packages
@@ -241,6 +248,8 @@ def resolve(plan: Plan) -> Experiment:
         opened = open_load.opened(plan, workload, system, nemeses, claims, keeps_clients=keeps_clients)
     if opened is not plan:  # the workload depends on the number of clients
         return resolve(opened)
+    if (resting := resting_keys.for_claims(plan, workload, claims)) is not plan:
+        return resolve(resting)
     load = (BranchingStreams if plan.branch else Streams)(plan.seed if plan.load_seed is None else plan.load_seed)
 
     def cluster(run_id: str) -> Cluster:

@@ -1,0 +1,80 @@
+"""A claim about lost writes gets a load that does not overwrite them, and accuses only a store that loses them."""
+
+from __future__ import annotations
+
+import asyncio
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from splitbrain import Node, NodeService, Toy, Verdict
+from splitbrain.harness._explaining.runs import execute
+from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.planning.plan import Plan
+
+
+class Snapshots(Node):
+    """Loses nothing, but answers reads from a snapshot that it renews every three seconds."""
+
+    async def start(self) -> None:
+        self.values: dict[str, Any] = {}
+        self.visible: dict[str, Any] = {}
+        self.spawn(self.renew())
+
+    async def renew(self) -> None:
+        while True:
+            await asyncio.sleep(3)
+            self.visible = dict(self.values)
+
+    async def on_read(self, source: str, body: dict[str, Any]) -> dict[str, Any]:
+        return {"type": "read_ok", "value": self.visible.get(str(body["key"]))}
+
+    async def on_write(self, source: str, body: dict[str, Any]) -> dict[str, Any]:
+        self.values[str(body["key"])] = body["value"]
+        return {"type": "write_ok"}
+
+
+class Dropping(Snapshots):
+    """Also drops a tenth of the load's writes, all in its middle."""
+
+    async def on_write(self, source: str, body: dict[str, Any]) -> dict[str, Any]:
+        return {"type": "write_ok"} if 90 < body["value"] <= 110 else await super().on_write(source, body)
+
+
+def planned(expect: str, **options: Any) -> Plan:
+    workload = {"name": "read-write", "rate": 100, **options}
+    fields = {"target": "raft", "nodes": 1, "concurrency": 2, "time": 4, "patience": 8, "seed": 1}
+    return Plan.build({**fields, "workload": workload, "expect": [expect]})
+
+
+@pytest.mark.parametrize(
+    ("expect", "options", "chosen"),
+    [
+        ("lost-writes", {}, {"keys": 100, "writes_per_key": 2}),
+        ("loss-window", {"rate": 1000}, {"keys": 200, "writes_per_key": 10}),
+        ("lost-writes", {"keys": 2}, {}),
+        ("linearizable", {}, {}),
+    ],
+)
+def test_only_a_claim_about_losses_changes_the_keys(
+    expect: str, options: dict[str, Any], chosen: dict[str, int]
+) -> None:
+    assert resolve(planned(expect, **options)).plan.workload.options == {"rate": 100, **options, **chosen}
+
+
+@pytest.mark.parametrize(
+    ("store", "options", "verdict", "words"),
+    [
+        ("Snapshots", {"keys": 2}, Verdict.PASS, "final reads show only the last write to each of 2 keys"),
+        ("Dropping", {}, Verdict.FAIL, "acknowledged writes were lost"),
+    ],
+)
+def test_a_loss_is_told_from_a_stale_snapshot(
+    tmp_path: Path, store: str, options: dict[str, Any], verdict: Verdict, words: str
+) -> None:
+    target = Toy("store", NodeService(f"{__name__}:{store}", packages=()), (), ["read-write"])
+    experiment = replace(resolve(planned("lost-writes", **options)), target=target)
+    claim = execute(experiment, tmp_path, with_replay=False).claims[0]
+    assert claim.verdict is verdict and words in claim.why
