@@ -191,6 +191,8 @@ class Findings:
             "tested": replays_in_words(cause),
             "next": reduced.next or self._next_command(claim, cause),
         }
+        if anomaly.details.get(IS_LOST):
+            finding["is_lost"] = True
         if reduced.smallest:
             finding["smallest"] = reduced.smallest.path.name
         return finding

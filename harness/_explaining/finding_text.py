@@ -60,6 +60,8 @@ def rows(finding: Finding) -> Iterator[Row]:
 def violated_claim(finding: Finding) -> str:
     """Says which claim was violated, how badly, and when."""
     anomaly, moment = finding["anomaly"], f"at {seconds(finding['time_ns'])}"
+    if finding.get("is_lost") and anomaly == "stale-read":
+        anomaly = "lost-write"
     if MISSING in finding["extent"] and not finding["loss"]:  # the checker's name for it would claim a loss
         when = f" ({moment})"
     else:

@@ -13,6 +13,7 @@ from splitbrain.harness._explaining.story.case import Case
 from splitbrain.harness._explaining.story.clues import values_in
 from splitbrain.harness._explaining.story.quoting import quoted
 from splitbrain.harness._explaining.story.steps import Step
+from splitbrain.harness.running._timeline.packets import CLIENT
 
 _EXAMPLES_MAX = 20
 _SHORT_CHARS_MAX, _SEQUEL_CHARS_MAX = 36, 72
@@ -45,11 +46,15 @@ def _examples(case: Case, model: Call) -> list[Call]:
 
 
 def _sequel(case: Case, call: Call, model: Call) -> Call | None:
-    """Returns the next change or poll that has most of the values in which a call differs from `model`."""
+    """Returns the next change or poll that has most of the values in which a call differs from `model`.
+
+    The clients of a workload read at random, so their reads continue no work, even if a server passes them on.
+    """
     own = values_in(call.text) - values_in(model.text)
+    readers = {CLIENT, case.subject.write.node} if case.subject.write else set()
     for other in between(case.records.calls, call.time_ns + 1, min(call.end_ns + _SEQUEL_NS, case.subject.end_ns)):
         asked = own & values_in(other.text)
-        is_poll = not (other.is_change or asked)
+        is_poll = not (other.is_change or asked or other.node in readers)
         shared = own & other.values if is_poll else asked
         if 2 * len(shared) > len(own) and (other.is_change or is_poll) and other.kind != call.kind:
             return other

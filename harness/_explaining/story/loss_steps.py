@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
 from itertools import chain
 
 from splitbrain.harness._explaining.diagnosis.disk_losses import DiskLoss
@@ -29,17 +30,32 @@ def subject_losses(storage: Storage) -> Iterator[Step]:
     yield from _lasting_damage(storage)
 
 
-def fault_losses(case: Case, fault: FaultSpan, told: Sequence[Step]) -> Iterator[Step]:
-    """Yields the first call that a fault made fail, and the data that it took, unless the `told` steps have that."""
+def fault_losses(case: Case, fault: FaultSpan, told: Sequence[Step], storage: Storage | None) -> Iterator[Step]:
+    """Yields the first call that a fault made fail, and the data that it took, unless the `told` steps have that.
+
+    No record ties these steps to the subject, so they are not marked. What a stop took is left out if the node had
+    already removed its last copy of the subject.
+    """
     records = case.records
+    copies = storage.copies if storage and storage.is_found else []
+    is_gone = bool(copies) and all(copy.ended and copy.ended.time_ns < fault.injected_at_ns for copy in copies)
     troubles_ns = [step.time_ns for step in told if step.is_trouble and step.node and not step.peer]
     if fault.has(Effect.IMPAIRS) and not any(fault.injected_at_ns <= time_ns < fault.end_ns for time_ns in troubles_ns):
         during = (records.disk_calls(node, fault.injected_at_ns, fault.end_ns) for node in nodes_of(fault))
-        yield from _first_failure(records, chain.from_iterable(during))
+        yield from map(_unmarked, _first_failure(records, chain.from_iterable(during)))
     losses = [loss for loss in records.losses if loss.fault == fault.id and loss.time_ns not in troubles_ns]
     losses.sort(key=lambda loss: loss.node not in case.answering)
     files_max = 1 if case.subject.write else _FILES_MAX
-    yield from (_loss_step(case, fault, loss) for loss in losses[:files_max] if loss.file or loss is losses[0])
+    for loss in losses[:files_max]:
+        is_own = storage is not None and loss.node == storage.node
+        if (loss.file or loss is losses[0]) and not (is_own and is_gone):
+            is_kept = is_own and any(copy.is_in(loss.file, fault.end_ns) for copy in copies)
+            yield _unmarked(_loss_step(case, fault, loss, kept=case.name if is_kept else ""))
+
+
+def _unmarked(step: Step) -> Step:
+    """An unmarked step would sort before a fault of the same instant, so it moves behind it."""
+    return replace(step, time_ns=step.time_ns + 1, is_trouble=False)
 
 
 def _first_failure(records: Records, calls: Iterable[DiskCall]) -> Iterator[Step]:
@@ -117,8 +133,8 @@ def _loss_behind(records: Records, stop: FaultSpan, left: DiskCall) -> DiskLoss:
     return next((loss for loss in own if left.file.rstrip("/") in loss.names), unlisted)
 
 
-def _loss_step(case: Case, stop: FaultSpan, loss: DiskLoss, taken: Sequence[str] = ()) -> Step:
-    """Tells of the loss in one file, which included the `taken` values."""
+def _loss_step(case: Case, stop: FaultSpan, loss: DiskLoss, taken: Sequence[str] = (), kept: str = "") -> Step:
+    """Tells of the loss in one file, which included the `taken` values, and left the value `kept`."""
     if not loss.file:
         return Step(loss.time_ns, f"{loss.what}.", loss.node, is_trouble=True)
     records = case.records
@@ -131,7 +147,7 @@ def _loss_step(case: Case, stop: FaultSpan, loss: DiskLoss, taken: Sequence[str]
         sentence = f"{file} {loss.changes}, including {taken[0]}"
     else:
         unevenness = _unevenness(earlier, remains[0]) if remains else ""
-        sentence = f"{file} {unevenness or loss.changes}"
+        sentence = f"{file} {unevenness or loss.changes}" + (f"; it still has {kept}" if kept else "")
     if loss.is_renamed_back:
         sentence = f"A rename was undone: {sentence}"
     if (taken or not case.subject.write) and records.has_disk_calls(0, loss.time_ns):  # not for a scratch file

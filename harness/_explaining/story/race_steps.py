@@ -65,7 +65,10 @@ def _contenders(case: Case) -> tuple[list[Call], list[Call]]:
     if write is None:
         return changes[-_CALLS_MAX:], own[-_CALLS_MAX:]
     on_key = with_key(between(case.records.calls, write.start_ns - POLL_NS, write.end_ns + POLL_NS), subject.key)
+    # Another write of a register explains the wrong answer only if its value is the one that was returned.
+    writing = {call.kind for call in case.trail.carriers if call.is_change and write.replaces}
     others = [call for call in on_key if call not in case.trail]
+    others = [call for call in others if call.kind not in writing or call in case.trail.older]
     first_of_kinds = {call.kind: call for call in reversed(changes)}
     return list(first_of_kinds.values()) if subject.is_missed else [], others
 

@@ -107,7 +107,8 @@ def _details(case: Case) -> Iterator[Step]:
         yield from own_work
     if case.needed or not losses:
         unexplained = [] if storage and storage.copies else stops
-        yield from (step for fault in (*case.faults, *unexplained) for step in fault_losses(case, fault, losses))
+        for fault in (*case.faults, *unexplained):
+            yield from fault_losses(case, fault, losses, storage)
     yield from race_steps(case)
     yield from troubled
     yield from answer_steps(case)

@@ -46,6 +46,8 @@ class Finding(TypedDict):
     """The long waits of programs during the violation."""
     loss: str
     """How many acknowledged writes the whole run has lost, in words. Empty unless a loss is proven."""
+    is_lost: NotRequired[bool]
+    """Whether the violation concerns one of those writes, even if its checker calls it a stale read."""
     cause: Cause
     conclusion: str
     """The cause and its standing, in words."""

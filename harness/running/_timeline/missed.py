@@ -53,8 +53,8 @@ class MissedValue:
 def missed_value(history: History, anomaly: Anomaly) -> MissedValue | None:
     """Returns None unless the anomaly cites a value that was acknowledged or read, and a later read that lacks it.
 
-    Across restarts, a register is followed to its latest value. A store may forget a value that has been replaced, so
-    a restart before the latest write explains nothing.
+    A register is followed to its latest value across restarts, and if the node of the read had returned the cited
+    value. A store may forget a value that has been replaced, so what became of the earlier one explains nothing.
     """
     if not history.has_times:
         return None
@@ -67,7 +67,9 @@ def missed_value(history: History, anomaly: Anomaly) -> MissedValue | None:
     everything = accesses_before(history, write.key, read.end_ns)
     accesses = [access for access in everything if access.is_ok and access.end_ns <= read.start_ns]
     restarts_ns = [_stop_ns(fault) for fault in spans(history) if fault.applied and fault.has(Effect.RESTARTS)]
-    if write.replaces and any(write.start_ns <= time_ns <= read.end_ns for time_ns in restarts_ns):
+    has_restart = any(write.start_ns <= time_ns <= read.end_ns for time_ns in restarts_ns)
+    had_arrived = any(other.is_read and other.node == read.node and other.has(write.value) for other in accesses)
+    if write.replaces and (has_restart or had_arrived):
         write = max([write, *(other for other in accesses if _misses(read, other))], key=_START)
     having = [access for access in accesses if access.has(write.value)]
     sightings = [access for access in having if access.is_read and access.end_ns > write.start_ns]

@@ -95,7 +95,7 @@ FLAWS: dict[str, tuple[Callable[[], Disk], str]] = {
     ),
     "hole of a failed sync": (
         lambda: begun().write(OTHER).call("sync", error=errno.EIO).at(5.001).write(NEW).at(9).lose(27, hole=(9, 18)),
-        "kept its last write, at byte 18, but lost earlier unsynced data, at bytes 9 to 18.",
+        "kept its last write, at byte 18, but lost earlier unsynced data, at bytes 9 to 18; it still has 57.",
     ),
     "discarded at the start": (
         lambda: stored().at(9.2).call("open").truncate(9),
@@ -128,6 +128,19 @@ def test_the_whole_story_of_a_missing_sync(tmp_path: Path) -> None:
         ("`log` on n1 lost 9 of its 99 bytes, including 57.", True),
         ("A read of key 4 on n1 returns the older 31.", True),
     ]
+
+
+def test_a_loss_behind_the_value_is_not_marked(tmp_path: Path) -> None:
+    disk = stored().at(8.9).write(OTHER).at(9).lose(18).at(9.2).call("open")
+    story = told(tmp_path, power(stale(), 1, 9), disk, needed=["power-1"])
+    assert "at 9.100 s.\n`log` on n1 lost 9 of its 99 bytes; it still has 57." in text(story)
+    assert [step.sentence.split()[0] for step in story.steps if step.is_trouble] == ["splitbrain", "A"]
+
+
+def test_a_loss_is_left_out_if_the_node_itself_had_removed_the_value(tmp_path: Path) -> None:
+    disk = stored().at(6).truncate(0).at(8.9).write(OTHER).at(9).lose(0)
+    steps = text(told(tmp_path, power(stale(), 1, 9), disk, needed=["power-1"]))
+    assert "empties `log` (which had 57)" in steps and " lost " not in steps
 
 
 def test_a_file_that_a_restart_has_created_is_not_told_as_a_leftover(tmp_path: Path) -> None:

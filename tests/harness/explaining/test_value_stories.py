@@ -188,6 +188,14 @@ def test_a_read_of_an_unfinished_write_is_a_step(tmp_path: Path) -> None:
     ]
 
 
+def test_a_random_read_of_a_client_is_no_next_stage(tmp_path: Path) -> None:
+    script, messages = stale(), [message(5.001, "n1 db", "SET 4 57")]
+    for at_s, value in ((5.5, 58), (6, 59)):
+        script.op(at_s, f="write", key="6", value=value)
+        messages += [message(at_s, "n1 db", f"SET 6 {value}"), message(at_s + 0.1, "n1 db", "GET x", f"6 {value}")]
+    assert "For comparison" not in text(told(tmp_path, script, messages=messages))
+
+
 def test_the_next_stage_of_similar_values_is_shown_for_comparison(tmp_path: Path) -> None:
     script = Script().op(5, "api", f="add", key="4", value=57).op(20, "api", key="4", value=[])
     messages = [message(5.001, "api db", "INSERT 4 57", source="#1"), late(5.002, "api db", "COMMIT", 7, source="#1")]
@@ -457,8 +465,19 @@ def test_of_two_late_changes_the_one_like_the_lost_write_is_told(tmp_path: Path)
         message(5.001, "n1 db", "PUT /guests/4 [57]"),
         message(20.001, "n1 db", "GET /guests/4", "[12]"),
     ]
-    steps = text(told(tmp_path, stale(), messages=messages))
+    script = Script().op(5, f="write", key="4", value=57).op(20, key="4", value=12).op(3, f="write", key="4", value=12)
+    steps = text(told(tmp_path, script, messages=messages))
     assert "db only now gets `PUT /guests/4 [12]`, sent by n1 at 3.000 s." in steps and "locks" not in steps
+
+
+def test_a_late_write_is_not_told_if_the_read_did_not_return_its_value(tmp_path: Path) -> None:
+    messages = [late(3, "n1 db", "SET 4 12", 8), message(5.001, "n1 db", "SET 4 57")]
+    assert "SET 4 12" not in text(told(tmp_path, stale(), messages=messages))
+
+
+def test_a_value_that_the_node_had_returned_gives_way_to_the_latest_write(tmp_path: Path) -> None:
+    script = stale().op(6, key="4", value=57).op(9, f="write", key="4", value=58)
+    assert told(tmp_path, script).subject == "the value 58 of key 4"
 
 
 def test_a_read_is_told_on_the_node_that_answered_it(tmp_path: Path) -> None:
