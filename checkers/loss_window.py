@@ -1,27 +1,28 @@
 """A loss window: a fault loses at most the writes of the last few seconds.
 
-Stores that sync or replicate in the background make this promise. The writes that were acknowledged within the window
-of a fault are treated as indeterminate, and the workload's own checker of lost writes then judges the history. A
-fault does not excuse the writes that outlived it (`checkers._liveness.excused_writes`).
+Stores that sync or replicate in the background make this promise. The writes within the window of a fault are treated
+as indeterminate, and the workload's own checker of lost writes then judges the history. A fault does not excuse the
+writes that outlived it (`checkers._liveness.excused_writes`). A run with faults passes only if one of them met a write
+that it does not excuse.
 
     {ok, add, 7} at 1 s   {ok, add, 8} at 4.5 s   a power loss at 5 s   {ok, read, []}    with 1 s, only 7 is lost
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection
 from copy import copy
 from dataclasses import replace
 from typing import Annotated, Self
 
-from splitbrain.checkers._liveness.excused_writes import excused_writes
+from splitbrain.checkers._liveness.excused_writes import AcknowledgedWrites
 from splitbrain.checkers._liveness.interference import is_mild
 from splitbrain.checkers._losses.lag import JudgesEveryNode
 from splitbrain.checkers.collection import count
 from splitbrain.harness._core import Recorder
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.checker import Budget, Checker, Result
-from splitbrain.harness.contracts.faults import FaultSpan, Status, spans
+from splitbrain.harness.contracts.faults import Status, spans
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.option_signatures import DURATION, Takes, declared, one_of
@@ -55,6 +56,7 @@ class LossWindow:
     ) -> None:
         self._window_s = duration_s(max)
         self._is_traceable = of not in _UNTRACEABLE
+        self._are_registers = of == "lost_writes"
         options = {"redelivery": True} if of == "total-queue" else {}  # a fault may also undo a dequeue
         self._checker: Checker = plugins.load("checkers", of)(**options)
         self.provisional_anomalies = OfChecker(self._checker).provisional_anomalies
@@ -66,20 +68,38 @@ class LossWindow:
         return lenient
 
     def check(self, history: History, *, budget: Budget) -> Result:
-        """Checks the writes outside the windows. `stats` has `inside_window`, and those of the checker `of`."""
-        faults = [fault for fault in spans(history) if fault.status is not Status.SKIPPED]
-        result = self._check(history, faults, budget)
-        mild = sorted({fault.family for fault in faults if is_mild(fault)})
-        if result.verdict is not Verdict.PASS or not mild:
-            return result
-        without_mild = self._check(history, [fault for fault in faults if not is_mild(fault)], budget)
-        if without_mild.verdict is not Verdict.FAIL:
-            return result
-        why = f"only {', '.join(mild)} faults excuse a loss, and the reads do not show which fault caused it"
-        return replace(result, verdict=Verdict.INCONCLUSIVE, why=f"{why}; test the faults separately")
+        """Checks the writes outside the windows. `stats` has `inside_window`, and those of the checker `of`.
 
-    def _check(self, history: History, faults: Sequence[FaultSpan], budget: Budget) -> Result:
-        inside = excused_writes(history, faults, round(self._window_s * 1e9), is_traceable=self._is_traceable)
+        In a pass with faults, `tested` counts the writes that a fault could have taken, although it was not allowed to.
+        """
+        faults = [fault for fault in spans(history) if fault.status is not Status.SKIPPED]
+        writes = AcknowledgedWrites(history, is_traceable=self._is_traceable, are_registers=self._are_registers)
+        window_ns = round(self._window_s * 1e9)
+        inside = writes.excused(faults, window_ns)
+        result = self._check(history, inside, budget)
+        if result.verdict is Verdict.FAIL or not faults:
+            return result
+        severe = [fault for fault in faults if not is_mild(fault)]
+        if not (tested := writes.count_tested(severe or faults, inside)):
+            return replace(result, verdict=Verdict.INCONCLUSIVE, why=self._why_untested())
+        if result.verdict is not Verdict.PASS:
+            return result
+        mild = sorted({fault.family for fault in faults if is_mild(fault)})
+        if mild and self._check(history, writes.excused(severe, window_ns), budget).verdict is Verdict.FAIL:
+            why = f"only {', '.join(mild)} faults excuse a loss, and the reads do not show which fault caused it"
+            return replace(result, verdict=Verdict.INCONCLUSIVE, why=f"{why}; test the faults separately")
+        why = f"{count(tested, 'protected write')} outlasted a fault; {result.why}"
+        return replace(result, stats={**result.stats, "tested": tested}, why=why)
+
+    def _why_untested(self) -> str:
+        window = format_duration(self._window_s)
+        hidden = ", and not overwritten later" if self._are_registers else ""
+        return (
+            f"no fault met a stored write that was older than the window of {window}{hidden}: "
+            f"let the load run for longer than {window} before the first fault, as with the plan's `warm_up`"
+        )
+
+    def _check(self, history: History, inside: Collection[int], budget: Budget) -> Result:
         result = self._checker.check(_with_indeterminate(history, inside), budget=budget)
         indices = history.column("index")
         anomalies = [replace(one, ops=tuple(indices[row] for row in one.ops)) for one in result.anomalies]
@@ -88,7 +108,7 @@ class LossWindow:
         return Result(result.verdict, LOSS_WINDOW, anomalies, stats, f"{allowed}; of the others: {result.why}")
 
 
-def _with_indeterminate(history: History, invocations: Collection[int | None]) -> History:
+def _with_indeterminate(history: History, invocations: Collection[int]) -> History:
     """Returns a copy in which the operations with these rows are indeterminate. Each gets a process of its own."""
     recorder, unused = Recorder(), max(history.column("process"), default=0) + 1
     for row, op in enumerate(history):

@@ -1,16 +1,17 @@
-"""Finds the acknowledged writes that a loss window allows to be lost.
+"""Finds the acknowledged writes that a loss window allows to be lost, and those with which a run has tested it.
 
-A fault excuses the writes in its window, except those that every node still returned after the fault had been healed,
-and before a later fault. A fault that lost nothing thus excuses nothing.
+A write takes effect at some time between its invocation and its acknowledgement. A fault excuses it if any of that time
+lies in the fault's window, unless every node still returned it after the fault had been healed, and before a later
+fault. A fault that lost nothing thus excuses nothing.
 """
 
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from splitbrain.harness.contracts._data_effects import CONSUME, READ, WRITE
 from splitbrain.harness.contracts.faults import Effect, FaultSpan
@@ -20,44 +21,81 @@ from splitbrain.harness.judging.answers import client_answers
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
-_TIME = attrgetter("time")
+_TIME, _ACKNOWLEDGED = attrgetter("time"), attrgetter("acknowledged_ns")
 
 
-def excused_writes(
-    history: History, faults: Sequence[FaultSpan], window_ns: int, *, is_traceable: bool
-) -> set[int | None]:
-    """Returns the rows of the invocations. `is_traceable` says whether reads return the values that were written."""
-    writes: list[tuple[int, int | None, Operation]] = []
-    reads, last_fault_ns = _Reads(), max((fault.injected_at_ns for fault in faults), default=0)
-    answers, indices = client_answers(history), history.column("index")
-    effects = dict(zip(answers.index, answers.effect, strict=True))
-    for row, op in enumerate(history):
-        if op.type is not Type.OK or (op.process or 0) < 0 or (invocation := history.invocation(row)) is None:
-            continue
-        effect = effects[indices[invocation]]
-        if effect is WRITE:
-            writes.append((op.time, invocation, history[invocation]))
-        elif is_traceable and effect in (READ, CONSUME):
-            reads.add(history[invocation]._replace(value=op.value))
-    writes.sort(key=_acknowledged_ns)
-    reads.sort()
-    excused: set[int | None] = set()
-    for fault in faults:
-        # A fault takes effect at some time between its invocation and its confirmation.
-        start_ns = fault.injected_at_ns - window_ns
-        end_ns = fault.start_ns + (0 if fault.has(Effect.RESTARTS) else window_ns)
-        first, last = (
-            bisect_left(writes, start_ns, key=_acknowledged_ns),
-            bisect_right(writes, end_ns, key=_acknowledged_ns),
-        )
-        for _, invocation, write in writes[first:last]:
-            if fault.healed_at_ns is None or not reads.all_show(write, max(fault.healed_at_ns, end_ns), last_fault_ns):
-                excused.add(invocation)
-    return excused
+class _Write(NamedTuple):
+    """`row` locates the `invocation`."""
+
+    acknowledged_ns: int
+    row: int
+    invocation: Operation
 
 
-def _acknowledged_ns(write: tuple[int, int | None, Operation]) -> int:
-    return write[0]
+class AcknowledgedWrites:
+    """The acknowledged writes of a history.
+
+    `is_traceable` says whether reads return the values that were written, and `are_registers` whether a write replaces
+    the earlier ones of its key.
+    """
+
+    def __init__(self, history: History, *, is_traceable: bool, are_registers: bool) -> None:
+        self._writes: list[_Write] = []
+        self._reads = _Reads()
+        self._consumed_ns: dict[str, int] = {}
+        self._replaced_ns: dict[Any, int] = {}
+        answers, indices = client_answers(history), history.column("index")
+        effects = dict(zip(answers.index, answers.effect, strict=True))
+        for row, op in enumerate(history):
+            if op.type is Type.FAIL or (op.process or 0) < 0 or (invocation := history.invocation(row)) is None:
+                continue
+            effect = effects[indices[invocation]]
+            if effect is WRITE and are_registers:
+                self._replaced_ns[op.key] = op.time
+            if op.type is not Type.OK:
+                continue
+            if effect is WRITE:
+                self._writes.append(_Write(op.time, invocation, history[invocation]))
+            elif is_traceable and effect in (READ, CONSUME):
+                self._reads.add(history[invocation]._replace(value=op.value))
+            elif effect is CONSUME:
+                self._consumed_ns.setdefault(repr(op.value), op.time)
+        self._writes.sort(key=_ACKNOWLEDGED)
+        self._reads.sort()
+
+    def excused(self, faults: Sequence[FaultSpan], window_ns: int) -> set[int]:
+        """Returns the rows of the invocations of the writes that may be lost."""
+        last_fault_ns = max((fault.injected_at_ns for fault in faults), default=0)
+        longest_ns = max((write.acknowledged_ns - write.invocation.time for write in self._writes), default=0)
+        excused = set()
+        for fault in faults:
+            start_ns, end_ns = _window_of(fault, window_ns)
+            first = bisect_left(self._writes, start_ns, key=_ACKNOWLEDGED)
+            last = bisect_right(self._writes, end_ns + longest_ns, key=_ACKNOWLEDGED)
+            over_ns = last_fault_ns if fault.healed_at_ns is None else max(fault.healed_at_ns, end_ns)
+            for _, row, write in self._writes[first:last]:
+                if write.time <= end_ns and not self._reads.all_show(write, over_ns, last_fault_ns):
+                    excused.add(row)
+        return excused
+
+    def count_tested(self, faults: Sequence[FaultSpan], excused: Collection[int]) -> int:
+        """Counts the writes that are not `excused`, that a fault could have taken, and whose loss would have shown."""
+        exposed_ns = max(fault.injected_at_ns if fault.has(Effect.RESTARTS) else fault.end_ns for fault in faults)
+        earlier = self._writes[: bisect_left(self._writes, exposed_ns, key=_ACKNOWLEDGED)]
+        return sum(row not in excused and self._would_show_loss(write, exposed_ns) for _, row, write in earlier)
+
+    def _would_show_loss(self, write: Operation, fault_ns: int) -> bool:
+        is_overwritten_later = self._replaced_ns.get(write.key, 0) > fault_ns
+        is_consumed_earlier = self._consumed_ns.get(repr(write.value), fault_ns) < fault_ns
+        return not (is_overwritten_later or is_consumed_earlier)
+
+
+def _window_of(fault: FaultSpan, window_ns: int) -> tuple[int, int]:
+    """A fault takes effect between its invocation and its confirmation. One that impairs a disk stops it at its end."""
+    start_ns = fault.injected_at_ns - window_ns
+    if not fault.has(Effect.RESTARTS):
+        return start_ns, fault.start_ns + window_ns
+    return start_ns, fault.end_ns if fault.has(Effect.IMPAIRS) else fault.start_ns
 
 
 class _Reads:

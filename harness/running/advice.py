@@ -54,4 +54,4 @@ def faults_to_try(experiment: Experiment) -> str:
 
 
 def _first_s(nemesis: Nemesis, experiment: Experiment) -> float:
-    return first_start_s(nemesis, experiment.streams)
+    return experiment.plan.warm_up + first_start_s(nemesis, experiment.streams)

@@ -13,6 +13,7 @@ from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.checker import Budget, Result
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.nemeses.disk import _OF_FAILED_CALL
 from tests.histories import Script
 
 
@@ -33,8 +34,42 @@ def test_only_writes_within_the_window_may_be_lost(lost: set[int], family: str, 
 
 
 def test_a_run_whose_writes_may_all_be_lost_proves_nothing() -> None:
-    script = Script().op(1, f="add", value=1).fault("kill-1", 1.5, 2, ["n1"]).phase("final", 3).op(4, value=[])
+    script = Script().op(1, f="add", value=1).fault("kill-1", 1.5, 2, ["n1"]).op(2.5, f="add", value=2)
+    result = check(script.phase("final", 3).op(4, value=[2]))
+    assert result.verdict is Verdict.INCONCLUSIVE and "older than the window of 1s" in result.why
+
+
+def test_a_mild_fault_does_not_test_what_a_kill_may_lose() -> None:
+    script = Script().op(1, f="add", value=1).fault("kill-1", 1.5, 2, ["n1"]).op(3, f="add", value=2)
+    script.fault("clock-1", 8, 9, ["n1"]).phase("final", 12).op(13, value=[2])
     assert check(script).verdict is Verdict.INCONCLUSIVE
+
+
+@pytest.mark.parametrize(
+    ("of", "write", "later", "read", "final"),
+    [
+        ("lost_writes", "write", {"at": 7, "f": "write", "value": 2}, "read", 2),
+        ("total-queue", "enqueue", {"at": 2, "f": "dequeue", "value": 1}, "drain", []),
+    ],
+)
+def test_a_write_whose_loss_could_not_show_tests_nothing(
+    of: str, write: str, later: dict[str, Any], read: str, final: Any
+) -> None:
+    script = Script().op(1, f=write, value=1).op(**later).fault("kill-1", 5, 6, ["n1"])
+    assert check(script.phase("final", 8).op(9, f=read, value=final), of=of).verdict is Verdict.INCONCLUSIVE
+
+
+@pytest.mark.parametrize(("invoked_s", "verdict"), [(4.999, Verdict.PASS), (6.5, Verdict.FAIL)])
+def test_a_write_whose_reply_is_in_flight_at_a_kill_may_be_lost(invoked_s: float, verdict: Verdict) -> None:
+    script = Script().op(1, f="add", value=1).op(invoked_s, f="add", value=2, took=0.5).fault("kill-1", 5, 6, ["n1"])
+    assert check(script.phase("final", 8).op(9, value=[1])).verdict is verdict
+
+
+def test_a_disk_fault_loses_its_writes_when_it_cuts_the_power_at_its_end() -> None:
+    script = Script().op(1, f="add", value=1).op(8.5, f="add", value=2)
+    script.fault("disk-1", 4, 9, ["n1"], description=_OF_FAILED_CALL)
+    result = check(script.phase("final", 10).op(11, value=[1]))
+    assert (result.verdict, result.stats["tested"]) == (Verdict.PASS, 1)
 
 
 @pytest.mark.parametrize(

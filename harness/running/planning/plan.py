@@ -142,6 +142,7 @@ class Plan(Strict):
     - `track_primary`: asks the target for its primary during the run, and records each change in the history.
     - `reuse_disks`: simulated programs begin with the disks of an earlier start and setup, and skip the setup steps.
       With `before-setup`, the disks are from before the setup, which then runs as usual.
+    - `warm_up`: the part of `time` before the schedules of `nemeses` begin. It does not delay a script.
     - `script`: faults at given times. A family in the script injects no other faults, and needs no entry in `nemeses`.
     - `faults`: if not empty, the only faults to inject, such as `partition-2`. The other faults keep their time slots.
     - `fault_times`: the older form of a script, which takes the options of its faults from `nemeses`.
@@ -168,6 +169,7 @@ class Plan(Strict):
     faults: list[FaultId] = []
     fault_times: dict[FaultId, FaultTime] = {}
     time: Duration = 60.0
+    warm_up: Duration = 0.0
     timeout: Duration = Field(2.0, gt=0)
     settle: Duration = 5.0
     recovery: Duration = 0.0
@@ -195,9 +197,10 @@ class Plan(Strict):
     _capacity_origin: Origin = PrivateAttr(Origin())
 
     @model_serializer(mode="wrap")
-    def _without_absent_capacity(self, serialize: SerializerFunctionWrapHandler) -> Any:
-        """Keeps the text of a plan without a capacity, by whose hash a gate recognizes its stored plans."""
-        return {name: value for name, value in serialize(self).items() if name != "capacity" or value is not None}
+    def _without_unused_fields(self, serialize: SerializerFunctionWrapHandler) -> Any:
+        """Keeps the text of a plan without a capacity or a warm-up, by whose hash a gate knows its stored plans."""
+        unused = {"capacity": self.capacity is None, "warm_up": not self.warm_up}
+        return {name: value for name, value in serialize(self).items() if not unused.get(name)}
 
     _absent_bytecode: Mapping[str, list[str]] = {}
     """`Inputs.absent_bytecode` of the run that this plan repeats. It is no setting, and is not stored with the plan."""

@@ -75,6 +75,7 @@ def timed(plan: Plan, spans: Sequence[FaultDocument]) -> Plan:
         "faults": list(times) if nemeses else [],
         "fault_times": {},
         "time": round(end_s, 3),
+        "warm_up": plan.warm_up if nemeses else 0.0,
     }
     return trimming.within_load(plan.model_copy(update=fields))
 

@@ -126,7 +126,7 @@ class _Target:
         plan = plan_of(space, profile, self.crashes.draft_of(candidate), seed, candidate.depth)
         yield plan
         if candidate.part[0] == CRASH_POINTS and not space.bounds.time_s:
-            yield plan.model_copy(update={"time": round(plan.time / 2, 1)})
+            yield plan.model_copy(update={"time": round((plan.warm_up + plan.time) / 2, 1)})
 
     def _best(self, parts: Sequence[Part], families: Collection[str]) -> Candidate:
         """Returns the candidate of the highest value. One with an owed claim or one of `families` goes first."""

@@ -9,7 +9,7 @@ from typing import Any
 
 from splitbrain.harness.batch.campaign._costs.sizing import Allowance, fitted
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
-from splitbrain.harness.batch.campaign._search import clients, failover_waits
+from splitbrain.harness.batch.campaign._search import clients, failover_waits, loss_windows
 from splitbrain.harness.batch.campaign._search.drafting import Draft
 from splitbrain.harness.batch.campaign._search.reused_disks import with_reused_disks
 from splitbrain.harness.batch.campaign._search.schedule import (
@@ -84,7 +84,8 @@ _Generated = RandomSchedule | ScriptedSchedule
 
 def plan_of(space: SearchSpace, profile: Profile, draft: Draft, seed: int, depth: int) -> Plan:
     """Returns the plan of a draft. `depth` is the number of earlier runs of its schedule."""
-    plan = _unfitted_plan(space, profile, draft, seed, depth)
+    warm_up_s = loss_windows.warm_up_s(space, draft)
+    plan = _unfitted_plan(loss_windows.after_warm_up(space, warm_up_s), profile, draft, seed, depth)
     if not isinstance(draft.schedule, TrialSchedule) and Streams(seed).stream("disks").random() >= _FIRST_STARTS:
         plan = with_reused_disks(space, profile, plan)
     if not (space.bounds.time_s or space.bounds.interval_s):
@@ -92,6 +93,7 @@ def plan_of(space: SearchSpace, profile: Profile, draft: Draft, seed: int, depth
         plan = _without_further_claims(space, draft, fitted(plan, profile, depth, keeps_script=keeps_script))
         if profile.load_s and not (traits_of(draft.workload).has_clients or isinstance(draft.schedule, TrialSchedule)):
             plan = within_commands(plan, profile.load_s, Streams(seed).stream("short load"), keeps_pauses=keeps_script)
+    plan = loss_windows.with_warm_up(space, plan, warm_up_s)
     if _needs_old_data(space, draft, plan):
         plan = clients.with_resting_keys(plan)
     return _without_overload(space, plan)

@@ -210,7 +210,7 @@ class SweepInjector(HitInjector):
         assert aim.repetition is not None, "only an entry of a script is a single hit"
         only = [number_of(id) for id in plan.faults if family_of(id) == self.nemesis.family]
         repetition = replace(aim.repetition, first=self.last_number + 1, only=only)
-        return replace(aim, period_ns=(self._clock_ns(0), self._clock_ns(plan.time)), repetition=repetition)
+        return replace(aim, period_ns=(self._clock_ns(plan.warm_up), self._clock_ns(plan.time)), repetition=repetition)
 
     def _own_hits(self) -> list[Hit]:
         return [hit for hit in self._simulator.hits() if hit.order in self._orders]

@@ -150,7 +150,7 @@ class TriggerInjector(HitInjector):
             trigger,
             repetition=replace(trigger.repetition, seed=seed, only=only),
             number=self.last_number + 1,
-            period_ns=(self._clock_ns(0), self._clock_ns(plan.time)),
+            period_ns=(self._clock_ns(plan.warm_up), self._clock_ns(plan.time)),
         )
 
     def _awaiting_hits(self) -> list[Order]:

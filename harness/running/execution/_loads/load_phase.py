@@ -7,7 +7,8 @@ from collections.abc import Sequence
 from splitbrain.harness.contracts._draws.parameters import ONE_PRIMARY
 from splitbrain.harness.contracts._load.demand import Demand
 from splitbrain.harness.contracts.cluster import Cluster
-from splitbrain.harness.contracts.generators import Generator, any, clients, concat, phases, time_limit
+from splitbrain.harness.contracts.faults import family_of
+from splitbrain.harness.contracts.generators import Generator, any, clients, concat, phases, sleep, time_limit
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.nemesis import Nemesis
 from splitbrain.harness.contracts.optional_attributes import OfWorkload
@@ -146,6 +147,8 @@ def _faults(experiment: Experiment, injector: FaultInjector) -> Generator:
     groups = _exposed_roles(experiment, nemesis)
     peers = [node for group in groups for node in group] if timing.visits_all_roles else max(groups, key=len)
     planned = faults_of(nemesis, streams, plan.faults, plan.timed_faults, plan.await_recovery, peers)
+    if plan.warm_up and nemesis.family not in map(family_of, plan.timed_faults):
+        planned = concat(sleep(plan.warm_up), planned)
     if plan.timed_faults or not plan.extend or not timing.never_heals_all:
         return planned
 
