@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from typing_extensions import is_typeddict
 
-from splitbrain.harness.batch._overload.tipping_point import TippingPoint
+from splitbrain.harness.batch._overload import TippingPoint
 from splitbrain.harness.batch.campaign._costs.model import USUAL
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._recording.observations import Derivation, Observations
@@ -24,8 +24,8 @@ from splitbrain.harness.contracts._documents.campaign_record import RecordLine, 
 from splitbrain.harness.contracts._documents.experiments import ProfileDocument
 from splitbrain.harness.contracts.observations import Property
 from splitbrain.harness.judging._impact.impact import Impact
-from splitbrain.harness.judging._isolation.reading import Reading
-from splitbrain.harness.judging._overload.amplification import Ratio
+from splitbrain.harness.judging._isolation import Reading
+from splitbrain.harness.judging._overload import Ratio
 from tests.documents.declared import assert_declared
 from tests.harness.batch.campaign.accounts import STEPS, random_system, run_with
 from tests.harness.batch.campaign.runs import FAIL, ran
