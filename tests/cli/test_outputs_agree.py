@@ -156,7 +156,7 @@ def test_an_element_that_only_a_deposed_primary_lacks_is_not_called_lost(splitbr
 
 
 @needs_supervisor
-def test_a_write_that_a_power_loss_dropped_is_counted_named_and_told(splitbrain: Splitbrain) -> None:
+def test_a_write_that_a_power_loss_dropped_is_named_but_not_called_lost_without_proof(splitbrain: Splitbrain) -> None:
     """The failing run of the README. Later writes replace the lost ones before the final reads."""
     splitbrain("new", "target", "kv")
     server = splitbrain.folder / "kv" / "server.py"
@@ -165,6 +165,5 @@ def test_a_write_that_a_power_loss_dropped_is_counted_named_and_told(splitbrain:
     printed, verdict = assert_outputs_agree(splitbrain, words)
     subject = verdict["finding"]["subject"]
     assert subject.lower() in printed.splitlines()[0].lower()
-    assert re.search(rf"{subject} was acknowledged at [\d.]+ s, and then lost", verdict["claims"][0]["why"])
-    assert verdict["impact"]["lost_writes"] > 0
+    assert "had been acknowledged, but" in printed and "and then lost" not in verdict["claims"][0]["why"]
     assert not re.search(r"rocess 9\d{8}", printed)
