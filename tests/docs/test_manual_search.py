@@ -35,6 +35,19 @@ def test_a_heading_ranks_above_a_mention(query: str) -> None:
     assert found(query) == ["locks#the-lease-option", "disks#disks"]
 
 
+@pytest.mark.parametrize("address", ["../locks.md#tokens", "../locks.md"], ids=["section", "page"])
+def test_a_section_is_found_by_the_words_of_a_link_to_it(address: str) -> None:
+    sections = search(PAGES | {"guides/leases": f"# Leases\nUse [fencing]({address})."}, "fencing")
+    linked = [(one["anchor"], one["excerpt"]) for one in sections if one["page"] == "locks"]
+    assert linked == [("tokens", "They grow.") if "#" in address else ("locks", "My text.")]
+
+
+def test_words_in_one_row_rank_above_scattered_words() -> None:
+    rows = {"apart": "| slow | disk |\n| fast | start |", "together": "| slow | start |\n| fast | disk |"}
+    pages = {page: f"# Table\n{table}" for page, table in rows.items()}
+    assert [section["page"] for section in search(pages, "slow start")] == ["together", "apart"]
+
+
 def test_code_is_searched_and_its_comments_are_no_headings() -> None:
     assert found("sync") == ["disks#disks"]
 

@@ -8,19 +8,28 @@ from typing import NamedTuple
 
 _HEADING = re.compile(r"#{1,6} (.+)")
 _ANCHOR = re.compile(r'<a id="([^"]*)"></a>')
-_LINK = re.compile(r"!?\[([^\]]*)\]\([^)\s]*\)")
+_LINK = re.compile(r"!?\[([^\]]*)\]\(([^)\s]*)\)")
+_BETWEEN_PASSAGES = re.compile(r"\n\n+|\n(?=\|| *- |\d+\. )")
 _MARKUP = re.compile(r'<!--.*?-->|<a id="[^"]*"></a>|(?:\| *:?-{3,}:? *)+\||\*\*|`')
 
 
 class Section(NamedTuple):
-    """A heading, and the text up to the next heading of any level."""
+    """A heading, and the Markdown up to the next heading of any level."""
 
     heading: str
-    text: str
+    markdown: str
 
     @property
     def anchor(self) -> str:
         return re.sub(r"[^\w\- ]", "", self.heading.lower()).replace(" ", "-")
+
+    def passages(self) -> list[str]:
+        """Returns the plain text of each paragraph, list item and table row."""
+        return [text for part in _BETWEEN_PASSAGES.split(self.markdown) if (text := _plain(part))]
+
+    def links(self) -> list[tuple[str, str]]:
+        """Returns the plain text and the address of each link."""
+        return [(_plain(text), address) for text, address in _LINK.findall(self.markdown)]
 
 
 def sections_of(page: str) -> Iterator[Section]:
@@ -31,11 +40,11 @@ def sections_of(page: str) -> Iterator[Section]:
             is_code = not is_code
         elif not is_code and (found := _HEADING.match(line)):
             if heading:
-                yield Section(heading, _plain(" ".join(lines)))
+                yield Section(heading, "\n".join(lines))
             heading, lines = _plain(found[1]), []
         else:
             lines.append(line)
-    yield Section(heading, _plain(" ".join(lines)))
+    yield Section(heading, "\n".join(lines))
 
 
 def markdown_by_anchor(page: str) -> dict[str, str]:
