@@ -35,16 +35,22 @@ def test_a_death_just_after_a_refusal_is_inconclusive(tmp_path: Path, program: P
 
 def test_a_crash_after_a_harmless_refusal_fails(tmp_path: Path, program: Path) -> None:
     coping = ("rseq", "isatty", "guard thread", "guard stat complain", "ring epoll", "ring sleep", "ring sleep ring")
-    verdict = run(tmp_path, checking("; ".join(f"{program} {steps} abort" for steps in coping)))
+    coped_in_an_earlier_process = f"{program} ring sleep; {program} ring abort"
+    verdict = run(tmp_path, checking(*(f"{program} {steps} abort" for steps in coping), coped_in_an_earlier_process))
     report = json.loads((tmp_path / verdict["run"] / "simulation.json").read_text())
     assert verdict["verdict"] == "fail"
-    assert (report["refused"]["io_uring_setup"], report["deaths"]) == (4, [])
+    assert (report["refused"]["io_uring_setup"], report["deaths"]) == (6, [])
 
 
 def test_a_script_that_goes_on_after_a_trial_is_judged(tmp_path: Path, program: Path) -> None:
     verdict = run(tmp_path, checking(f"{program} ring fail || {program} abort"))
     assert verdict["verdict"] == "fail"
     assert any("io_uring_setup" in note and "its parent went on" in note for note in verdict["notes"])
+
+
+def test_a_command_that_has_only_died_of_a_refusal_is_excused_again(tmp_path: Path, program: Path) -> None:
+    verdict = run(tmp_path, checking(f"{program} ring fail || {program} ring abort"))
+    assert verdict["verdict"] == "inconclusive"
 
 
 def test_an_earlier_violation_stands(tmp_path: Path, program: Path) -> None:

@@ -15,6 +15,7 @@ from splitbrain.harness.contracts._draws import points, requests
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.explaining import explaining
 from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.observations import FAILED_RESTART
 from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._failures.crashes import crashes
@@ -186,6 +187,7 @@ def _with_refusals(outcome: Outcome) -> Outcome:
     crashed = {crash["node"] for crash in outcome.stats.get("crashes", ())} | {
         *default_claims.crashed_nodes(outcome.claims)
     }
+    crashed -= _failed_to_restart(outcome.claims)  # `fatal_refusals` has looked for a refusal that was new to them
     problem = "" if "quota" in outcome.stats else outcome.problem or ""
     is_mute = outcome.verdict is Verdict.INCONCLUSIVE and not outcome.stats.get("ok")
     is_open = (crashed or problem or is_mute) and "does not support" not in problem
@@ -194,6 +196,11 @@ def _with_refusals(outcome: Outcome) -> Outcome:
         return outcome
     note = refusals.explain(simulated.refused if is_mute else refusals.suspects(simulated.refused, crashed, problem))
     return replace(outcome, notes=[*outcome.notes, note]) if note else outcome
+
+
+def _failed_to_restart(claims: Sequence[ClaimVerdict]) -> set[str]:
+    anomalies = (anomaly for claim in claims for anomaly in claim.anomalies)
+    return {str(anomaly.details.get("node")) for anomaly in anomalies if anomaly.type == FAILED_RESTART}
 
 
 def joined(problem: str | None, *more: str) -> str | None:

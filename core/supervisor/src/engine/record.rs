@@ -2,8 +2,8 @@
 //! problems.
 use super::clock::START;
 use super::random::mix;
-use super::syscalls::{table, Death};
-use std::collections::BTreeMap;
+use super::syscalls::{table, Death, Request};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{BufWriter, Write};
 
@@ -24,6 +24,8 @@ pub struct Record {
     pub activity: Vec<u64>,
     /// Counts of refused calls, by name.
     pub refused: BTreeMap<String, u64>,
+    /// The refused requests after which a process has gone on working.
+    pub survived: BTreeSet<Request>,
     /// The first deaths that followed each refused feature.
     pub deaths: Vec<Death>,
     /// Counts of operations that are not emulated and returned a wrong result. Any entry invalidates the run.

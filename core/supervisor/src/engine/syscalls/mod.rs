@@ -11,7 +11,7 @@ mod refusals;
 pub use files::Files;
 pub use host::{container_files, Identity, Limits, SYS_FILES};
 pub use processes::semaphores::Semaphores;
-pub use refusals::{Death, Refusals};
+pub use refusals::{Death, Refusals, Request};
 
 use super::clock::code::STALL;
 use super::kernel::{baseline, listener::Call};

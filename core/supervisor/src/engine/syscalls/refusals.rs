@@ -1,7 +1,8 @@
 //! Accounting of the calls and features that the supervisor does not emulate, and of the deaths that follow them.
 //!
 //! Most refusals are harmless, because the program has a fallback. A refusal therefore explains a death only until the
-//! process shows that it has coped: by living on for `DYING_TIME`, or by starting other work.
+//! process shows that it has coped: by living on for `DYING_TIME`, or by starting other work. That holds for the later
+//! processes of its program too, so a failure to restart is not blamed on a refusal that the first start survived.
 use super::table::{self, Treatment};
 use super::{Answer, Caller};
 use crate::engine::arch::abi::*;
@@ -22,22 +23,29 @@ const ROUTINE_CALLS: [i64; 3] = [SYS_get_mempolicy, SYS_pkey_alloc, SYS_openat2]
 pub struct Refusals {
     /// The refused features, without the routine ones.
     notable: BTreeSet<String>,
-    /// The features without which the process has gone on working.
-    survived: BTreeSet<String>,
     /// The refusal with which the process has not coped yet.
     open: Option<Refusal>,
 }
 
-#[derive(Clone)]
-struct Refusal {
-    feature: String,
+/// A feature that a program has requested. Each command of a script may depend on other features.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Request {
+    program: String,
     /// The name of the process that was refused.
     command: String,
+    feature: String,
+}
+
+#[derive(Clone)]
+struct Refusal {
+    request: Request,
     time: u64,
     /// The thread whose next calls show whether the process copes.
     tid: i32,
     /// Whether programs are expected to have a fallback, and this one has not complained yet.
     is_routine: bool,
+    /// Whether a child has died of the refusal. That its parent goes on says nothing about the child's command.
+    is_inherited: bool,
 }
 
 /// A process that has failed just after a refusal.
@@ -46,17 +54,6 @@ pub struct Death {
     node: usize,
     /// False if the process has only returned an error to a parent that went on, as a script does after a trial.
     is_fatal: bool,
-}
-
-impl Refusals {
-    fn cope(&mut self) {
-        self.survived.extend(self.open.take().map(|refusal| refusal.feature));
-    }
-    fn expire(&mut self, now: u64) {
-        if self.open.as_ref().is_some_and(|refusal| now > refusal.time + DYING_TIME) {
-            self.cope();
-        }
-    }
 }
 
 impl Engine {
@@ -97,13 +94,28 @@ impl Engine {
 
     fn open_refusal(&mut self, c: Caller, feature: String, is_routine: bool) {
         Record::count(&mut self.record.refused, feature.as_str());
+        self.expire_refusal(c.process);
         let (time, process) = (self.clock.now(), &mut self.processes[c.process]);
-        let refusals = &mut process.refusals;
-        refusals.expire(time);
-        let is_outranked = is_routine && refusals.open.as_ref().is_some_and(|open| !open.is_routine);
-        if !is_outranked && !refusals.survived.contains(&feature) {
-            let command = std::fs::read_to_string(format!("/proc/{}/comm", process.pid)).unwrap_or_default();
-            refusals.open = Some(Refusal { feature, command: command.trim_end().into(), time, tid: c.tid, is_routine });
+        if is_routine && process.refusals.open.as_ref().is_some_and(|open| !open.is_routine) {
+            return;
+        }
+        let command = std::fs::read_to_string(format!("/proc/{}/comm", process.pid)).unwrap_or_default();
+        let request = Request { program: process.program.clone(), command: command.trim_end().into(), feature };
+        if !self.record.survived.contains(&request) {
+            process.refusals.open = Some(Refusal { request, time, tid: c.tid, is_routine, is_inherited: false });
+        }
+    }
+
+    /// Records that `process` has coped with its open refusal.
+    fn close_refusal(&mut self, process: usize) {
+        let own = self.processes[process].refusals.open.take().filter(|refusal| !refusal.is_inherited);
+        self.record.survived.extend(own.map(|refusal| refusal.request));
+    }
+
+    fn expire_refusal(&mut self, process: usize) {
+        let open = self.processes[process].refusals.open.as_ref();
+        if open.is_some_and(|refusal| self.clock.now() > refusal.time + DYING_TIME) {
+            self.close_refusal(process);
         }
     }
 
@@ -113,10 +125,9 @@ impl Engine {
             return;
         }
         let is_working = self.starts_work(c);
-        let refusals = &mut self.processes[c.process].refusals;
-        match &mut refusals.open {
+        match &mut self.processes[c.process].refusals.open {
             Some(refusal) if gives_up(c) => refusal.is_routine = false,
-            Some(refusal) if refusal.is_routine || is_working => refusals.cope(),
+            Some(refusal) if refusal.is_routine || is_working => self.close_refusal(c.process),
             _ => {}
         }
     }
@@ -138,8 +149,8 @@ impl Engine {
 
     /// Records the exit of `process` if it has failed just after a refusal. Its parent must then cope with that.
     pub(crate) fn note_death(&mut self, process: usize) {
+        self.expire_refusal(process);
         let dead = &mut self.processes[process];
-        dead.refusals.expire(self.clock.now());
         let (status, node, parent, is_main) = (dead.status, dead.node, dead.parent, dead.is_main);
         let has_crashed =
             WIFSIGNALED(status) && matches!(WTERMSIG(status), SIGABRT | SIGSEGV | SIGBUS | SIGILL | SIGTRAP);
@@ -151,10 +162,11 @@ impl Engine {
         let is_fatal = has_crashed || is_main || is_client_program;
         if !is_fatal {
             let parent = &mut self.processes[parent];
-            parent.refusals.open = Some(Refusal { tid: parent.pid, ..refusal.clone() });
+            parent.refusals.open = Some(Refusal { tid: parent.pid, is_inherited: true, ..refusal.clone() });
         }
         let deaths = &mut self.record.deaths;
-        if !deaths.iter().any(|known| known.refusal.feature == refusal.feature && known.is_fatal == is_fatal) {
+        let feature = &refusal.request.feature;
+        if !deaths.iter().any(|known| known.refusal.request.feature == *feature && known.is_fatal == is_fatal) {
             deaths.push(Death { refusal, node, is_fatal });
         }
     }
@@ -164,8 +176,8 @@ impl Engine {
         let describe = |death: &Death| {
             json!({
                 "node": self.world.nodes[death.node].name,
-                "command": death.refusal.command,
-                "feature": death.refusal.feature,
+                "command": death.refusal.request.command,
+                "feature": death.refusal.request.feature,
                 "refused_ns": self.config.epoch_s * SECOND + (death.refusal.time - START),
                 "is_fatal": death.is_fatal,
             })
