@@ -7,11 +7,17 @@ knows that further runs are useless.
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
 from typing import NamedTuple, Protocol, runtime_checkable
 
 from splitbrain.harness.contracts.operation import Operation
 
-BLAMED_FIELD = re.compile(r"the target file's (client(?:\.[\w-]+)+)")
+BLAMED_FIELD = re.compile(r"the target file's (client(?:\.[\w-]+)*)\b")
+
+CLIENT_FIELD = "the target file's client"
+"""The words that blame a client without HTTP requests. `BLAMED_FIELD` matches them."""
+
+_UNANSWERED = ("no-client", "not-sent", "broken", "timeout")
 
 
 class SentRequest(NamedTuple):
@@ -19,7 +25,7 @@ class SentRequest(NamedTuple):
 
     Attributes:
         field: The field that describes it, as `field_of` names it.
-        text: Its method, path and body.
+        text: Its method, path and body, or the operation if the client is not HTTP.
         hint: A sentence about a mistake that is easily made in such a request, or "".
     """
 
@@ -27,9 +33,9 @@ class SentRequest(NamedTuple):
     text: str
     hint: str = ""
 
-    def rejected(self, status: int, reply: str) -> str:
+    def rejected(self, status: int | None, reply: str) -> str:
         """Returns the lines that quote the request and its reply."""
-        lines = [f"request: {self.text}", f"reply:   {status} {reply}".rstrip()]
+        lines = [f"request: {self.text}", f"reply:   {f'{status} {reply}' if status else reply}".rstrip()]
         if self.hint and status in (400, 422):
             lines.append(f"hint:    {self.hint}")
         return "\n".join(lines)
@@ -37,7 +43,7 @@ class SentRequest(NamedTuple):
 
 @runtime_checkable
 class DescribesRequests(Protocol):
-    """A target whose file may describe the HTTP requests of its clients."""
+    """A target whose file may describe its clients."""
 
     def describes_requests(self, workload: str) -> bool: ...
 
@@ -47,6 +53,11 @@ class DescribesRequests(Protocol):
 def field_of(workload: str, f: str) -> str:
     """Returns the words that blame the request for an operation. `BLAMED_FIELD` matches them."""
     return f"the target file's client.http.{workload}.{f}"
+
+
+def is_unanswered(error: object) -> bool:
+    """Returns whether the error of an operation says that no reply came, so that nobody has judged the request."""
+    return isinstance(error, Mapping) and error.get("type") in _UNANSWERED
 
 
 def is_rejection(status: object) -> bool:

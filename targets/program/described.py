@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import sys
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -16,7 +17,7 @@ from pydantic import ValidationError
 
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts._copies import Copies, ReadsCopies
-from splitbrain.harness.contracts._described_requests import SentRequest
+from splitbrain.harness.contracts._described_requests import CLIENT_FIELD, SentRequest
 from splitbrain.harness.contracts._load.command_suite import WORKLOAD, CommandSuite
 from splitbrain.harness.contracts._load.traits import traits_of
 from splitbrain.harness.contracts._service_settings import ServiceSettings
@@ -160,10 +161,14 @@ class Described:
 
     def describes_requests(self, workload: str) -> bool:
         """See `harness.contracts._described_requests.DescribesRequests`."""
-        return "client" in self._fields.model_fields_set and workload in (self._fields.client.http or {})
+        return "client" in self._fields.model_fields_set and workload in self._fields.client.served
 
     def sent_request(self, workload: str, op: Operation) -> SentRequest:
-        return _sent_request(workload, (self._fields.client.http or {})[workload], op)
+        if requests := (self._fields.client.http or {}).get(workload):
+            return _sent_request(workload, requests, op)
+        key = "" if op.key is None else f" of key {op.key}"
+        value = "" if op.value is None else f" with the value {json.dumps(op.value)}"
+        return SentRequest(CLIENT_FIELD, f"{op.f}{key}{value}")
 
     @property
     def _uses_protocol(self) -> bool:

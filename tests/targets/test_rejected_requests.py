@@ -4,75 +4,74 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable
-from itertools import count, cycle
 from pathlib import Path
 
 import pytest
 
-from splitbrain.harness.contracts.generators import clients, simulate, stagger, time_limit
+from splitbrain.harness.contracts.generators import clients, simulate
 from splitbrain.harness.contracts.operation import Operation, Type
-from splitbrain.harness.running.execution._clients.rejected_requests import Rejections
+from splitbrain.harness.running.execution._clients.rehearsal import Rehearsal
 from splitbrain.targets.program._leader_answers import named_nodes, quotable
+from splitbrain.workloads.register import Register
 from tests.cli.conftest import Splitbrain
 from tests.supervised import needs_supervisor
 
 NODES = ("n1", "n2")
 SECOND = 1_000_000_000
 
-Status = Callable[[Operation], int]
+Error = Callable[[Operation], object]
 
 
-def load(functions: str, status_of: Status) -> tuple[Rejections, list[Operation]]:
-    """Runs a load of 200 operations, and returns its completions. Each write has a key of its own."""
-    names, keys = cycle(functions.split()), count()
+def http(status: int) -> dict[str, object]:
+    return {"type": "http", "status": status}
+
+
+def rehearsed(error_of: Error) -> tuple[Rehearsal, list[Operation]]:
+    """Rehearses a register before a load of one operation, and returns the completions."""
 
     def complete(op: Operation) -> Operation:
-        op = op._replace(node=NODES[op.key // 2 % 2])
-        status = status_of(op)
-        error = None if status == 200 else {"type": "http", "status": status}
+        op = op._replace(node=NODES[op.process % 2])
+        error = error_of(op)
         return op._replace(type=Type.FAIL if error else Type.OK, error=error)
 
-    rejections = Rejections(NODES, patience_s=60)
-    requests = time_limit(2, clients(stagger(0.01, lambda _: Operation(next(names), next(keys)))))
-    events = simulate(rejections.pausing(requests), complete=complete)
-    return rejections, [event for event in events if event.type is not Type.INVOKE]
+    rehearsal = Rehearsal(Register(), NODES, patience_s=60)
+    events = simulate(rehearsal.before(clients(Operation("load"))), complete=complete)
+    return rehearsal, [event for event in events if event.type is not Type.INVOKE]
+
+
+def test_a_healthy_system_gets_each_operation_once() -> None:
+    _, events = rehearsed(lambda op: None)
+    assert [event.f for event in events] == ["write", "read", "cas", "load"]
 
 
 @pytest.mark.parametrize(
-    ("functions", "wrong", "status"),
-    [
-        ("read write", "write", 404),
-        ("read write", "read", 400),
-        ("write cas", "cas", 405),
-        ("transfer", "transfer", 404),
-    ],
+    ("wrong", "error"),
+    [("write", http(404)), ("read", http(400)), ("cas", http(405)), ("write", {"type": "sql", "code": "42601"})],
 )
-def test_a_wrong_request_is_given_up_after_few_attempts(functions: str, wrong: str, status: int) -> None:
-    rejections, events = load(functions, lambda op: status if op.f == wrong else 200)
-    assert rejections.final is events[-1] and events[-1].f == wrong
-    assert 60 <= events[-1].time / SECOND < 70 and sum(event.f == wrong for event in events) < 60
+def test_a_wrong_request_is_given_up_after_few_attempts(wrong: str, error: object) -> None:
+    rehearsal, events = rehearsed(lambda op: error if op.f == wrong else None)
+    assert rehearsal.final and rehearsal.final.f == wrong and events[-1].f != "load"
+    assert 60 <= events[-1].time / SECOND < 70 and sum(event.f == wrong for event in events) < 40
 
 
-CORRECT: dict[str, tuple[str, Status]] = {
-    "standby": ("write", lambda op: 403 if op.node == "n2" else 200),
-    "standby beside a starting primary": ("write", lambda op: 403 if op.node == "n2" else 503),
-    "rate limit": ("write", lambda op: 429),
-    "declined cas": ("write cas", lambda op: 412 if op.f == "cas" else 200),
-    "cas declined with 404": ("write cas", lambda op: 404 if op.f == "cas" else 200),
-    "absent keys": ("write read", lambda op: 404 if op.f == "read" else 200),
-    "empty queue": ("enqueue dequeue", lambda op: 404 if op.f == "dequeue" else 200),
+NOT_REJECTED: dict[str, Error] = {
+    "standby": lambda op: http(403) if op.node == "n1" and op.f != "read" else None,
+    "standby beside a starting primary": lambda op: http(403 if op.node == "n2" else 503),
+    "rate limit": lambda op: http(429),
+    "declined cas": lambda op: {"type": "refused", "status": 412, "current": 1} if op.f == "cas" else None,
+    "no answer": lambda op: {"type": "timeout"},
 }
 
 
-@pytest.mark.parametrize("name", CORRECT)
-def test_the_load_of_a_correct_system_is_not_paused(name: str) -> None:
-    rejections, events = load(*CORRECT[name])
-    assert rejections.final is None and events[-1].time <= 2 * SECOND
+@pytest.mark.parametrize("name", NOT_REJECTED)
+def test_the_load_begins_at_once_unless_every_node_rejects_a_request(name: str) -> None:
+    rehearsal, events = rehearsed(NOT_REJECTED[name])
+    assert rehearsal.final is None and events[-1].f == "load" and events[-1].time < SECOND
 
 
-def test_a_system_that_starts_slowly_gets_the_rest_of_its_load() -> None:
-    rejections, events = load("write", lambda op: 404 if op.time < 55 * SECOND else 200)
-    assert rejections.final is None and sum(event.type is Type.OK for event in events) > 100
+def test_a_system_that_starts_slowly_gets_its_load() -> None:
+    rehearsal, events = rehearsed(lambda op: http(404) if op.time < 55 * SECOND else None)
+    assert rehearsal.final is None and events[-1].f == "load" and events[-1].time >= 55 * SECOND
 
 
 def test_a_leader_is_recognized_in_an_address_or_a_url() -> None:
@@ -105,3 +104,25 @@ def test_the_search_stops_in_its_first_run_and_shows_the_request(tmp_path: Path,
     assert f"client.http.read-write.write ({tmp_path / 'kv.yaml'}:8)" in reason
     assert request.startswith("  request: POST /kv/") and '{"v": ' in request and reply.startswith("  reply:   501")
     assert "budget" not in done.stdout + done.stderr
+
+
+CLIENT = """\
+from splitbrain import Failed
+
+class Client:
+    def __init__(self, host, port): ...
+    def read(self, key): ...
+    def write(self, key, value):
+        raise Failed("no such table")
+"""
+
+
+@needs_supervisor
+def test_a_client_without_http_is_stopped_too(tmp_path: Path) -> None:
+    (tmp_path / "client.py").write_text(CLIENT)
+    (tmp_path / "kv.yaml").write_text(TARGET.partition("client:")[0] + "client: {python: 'client.py:Client'}\n")
+    done = Splitbrain(tmp_path)("test", "kv.yaml", "--budget", "1h", "--jobs", "1")
+    headline, reason, request, reply, *_ = done.stdout.splitlines()
+    assert done.returncode == 3 and " in 1 run " in headline, done.stdout + done.stderr
+    assert f"client ({tmp_path / 'kv.yaml'}:4)" in reason
+    assert request.startswith("  request: write of key 0") and "no such table" in reply

@@ -16,7 +16,7 @@ from typing_extensions import TypeVar
 
 from splitbrain.harness._explaining.finding import Findings
 from splitbrain.harness._explaining.runs import explain, needs_replay, with_finding
-from splitbrain.harness.batch._judged_runs import severity, unclaimed
+from splitbrain.harness.batch._judged_runs import overruns, severity, unclaimed
 from splitbrain.harness.batch._known_failures import objections
 from splitbrain.harness.batch._known_failures.evidence import Shown, evidence
 from splitbrain.harness.batch._known_failures.failed_tests import without_failures
@@ -119,6 +119,7 @@ def run_and_judge(
     study: Study | None = None,
     subjects: Sequence[KnownFailure | str] | None = None,
     cpu_limit_s: float = math.inf,
+    overrun_s: float = math.inf,
 ) -> JudgedRun:
     """Runs a plan and checks it against `expects`. Each expectation is written as in a claims file.
 
@@ -128,11 +129,14 @@ def run_and_judge(
     With `subjects`, the run may count towards a fix, so its objections are collected. Each item makes one expectation
     a regression test, and is its failure or the subject of that failure.
     A simulation that reaches `cpu_limit_s` without a violation is abandoned. One that leaves too little of it is not
-    replayed.
+    replayed. One that reaches `overrun_s` first is ended too, but counts: it is inconclusive without a violation.
     """
     began, began_cpu_s = time.monotonic(), process_cpu_s()
     checked = plan.model_copy(update={"expect": list(expects)})
-    with _executed(checked, runs_root, observe, cpu_limit_s) as (run, observer, outcome, is_abandoned):
+    with _executed(checked, runs_root, observe, min(cpu_limit_s, overrun_s)) as (run, observer, outcome, is_cut_off):
+        if is_cut_off and overrun_s < cpu_limit_s:
+            outcome, is_cut_off = overruns.ended_early(outcome, overrun_s), False
+        is_abandoned = is_cut_off and outcome.verdict is not Verdict.FAIL
         if outcome.verdict is Verdict.FAIL:
             spare_task()
         negated = {claim.id: claim.expect.negated for claim in run.experiment.claims}
@@ -190,9 +194,9 @@ def _executed(
             observer = observe(run.experiment) if observe else None
             if observer:
                 run.experiment = observer.experiment
-            outcome, is_abandoned = _limited(run, cpu_limit_s)
+            outcome, is_cut_off = _limited(run, cpu_limit_s)
             if not (attempt := _corrected(attempt, outcome)):
-                yield run, observer, outcome, is_abandoned
+                yield run, observer, outcome, is_cut_off
 
 
 def _corrected(plan: Plan, outcome: Outcome) -> Plan | None:
@@ -210,13 +214,13 @@ def _corrected(plan: Plan, outcome: Outcome) -> Plan | None:
 
 
 def _limited(run: Launch, cpu_limit_s: float) -> tuple[Outcome, bool]:
-    """Executes a run with a CPU quota that its stored plan does not have. Also returns whether it was abandoned."""
+    """Executes a run with a CPU quota that its stored plan does not have. Also returns whether it used that up."""
     experiment = run.experiment
     if cpu_limit_s >= (experiment.plan.quotas_of_run.cpu or math.inf):
         return record_and_judge(experiment, run.folder), False
     limited = replace(experiment, plan=experiment.plan.with_quotas({"cpu": max(round(cpu_limit_s, 3), 0.001)}))
     outcome = replace(record_and_judge(limited, run.folder), experiment=experiment)
-    return outcome, outcome.stats.get("quota", {}).get("name") == "cpu" and outcome.verdict is not Verdict.FAIL
+    return outcome, outcome.stats.get("quota", {}).get("name") == "cpu"
 
 
 def _as_regression(

@@ -18,7 +18,7 @@ from splitbrain.harness.batch._reducing import automatic
 from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.batch._workers.parallel import processors
 from splitbrain.harness.batch._workers.worker_processes import Done, Pool, WorkerPool
-from splitbrain.harness.batch.campaign._costs.sizing import cost_s
+from splitbrain.harness.batch.campaign._costs.sizing import cost_s, overrun_s
 from splitbrain.harness.batch.campaign._isolation import SURVEY_SCHEDULE, Level, Survey
 from splitbrain.harness.batch.campaign._profiling.first_plans import Intent
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
@@ -415,8 +415,17 @@ class Runner:
         if not self.budget.admits(plan, self._workers):
             return False
         started = replace(started, plan=plan)
-        self._workers.begin(started, execute, *arguments, self.budget.begin(started, plan, self._workers))
+        limits = self.budget.begin(started, plan, self._workers), self._overrun_s(plan)
+        self._workers.begin(started, execute, *arguments, *limits)
         return True
+
+    def _overrun_s(self, plan: Plan) -> float:
+        """Returns the CPU time at which a run is ended early. A quota that the user has set replaces it."""
+        profile = self.profiles.get(plan.target.name)
+        if profile is None or plan.quotas.cpu:
+            return math.inf
+        passed_s = (run.cpu_s for run in self.ended if run.target == plan.target.name and run.verdict is Verdict.PASS)
+        return overrun_s(plan, profile, max([self.budget.estimates.of(plan).cpu_s, *passed_s]))
 
     def _recovery_s(self, plan: Plan) -> float:
         declared_s = max((one.recovery_s or 0 for one in self._menus if one.target.name == plan.target.name), default=0)

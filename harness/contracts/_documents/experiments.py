@@ -61,6 +61,8 @@ class ProfileDocument(TypedDict):
     """False if no node was seen to read its wall clock. Real programs always count as reading it."""
     pending: NotRequired[list[str]]
     """The first runs that did not end, and with which the next invocation begins."""
+    admitted_clients: NotRequired[int | None]
+    """The clients that one node answers at a time, if it was seen to shut others out."""
     reusing_nodes: NotRequired[int]
     """The number of nodes with which most runs begin with reused disks because a trial has succeeded, or 0."""
     lines: list[str]

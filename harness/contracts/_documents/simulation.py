@@ -105,6 +105,8 @@ class MeasuringReport(TypedDict, total=False):
     """The system calls in each tenth of a virtual second, for the first five minutes."""
     traffic: JsonObject
     """The requests between nodes in each second of that time."""
+    cpu_samples: list[list[float]]
+    """Pairs of a virtual time in nanoseconds and the CPU seconds that the simulation had used by then."""
     has_cached_disks: bool
     """Whether the reused disks with which the run began are in the cache."""
 

@@ -54,7 +54,7 @@ from splitbrain.harness.judging._pass_rule import extra_reads
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running._launch import promotions, weakened_checks
 from splitbrain.harness.running._launch.recorded_run import RecordedRun, Verdicts
-from splitbrain.harness.running.execution._clients import guessed_client, rejected_requests
+from splitbrain.harness.running.execution._clients import guessed_client, rehearsal
 from splitbrain.harness.running.execution._probes import probes
 from splitbrain.harness.running.execution._settling.waited import with_time_waited
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
@@ -90,7 +90,7 @@ def by_the_rule(experiment: Experiment, history: History, logs: Path) -> Verdict
 
 
 def _advice_on_requests(experiment: Experiment, history: History) -> str:
-    return guessed_client.advice(experiment.target, history) or rejected_requests.advice(experiment, history)
+    return guessed_client.advice(experiment.target, history) or rehearsal.advice(experiment, history)
 
 
 def without_unexpected(claims: Sequence[ClaimVerdict], run: RecordedRun) -> Verdicts:

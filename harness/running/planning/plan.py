@@ -138,6 +138,7 @@ class Plan(Strict):
     - `await_failovers`: the number of scheduled faults that are held until a failover, like an entry of `script` with
       `until: failover`. They are spread over `time`, and are faults that take the primary away but leave a quorum.
     - `extend`: the longest time by which the load is extended while the run lacks the coverage for a pass.
+    - `rehearse`: makes each operation once before the load, and ends the run if the system keeps rejecting one.
     - `infer_leader`: infers the leader from the traffic between nodes if the target reports none.
     - `track_primary`: asks the target for its primary during the run, and records each change in the history.
     - `reuse_disks`: simulated programs begin with the disks of an earlier start and setup, and skip the setup steps.
@@ -188,6 +189,7 @@ class Plan(Strict):
     await_recovery: Duration = 0.0
     await_failovers: int = Field(0, ge=0, le=100)
     extend: Duration = 0.0
+    rehearse: bool = False
     infer_leader: bool = False
     track_primary: bool = True
     reuse_disks: DiskReuse = False
@@ -195,9 +197,10 @@ class Plan(Strict):
     _capacity_origin: Origin = PrivateAttr(Origin())
 
     @model_serializer(mode="wrap")
-    def _without_absent_capacity(self, serialize: SerializerFunctionWrapHandler) -> Any:
-        """Keeps the text of a plan without a capacity, by whose hash a gate recognizes its stored plans."""
-        return {name: value for name, value in serialize(self).items() if name != "capacity" or value is not None}
+    def _without_unused_fields(self, serialize: SerializerFunctionWrapHandler) -> Any:
+        """Keeps the text of a plan without the newer fields, by whose hash a gate recognizes its stored plans."""
+        is_unused = {"capacity": self.capacity is None, "rehearse": not self.rehearse}
+        return {name: value for name, value in serialize(self).items() if not is_unused.get(name)}
 
     _absent_bytecode: Mapping[str, list[str]] = {}
     """`Inputs.absent_bytecode` of the run that this plan repeats. It is no setting, and is not stored with the plan."""

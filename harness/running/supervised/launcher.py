@@ -149,7 +149,7 @@ def _supervise(reader: events.Reader, simulation: Simulation) -> dict[str, Any]:
         reader.look()
         report = supervisor.report()
     monitor.finish()
-    return report
+    return report | {"cpu_samples": monitor.cpu_samples}
 
 
 def _reused_disks(of_run: Experiment) -> first_starts.Disks:

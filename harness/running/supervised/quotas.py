@@ -25,6 +25,8 @@ _PAUSE_FACTOR_MIN = 4
 _FILE_BYTES = 4096
 """The space that a new file or directory may take without a write."""
 _BUSY_S = 3.0
+_SAMPLES_MAX = 1000
+"""The length of `cpu_samples`. A hundred seconds of real time cover a campaign's measuring runs."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,6 +59,7 @@ class Monitor:
     """Watches the simulation in the directory `home`. `configuration` is the supervisor's.
 
     `monotonic_ns` is the latest known value of the simulation's clock, and `virtual_ns` the time since it started.
+    `cpu_samples` has pairs of that time and the CPU seconds that the simulation had used by then.
     """
 
     def __init__(self, home: Path, configuration: Mapping[str, Any], quotas: Quotas) -> None:
@@ -66,6 +69,7 @@ class Monitor:
         self._cpu = enforcement.CpuAccount()
         self._measured = dict.fromkeys(self._nodes, _Measurement(ended_s=time.monotonic()))
         self.monotonic_ns = self.virtual_ns = 0
+        self.cpu_samples: list[tuple[int, float]] = []
 
     @property
     def busy(self) -> str:
@@ -111,6 +115,8 @@ class Monitor:
             served_s = report["supervisor_s"] - before["supervisor_s"] if self._running(name) else 0.0
             used_s[name] = max(0.0, now - then) + served_s
         self._cpu.add(used_s, self.virtual_ns / 1e9)
+        if report != before and len(self.cpu_samples) < _SAMPLES_MAX:
+            self.cpu_samples.append((self.virtual_ns, round(sum(self._cpu.used_s.values()), 2)))
 
     def _running(self, name: str) -> Mapping[str, Any] | None:
         running: Mapping[str, Any] | None = self._report["running"]

@@ -104,7 +104,7 @@ def spent_by(plan: Plan, nodes: int, history: History, activity: Activity) -> Sp
 
 
 def costs_of(runs: Sequence[Spent]) -> Costs | None:
-    """Returns the costs that explain the measuring runs. The first run must be one without faults."""
+    """Returns the costs that explain the measuring runs. The first run must have a light load."""
     if not runs:
         return None
     first = runs[0]

@@ -1,7 +1,7 @@
 """The costs of the parts of a run.
 
 A cost is in *nominal CPU seconds*: counted work at a fixed price. It approximates the CPU time on a current server, but
-is the same on every machine, so plans may depend on it.
+is the same on every machine, so plans may depend on it. `timing` corrects a cost that the counts miss by far.
 """
 
 from __future__ import annotations

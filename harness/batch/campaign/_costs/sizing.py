@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from math import inf
 from typing import Any
 
 from splitbrain.harness.batch.campaign._costs.model import USUAL, Costs
@@ -19,8 +20,8 @@ RUN_MAX = 30.0
 before one run takes half of it."""
 
 MEASURING_MAX = 30.0
-"""The most that the first runs may cost together, which leaves half of the first minute to the search. The one that
-measures the failover comes on top."""
+"""The most that the first runs may cost together, which leaves half of the first minute to the search. The rehearsal
+and the run that measures the failover come on top."""
 
 _LOAD_FIRST, _LOAD_LATER = 6.0, 12.0
 """What a load may cost in the first round, and later. A target that is dear to start gets more (`Allowance.of`)."""
@@ -42,6 +43,15 @@ _OPERATIONS_SHARE = 0.25
 
 _INTERVALS = 4
 """The number of fault intervals that fit into a shortened load."""
+
+_BURST_S_MIN = 0.1
+"""The shortest load of a race. At 300 operations a second, most clients of a crowd still take part."""
+
+_OVERRUN = 3
+"""The factor by which a run may exceed its estimate, so that it gets at least `RUN_MAX`. Twice is common."""
+
+_COST_PER_BYTE = 0.2e-6
+"""The allowance for large values, which the estimates ignore: 40 seconds for the heaviest load of 200 MB."""
 
 _DEFAULT_INTERVAL_S, _DEFAULT_RATE = 10, 100
 """The values of a plan that omits the options `interval` and `rate`."""
@@ -83,6 +93,36 @@ def cost_s(plan: Plan, profile: Profile) -> float:
     costs = _costs(plan, profile)
     waiting = plan.failover_waits * (profile.failover_s or 0) * costs.loaded(THIN_RATE)
     return costs.fixed + costs.idle * plan.settle + _load_cost(plan, costs) + waiting
+
+
+def overrun_s(plan: Plan, profile: Profile, expected_cpu_s: float = 0) -> float:
+    """Returns the CPU time at which a run has cost far more than its estimate, or infinity if it has none.
+
+    `expected_cpu_s` follows from the runs on this machine. A run may wait for its failovers and twice for a recovery on
+    top, so that a system which stays down is still blamed.
+    """
+    if profile.costs is None:
+        return inf
+    costs, estimate = _costs(plan, profile), max(cost_s(plan, profile), expected_cpu_s)
+    waiting = (plan.failover_waits + 2) * plan.recovery * costs.loaded(THIN_RATE)
+    extension = plan.extend * _load_cost(plan, costs) / plan.time
+    values = plan.value_size * plan.time * (_rate(plan) or 0) * _COST_PER_BYTE
+    return max(_OVERRUN * estimate, RUN_MAX) + _OVERRUN * waiting + extension + values
+
+
+def final_reads_max(profile: Profile) -> float:
+    """Returns the number of final reads that a run can afford. A run that fails repeats them about six times."""
+    return _LOAD_MIN / profile.costs.operation if profile.costs and profile.costs.operation else inf
+
+
+def as_burst(plan: Plan, profile: Profile) -> Plan:
+    """Shortens a load without faults until it costs what a first one may. It keeps its rate, which a race needs."""
+    if profile.costs is None:
+        return plan
+    affordable_s = max(
+        round(Allowance(profile.costs, _LOAD_FIRST).loaded_s(_rate(plan) or 0, plan.time), 2), _BURST_S_MIN
+    )
+    return plan.model_copy(update={"time": min(plan.time, affordable_s), "extend": min(plan.extend, affordable_s)})
 
 
 def fitted(plan: Plan, profile: Profile, depth: int, *, keeps_script: bool = False) -> Plan:

@@ -7,12 +7,14 @@ from dataclasses import replace
 from itertools import product
 from typing import NamedTuple
 
+from splitbrain.harness.batch.campaign._costs.sizing import as_burst
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._schedules import failover_probes, probe
+from splitbrain.harness.batch.campaign._schedules.probe import rehearsal_of
 from splitbrain.harness.batch.campaign._schedules.subject import USUAL_NODES
 from splitbrain.harness.batch.campaign._search import scripts
 from splitbrain.harness.batch.campaign._search.aims import Aims, aims_of
-from splitbrain.harness.batch.campaign._search.clients import CLIENTS, in_bytes
+from splitbrain.harness.batch.campaign._search.clients import CLIENTS, CROWDS, in_bytes, within_limits
 from splitbrain.harness.batch.campaign._search.drafting import Draft, drafts
 from splitbrain.harness.batch.campaign._search.loads import by_sight_of_losses
 from splitbrain.harness.batch.campaign._search.plans import plan_of
@@ -36,6 +38,9 @@ from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 _LOAD_S, _COMMANDS_S = 2.0, 5.0
 """The duration of the load without faults. Test commands get longer, so that periodic jobs make their calls."""
 
+_REHEARSAL_S, _REHEARSAL_EXTENSION_S = 3.0, 20.0
+"""The load of the rehearsal ends a second after its kill, unless it must wait for the system to serve again."""
+
 _SYNCS = {"sync_ms_min": 0.5, "sync_ms_max": 2}
 """The simulator tracks the disks of real programs only if syncs take this long, or a fault needs them."""
 
@@ -53,7 +58,7 @@ _CONTENDED = RandomSchedule(
     load=Load(rates=(300,), crowds=1, crowded_rates=(300,), patience=0, reveals=1),
     conditions=Conditions(nodes=(USUAL_NODES,), variants=0, is_harsh=True),
 )
-"""Nothing is known of the costs yet, so this has half of the operations of the search's schedule of that name."""
+"""This has half of the operations of the search's schedule of that name, so that the first faults come soon."""
 
 
 class Intent(NamedTuple):
@@ -85,8 +90,27 @@ def quiet(space: SearchSpace, workload: str, seed: int) -> FirstPlan:
     return FirstPlan(_under_usual_conditions(space, plan).model_copy(update=fields))
 
 
-def contended(space: SearchSpace, workload: str, seed: int) -> FirstPlan | None:
-    """Returns a race of many clients for few keys, unless the claims or the campaign's options rule that out."""
+def rehearsal(space: SearchSpace, workload: str, seed: int) -> FirstPlan:
+    """Returns a few requests around a kill and a restart. If the claims or the options forbid that, it is `quiet`."""
+    time_s = min(_REHEARSAL_S, space.bounds.time_s or _REHEARSAL_S)
+    short = replace(_with_short_load(space, workload), bounds=replace(space.bounds, time_s=time_s))
+    schedule = rehearsal_of(short)
+    candidates = drafts(short, schedule, Streams(seed).stream("probe")) if scripts.fits(schedule, short.bounds) else []
+    own = [draft for draft in candidates if draft.workload == workload]
+    if not own:
+        return quiet(space, workload, seed)
+    draft = max(own, key=lambda draft: (not draft.has_stand_in, len(draft.checked)))
+    plan = _under_usual_conditions(space, plan_of(short, Profile(), draft, seed, 0))
+    fields = {"rehearse": True, "extend": _REHEARSAL_EXTENSION_S}
+    return FirstPlan(plan.model_copy(update=fields), _intent(space, Profile(), draft))
+
+
+def contended(space: SearchSpace, workload: str, profile: Profile) -> FirstPlan | None:
+    """Returns a race of many clients for few keys, unless the claims or the campaign's options rule that out.
+
+    A system that has had a rehearsal gets the largest crowd that it can afford, to show how many clients it admits.
+    """
+    seed = profile.first_seed
     candidates = drafts(space, _CONTENDED, Streams(seed).stream("probe"))
     own = [draft for draft in candidates if draft.workload == workload]
     if not (own and traits_of(workload).has_clients):
@@ -94,13 +118,18 @@ def contended(space: SearchSpace, workload: str, seed: int) -> FirstPlan | None:
     draft = max(own, key=lambda draft: (draft.can_be_harsh, len(draft.checked)))
     plan = plan_of(_with_short_load(space, workload), Profile(), draft, seed, 0)
     plan = _under_usual_conditions(space, plan, _SYNCS_OF_RACES).model_copy(update={"extend": _LOAD_S})
+    if profile.services:
+        clients = max(CROWDS) if plan.concurrency in CROWDS else plan.concurrency
+        plan = plan.model_copy(update={"concurrency": clients, "rehearse": False})
+    plan = as_burst(within_limits(space, profile, plan), profile)
     return FirstPlan(plan, _intent(space, Profile(), draft))
 
 
 def with_large_values(space: SearchSpace, workload: str, seed: int, size: str) -> FirstPlan:
     """Returns a run that shows whether the target accepts values of a size."""
     plan = quiet(space, workload, seed).plan
-    return FirstPlan(plan.model_copy(update={"value_size": in_bytes(size), "time": 1.0, "extend": 2.0}))
+    fields = {"value_size": in_bytes(size), "time": 1.0, "extend": 2.0, "rehearse": False}
+    return FirstPlan(plan.model_copy(update=fields))
 
 
 def of_schedule(space: SearchSpace, profile: Profile, schedule: Schedule) -> FirstPlan | None:

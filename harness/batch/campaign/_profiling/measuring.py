@@ -1,7 +1,10 @@
 """The short and different runs with which a campaign begins. They search for the likeliest bugs, and yield its profile.
 
-Together they cost at most `MEASURING_MAX`, apart from the one that measures the failover, on which many plans depend.
-The search later makes up for a run that did not fit.
+A system of programs begins with a rehearsal: a few requests, a kill and a restart. It shows a mistake in the target
+file, and what a request costs, so that every later load can be sized.
+
+The other runs together cost at most `MEASURING_MAX`, apart from the one that measures the failover, on which many plans
+depend. The search later makes up for a run that did not fit.
 """
 
 from __future__ import annotations
@@ -26,6 +29,7 @@ from splitbrain.harness.batch.campaign._search.crash_sweeps import can_go_first
 from splitbrain.harness.batch.campaign._search.reused_disks import with_reused_disks
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.batch.campaign._search.value_sizes import PADDED_MAX
+from splitbrain.harness.contracts._load.traits import traits_of
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.running.planning.plan import Plan
 
@@ -34,8 +38,9 @@ Execute = Callable[[Sequence[Plan], Observe[Readings | None]], Sequence[Readings
 
 
 class Step(StrEnum):
-    """The purposes of the first runs, in their order. Without `CONTENTION`, the first load is a light one."""
+    """The purposes of the first runs, in their order. Without the first two, the first load is a light one."""
 
+    REHEARSAL = "rehearsal"
     CONTENTION = "contention"
     CRASHES = "crashes"
     SWEEP = "sweep"
@@ -59,7 +64,7 @@ class Batch(NamedTuple):
 _Runs = Generator[Batch, Sequence[Readings | None], None]
 
 _Planned = tuple[Step | None, FirstPlan]
-"""A plan, and the step that stays pending if its run does not end. Loads without faults are not made up for."""
+"""A plan, and the step that stays pending if its run does not end. Light loads are not made up for."""
 
 
 def measure(menu: SearchSpace, first_seed: int, execute: Execute, try_out: Execute | None = None) -> Profile:
@@ -96,23 +101,29 @@ class _FirstRuns:
 
     def all(self) -> Generator[Batch, Sequence[Readings | None], Profile]:
         if not self._known.services:
-            yield from self._without_faults()
+            yield from self._first_load()
+            yield from self._with_reused_disks()
         if self._profile.services:
+            yield from self._without_faults()
             yield from self._with_faults()
             yield from self._with_large_values()
         return self._profile.model_copy(update={"pending": tuple(step for step in Step if step in self._pending)})
 
+    def _first_load(self) -> _Runs:
+        space, workload, seed = self._space, self._workloads[0], self._known.first_seed
+        if self._is_rehearsed():
+            yield from self._take([(None, first_plans.rehearsal(space, workload, seed))])
+            return
+        contended = first_plans.contended(space, workload, self._known) if Step.CONTENTION in self._steps else None
+        yield from self._take([(None, contended or first_plans.quiet(space, workload, seed))])
+        self._cost_left -= sum(run.spent.total for run in self._readings if run.spent)
+
     def _without_faults(self) -> _Runs:
         space, seed = self._space, self._known.first_seed
-
-        def load(workload: str) -> FirstPlan:
-            contended = first_plans.contended(space, workload, seed) if Step.CONTENTION in self._steps else None
-            return contended or first_plans.quiet(space, workload, seed)
-
-        yield from self._take([(None, load(self._workloads[0]))])
-        self._cost_left -= sum(run.spent.total for run in self._readings if run.spent)
-        yield from self._with_reused_disks()
-        if not self._are_workloads_alike():
+        if self._is_rehearsed() or self._known.services:
+            contended = first_plans.contended(space, self._workloads[0], self._profile)
+            yield from self._take(self._affordable([(Step.CONTENTION, contended)]))
+        if not (self._known.services or self._are_workloads_alike()):
             # The runs with faults show more than another workload does.
             others = [(None, first_plans.quiet(space, workload, seed)) for workload in self._workloads[1:]]
             yield from self._take(self._affordable(others, share=1 / 3))
@@ -191,6 +202,11 @@ class _FirstRuns:
         schedules = catalogue(space, profile, 0, Streams(profile.first_seed).stream("catalogue/0"))
         schedule = next((schedule for schedule in schedules if schedule.name == name), None)
         return first_plans.of_schedule(space, profile, schedule) if schedule else None
+
+    def _is_rehearsed(self) -> bool:
+        """A Python store has no target file, and costs little. A kill may end a load of test commands."""
+        has_clients = traits_of(self._workloads[0]).has_clients
+        return Step.REHEARSAL in self._steps and self._space.has_programs and has_clients
 
     def _is_swept_first(self) -> bool:
         """Returns whether the search will begin with crash points, which are then likelier than requests and clocks."""

@@ -20,6 +20,7 @@ _GUESSED_RESTART_S_MAX = 10
 _SERVED = "after the loss of a node, the first write succeeds within"
 
 _SHOWN_BY_FAULTS = ("failover_s", "failover_ending", "no_failover", "restart_s", "timers_s", "syncing", "renaming")
+_SHOWN_LATER = (*_SHOWN_BY_FAULTS, "admitted_clients")
 
 _Seconds = Annotated[float, Field(gt=0, le=86_400)]
 _Name = Annotated[str, Field(max_length=200)]
@@ -63,6 +64,7 @@ class Profile(_Stored):  # type: ignore[explicit-any]
         renaming: The roles that rename files.
         timers_s: The fixed timeouts and timers that the members of a group use.
         latency_s: The time within which 95 % of the operations complete.
+        admitted_clients: The clients that one node answers at a time, if it was seen to shut others out.
         run_cost_s: The wall time of a short run. No plan depends on it.
         failover_s: The time from the loss of the primary until another node has taken over. If the target reports no
             primary, it is the time until the clients' writes succeed.
@@ -86,6 +88,7 @@ class Profile(_Stored):  # type: ignore[explicit-any]
     renaming: _Names = ()
     timers_s: tuple[_Seconds, ...] = Field(default=(), max_length=_ITEMS_MAX)
     latency_s: _Seconds | None = None
+    admitted_clients: int | None = Field(default=None, ge=1)
     run_cost_s: _Seconds | None = None
     failover_s: _Seconds | None = None
     failover_ending: Ending | None = None
@@ -104,14 +107,14 @@ class Profile(_Stored):  # type: ignore[explicit-any]
     pending: _Names = ()
 
     def completed_by(self, later: Profile) -> Profile:
-        """Returns this profile with what only `later` has measured. Its runs all had faults, and show no usual load."""
+        """Returns this profile with what only `later` has measured. Its runs show no usual load."""
         timed = {(link.caller, link.callee): link for link in later.dependencies if link.timeout_s or link.is_unbounded}
 
         def with_timeout(link: RoleDependency) -> RoleDependency:
             observed = timed.get((link.caller, link.callee), link)
             return observed.model_copy(update={"is_quiet": link.is_quiet})
 
-        lacking = {name: getattr(later, name) for name in _SHOWN_BY_FAULTS if not getattr(self, name)}
+        lacking = {name: getattr(later, name) for name in _SHOWN_LATER if not getattr(self, name)}
         return self.model_copy(update={**lacking, "dependencies": tuple(map(with_timeout, self.dependencies))})
 
     @property
@@ -176,6 +179,7 @@ class Profile(_Stored):  # type: ignore[explicit-any]
             "in real time, a short run took": None if self.costs else self.run_cost_s,
         }
         lines += [f"{what} {format_duration(seconds)}" for what, seconds in durations.items() if seconds]
+        lines += [f"a node admits {self.admitted_clients} of the clients at a time"] if self.admitted_clients else []
         lines += [] if self.reads_wall_clock else ["no node reads the wall clock"]
         lines += [self.costs.line()] if self.costs else []
         lines += [f"first runs that are still to come: {', '.join(self.pending)}"] if self.pending else []

@@ -9,7 +9,9 @@ from dataclasses import dataclass, field, replace
 from itertools import compress
 from typing import Literal
 
-from splitbrain.harness.batch.campaign._costs import counting
+from splitbrain.harness.batch.campaign._costs import counting, timing
+from splitbrain.harness.batch.campaign._costs.model import Costs
+from splitbrain.harness.batch.campaign._profiling.admitted_clients import admitted_per_node
 from splitbrain.harness.batch.campaign._profiling.profile import Profile, RoleDependency
 from splitbrain.harness.batch.campaign._profiling.services import services_of
 from splitbrain.harness.clusters.sim.cluster import SimCluster
@@ -87,6 +89,8 @@ class Readings:
     has_cached_disks: bool = False
     can_reuse_disks: bool = False
     """Whether a trial has shown that other runs can do without this run's first start (see `disk_trial`)."""
+    timed: timing.Timing = field(default_factory=timing.Timing)
+    admitted_clients: int | None = None
 
 
 class Instruments:
@@ -136,6 +140,8 @@ class Instruments:
             _busy_links(outcome, outcome.history, report),
             self._reads_wall_clock,
             has_cached_disks=report.get("has_cached_disks", False),
+            timed=_timed(outcome, outcome.history, report),
+            admitted_clients=_admitted_clients(self.experiment, outcome.history),
         )
 
     def _spent(self, outcome: Outcome, history: History, calls: Sequence[int] | None) -> counting.Spent | None:
@@ -146,6 +152,20 @@ class Instruments:
         counts, prices = (calls, counting.PROGRAMS) if calls else (self._events, counting.PYTHON)
         activity = counting.Activity(counts, prices, epoch.cluster_ns)
         return counting.spent_by(self.experiment.plan, len(self.experiment.system.nodes), history, activity)
+
+
+def _timed(outcome: Outcome, history: History, report: MeasuringReport) -> timing.Timing:
+    epoch = outcome.folder.epoch()
+    if epoch is None or "cpu_samples" not in report:
+        return timing.Timing()
+    return timing.timing_of(history, [(int(ns) - epoch.cluster_ns, cpu_s) for ns, cpu_s in report["cpu_samples"]])
+
+
+def _admitted_clients(experiment: Experiment, history: History) -> int | None:
+    """Returns the limit that a run without faults has met. A fault shuts clients out too."""
+    if experiment.nemeses or not experiment.load.has_clients:
+        return None
+    return admitted_per_node(history, experiment.plan.concurrency // len(experiment.system.serving))
 
 
 def _without_commands(system: System) -> System:
@@ -253,7 +273,7 @@ def _failover(readings: Sequence[Readings]) -> dict[str, object]:
 
 
 def profile_of(readings: Sequence[Readings], first_seed: int) -> Profile:
-    """Combines the readings of a target's measuring runs. The first run must be one without faults."""
+    """Combines the readings of a target's measuring runs. The first run must begin with a plain load."""
     if not readings:
         return Profile(first_seed=first_seed)
     system = readings[0].system
@@ -299,9 +319,15 @@ def profile_of(readings: Sequence[Readings], first_seed: int) -> Profile:
             "reads_wall_clock": any(run.reads_wall_clock for run in readings),
             "timers_s": sorted(fixed_s)[-_TIMERS_MAX:],
             "run_cost_s": _rounded(readings[0].wall_s),
-            "costs": counting.costs_of([run.spent for run in readings if run.spent]),
+            "admitted_clients": min(filter(None, (run.admitted_clients for run in readings)), default=None),
+            "costs": _costs(readings),
         }
     )
+
+
+def _costs(readings: Sequence[Readings]) -> Costs | None:
+    counted = counting.costs_of([run.spent for run in readings if run.spent])
+    return counted and timing.corrected(counted, [run.timed for run in readings])
 
 
 def _start_calls(run: Readings, grouped: Collection[str]) -> int:

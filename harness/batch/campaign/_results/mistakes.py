@@ -15,7 +15,7 @@ from splitbrain.harness.running.planning._suitability.origins import description
 
 def mistake_in(run: Run) -> str:
     """Returns the message that blames the target file, or "". Under faults, a correct file may get strange replies."""
-    messages = () if run.nemeses else (run.problem, run.doubt)
+    messages = () if run.applied else (run.problem, run.doubt)
     return next(filter(BLAMED_FIELD.search, messages), "")
 
 

@@ -1,4 +1,4 @@
-"""The script of the first run with crashes. It also finds out when callers give up, and how long a restart takes."""
+"""The scripts of the first runs with crashes. They also find out when callers give up, and how long a restart takes."""
 
 from __future__ import annotations
 
@@ -11,10 +11,14 @@ from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._schedules import links
 from splitbrain.harness.batch.campaign._schedules.scripts import Step, duration_s, in_turn, within
 from splitbrain.harness.batch.campaign._schedules.subject import USUAL_NODES, Subject
+from splitbrain.harness.batch.campaign._search.clients import CLIENTS
 from splitbrain.harness.batch.campaign._search.schedule import Conditions, Load, ScriptedSchedule, fault
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 
 _RATE = 20
+
+_REHEARSAL_RATE = 10
+"""Nothing is known of the costs yet. The twenty requests before the kill are enough to time one."""
 
 _ABSENT_RECOVERIES = 3
 """The downtime of a leader, in recovery times. The others then usually have time to accept writes without it."""
@@ -31,10 +35,22 @@ _STORES_MAX = 2
 """The number of roles with files that are killed. The recovery of a database is a large part of a short run."""
 
 _SERVICE_S = 2.0
-"""The time before a power loss, in which the system acknowledges writes that it can lose."""
+"""The time before a crash, in which the system acknowledges writes that it can lose."""
 
 _RESTART_S_MAX = 3.0
 """The time between the restarts of two roles. A longer restart of the first shows in that of the second."""
+
+
+def rehearsal_of(space: SearchSpace) -> ScriptedSchedule:
+    """Returns a light load, during which the nodes that serve the clients are killed and restarted."""
+    system = space.system_with(USUAL_NODES)
+    targets = list(system.serving) if len(system.roles) > 1 else "all"
+    return ScriptedSchedule(
+        "rehearsal",
+        in_turn([Step(fault("kill", targets=targets), _DOWNTIME_S, _OUTAGE, after_s=_SERVICE_S)]),
+        load=Load(rates=(_REHEARSAL_RATE,), crowds=0, patience=0, reveals=0, clients=CLIENTS[:1]),
+        conditions=Conditions(nodes=(USUAL_NODES,), variants=0, is_harsh=True, synced_setups=1),
+    )
 
 
 def probe(space: SearchSpace, profile: Profile, budget: float = MEASURING_MAX / 2) -> ScriptedSchedule:

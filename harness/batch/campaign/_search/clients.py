@@ -8,6 +8,7 @@ from math import ceil
 from random import Random
 from typing import Any
 
+from splitbrain.harness.batch.campaign._costs.sizing import final_reads_max
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._search.drafting import Draft
 from splitbrain.harness.batch.campaign._search.schedule import (
@@ -27,6 +28,9 @@ from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 CLIENTS = (5, 10, 15)
 CROWDS = (24, 48)
 """The possible client counts for a crowded run. Some clients stay free while others wait for an isolated node."""
+
+_ADMITTED_SHARE = 0.75
+"""The share of a node's connections that a load may use. The rest is for probes, health checks and reconnections."""
 
 _CHURNED_KEYS, _CHURNED_LARGE_KEYS = 60, 40
 """The registers of a load that churns, with small and with large values. Every client reads each of them at the end."""
@@ -73,6 +77,27 @@ def plan_fields(
         "workload": PluginSpec(name=draft.workload, options={**options, "rate": rate}),
         "concurrency": max(clients, len(space.system_with(draft.nodes).serving)),
     }
+
+
+def within_limits(space: SearchSpace, profile: Profile, plan: Plan) -> Plan:
+    """Returns a plan with no more clients than the system admits, and with final reads that it can afford.
+
+    Every client reads every key at the end. A costly system therefore gets fewer keys, and then fewer clients.
+    """
+    nodes, clients = len(space.system_with(plan.nodes).serving), plan.concurrency
+    if profile.admitted_clients:
+        clients = min(clients, nodes * max(int(_ADMITTED_SHARE * profile.admitted_clients), 1))
+    reads_max, workload = final_reads_max(profile), plan.workload
+    if clients * _keys(workload, plan) > reads_max:
+        if fewest := _with_fewest_keys(space.loads[workload.name])[0].get("keys"):
+            workload = PluginSpec(name=workload.name, options=workload.options | {"keys": fewest})
+        clients = min(clients, max(int(reads_max / _keys(workload, plan)), CLIENTS[0], nodes))
+    return plan.model_copy(update={"workload": workload, "concurrency": clients})
+
+
+def _keys(workload: PluginSpec, plan: Plan) -> int:
+    keys = getattr(make("workloads", workload, concurrency=plan.concurrency), "keys", None)
+    return keys if isinstance(keys, int) else 1
 
 
 def with_resting_keys(plan: Plan) -> Plan:

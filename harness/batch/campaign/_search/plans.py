@@ -92,7 +92,10 @@ def plan_of(space: SearchSpace, profile: Profile, draft: Draft, seed: int, depth
         plan = _without_further_claims(space, draft, fitted(plan, profile, depth, keeps_script=keeps_script))
         if profile.load_s and not (traits_of(draft.workload).has_clients or isinstance(draft.schedule, TrialSchedule)):
             plan = within_commands(plan, profile.load_s, Streams(seed).stream("short load"), keeps_pauses=keeps_script)
-    if _needs_old_data(space, draft, plan):
+    needs_old_data = _needs_old_data(space, draft, plan)
+    if traits_of(draft.workload).has_clients:
+        plan = clients.within_limits(space, profile, plan)
+    if needs_old_data:
         plan = clients.with_resting_keys(plan)
     return _without_overload(space, plan)
 
@@ -164,6 +167,7 @@ def _unfitted_plan(space: SearchSpace, profile: Profile, draft: Draft, seed: int
         load = clients.with_few_reads(space, draft.workload, load, wanted_size)
         size, rate = clients.affordable_size_and_rate(wanted_size, rate, time_s)
         fields["value_size"] = size
+    fields["rehearse"] = space.has_programs and not draft.faults
     return Plan.build(fields | clients.plan_fields(space, draft, load, rate, size, is_crowded, random))
 
 

@@ -10,7 +10,7 @@ from splitbrain.harness.contracts.generators import Generator, clients, nemesis,
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.optional_attributes import OfWorkload
-from splitbrain.harness.running.execution._clients import rejected_requests
+from splitbrain.harness.running.execution._clients import rehearsal
 from splitbrain.harness.running.execution._clients.guessed_client import unless_rejected, until_rejected
 from splitbrain.harness.running.execution._clients.stand_ins import StandIns
 from splitbrain.harness.running.execution._control.http.endpoint import FaultApi
@@ -50,7 +50,7 @@ class ClientLoad(Load):
         self._checks = SuiteRun(experiment, stage.cluster, stage.journal, stage.monitors, is_load=False, api=api)
         self._probes = Probes(experiment, stage.journal, stage.spawn, stage.client)
         self._survivor = SurvivingPrimary(stage)
-        self._rejections = rejected_requests.Rejections.of(experiment)
+        self._rehearsal = rehearsal.Rehearsal.of(experiment)
         if experiment.plan.arrivals in ("sustained", "racing") and _accepts_stand_ins(OfWorkload(experiment.workload)):
             self.stand_ins = StandIns(
                 concurrency=experiment.plan.concurrency,
@@ -62,7 +62,7 @@ class ClientLoad(Load):
 
     @classmethod
     def overtime_s(cls, experiment: Experiment) -> float:
-        return rejected_requests.overtime_s(experiment)
+        return rehearsal.overtime_s(experiment)
 
     async def begin(self) -> None:
         await self._checks.begin()
@@ -74,7 +74,7 @@ class ClientLoad(Load):
             self._experiment, stage.injectors, self._recorder, stage.takeovers, operations, self.stand_ins, demand
         )
         load = until_rejected(after_opening(self._experiment, load), self._experiment)
-        return after_first_starts(stage.injectors, self._rejections.pausing(load) if self._rejections else load)
+        return after_first_starts(stage.injectors, self._rehearsal.before(load) if self._rehearsal else load)
 
     def after_heal(self) -> list[Generator]:
         return list(map(self._unless_rejected, self._probes.after_heal()))
@@ -95,8 +95,8 @@ class ClientLoad(Load):
         self._probes.follow(op)
 
     def _unless_rejected(self, requests: Generator) -> Generator:
-        if self._rejections:
-            return self._rejections.unless_final(requests)
+        if self._rehearsal:
+            return self._rehearsal.unless_given_up(requests)
         return unless_rejected(self._experiment.target, self._recorder, requests)
 
     def _new_clients(self) -> list[Generator]:

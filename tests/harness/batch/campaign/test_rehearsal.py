@@ -1,0 +1,121 @@
+"""A campaign begins with a rehearsal, and fits its loads to what the first runs show."""
+
+from __future__ import annotations
+
+import math
+import sys
+from pathlib import Path
+from random import Random
+
+import pytest
+
+from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch.campaign._costs.model import Costs
+from splitbrain.harness.batch.campaign._costs.sizing import RUN_MAX, cost_s, overrun_s
+from splitbrain.harness.batch.campaign._costs.timing import Period, Timing, corrected
+from splitbrain.harness.batch.campaign._profiling.admitted_clients import admitted_per_node
+from splitbrain.harness.batch.campaign._profiling.first_plans import contended, rehearsal
+from splitbrain.harness.batch.campaign._profiling.measuring import first_runs
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
+from splitbrain.harness.batch.campaign._profiling.readings import Instruments, profile_of
+from splitbrain.harness.batch.campaign._search.search_space import Bounds, SearchSpace, menu
+from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.planning._resolving.experiment import resolve
+from splitbrain.harness.running.planning.plan import Plan, PluginSpec
+from tests.harness.batch.campaign.planning import described, first_plans
+from tests.supervised import needs_supervisor
+
+SETS = menu(PluginSpec(name="raft"), Bounds(workloads=("set",)))
+COUNTED = Costs(nodes=3, fixed=2, idle=0.01, operation=0.002)
+
+COSTLY_SERVER = f"""
+import hashlib, http.server, runpy
+send = http.server.BaseHTTPRequestHandler.end_headers
+def end_headers(self):
+    hashlib.pbkdf2_hmac("sha256", b"password", b"salt", 200_000)
+    send(self)
+http.server.BaseHTTPRequestHandler.end_headers = end_headers
+runpy.run_path({str(Path(__file__).parents[3] / "targets" / "http_store.py")!r})
+"""
+
+
+def server(folder: Path, **fields: object) -> SearchSpace:
+    (folder / "server.py").write_text(COSTLY_SERVER)
+    command = [sys.executable, str(folder / "server.py"), "{address}", "{port}"]
+    return described(folder, count=1, command=command, **fields)
+
+
+@needs_supervisor
+@pytest.mark.parametrize(("claimed", "injected"), [("all", ["kill"]), (["power"], ["power"]), (["pause"], [])])
+def test_the_first_run_has_the_crash_that_is_claimed(tmp_path: Path, claimed: object, injected: list[str]) -> None:
+    claim = {"expect": "linearizable"} | ({} if claimed == "all" else {"nemeses": claimed})
+    [plan] = next(first_runs(server(tmp_path, claims=[claim]), Profile())).plans
+    assert plan.rehearse and plan.families == injected and plan.concurrency == 5
+
+
+@needs_supervisor
+def test_a_costly_server_fails_its_rehearsal_and_gets_a_short_contention(tmp_path: Path) -> None:
+    space = server(tmp_path, claims=["linearizable"])
+    plan = rehearsal(space, "read-write", 1).plan.model_copy(update={"patience": 0.0})
+    run = run_and_judge(plan, [], tmp_path, Keep.NONE, Instruments)
+    assert run.applied == ("kill",) and run.judged[0].verdict is Verdict.FAIL, "it keeps its data in memory"
+    profile = profile_of([run.seen], 1)
+    assert profile.costs.operation > 0.01 and contended(space, "read-write", profile).plan.time < 1.5
+
+
+@pytest.mark.parametrize(
+    ("loaded", "idle", "expected"),
+    [
+        pytest.param(Period(2, 2, 40), Period(), (0.062, 0.01), id="costly requests"),
+        pytest.param(Period(2, 2, 40), Period(2, 2), (0.002, 1), id="a busy loop"),
+        pytest.param(Period(3.6, 2, 600), Period(0.1, 2), (0.002, 0.01), id="a slow machine"),
+        pytest.param(Period(0.3, 2, 10), Period(), (0.002, 0.01), id="too little to time"),
+    ],
+)
+def test_cpu_time_replaces_only_a_count_that_is_far_too_low(loaded: Period, idle: Period, expected: object) -> None:
+    costs = corrected(COUNTED, [Timing(loaded, idle)])
+    assert (costs.operation, costs.idle) == expected
+
+
+@pytest.mark.parametrize(
+    ("answered", "shut_out", "limit"),
+    [(3, 2, 3), (5, 2, None), (3, 0, None), (0, 5, None)],
+    ids=["a full pool", "replaced after timeouts", "idle clients", "a dead node"],
+)
+def test_a_limit_needs_clients_that_are_never_answered(answered: int, shut_out: int, limit: int | None) -> None:
+    events = []
+    for process in range(answered + shut_out):
+        error = {"type": "conflict" if process < answered else "no-client"}
+        read = Operation("read", 0, process=process, node="n1", time=process)
+        events += [read, read._replace(type=Type.FAIL, error=error)]
+    assert admitted_per_node(events, clients_per_node=5) == limit
+
+
+@pytest.mark.parametrize("seed", range(2))
+def test_clients_and_final_reads_follow_from_the_profile(seed: int) -> None:
+    random = Random(seed)
+    operation, admitted = random.uniform(0.05, 0.25), random.randint(2, 4)
+    profile = Profile(costs=COUNTED.model_copy(update={"operation": operation}), admitted_clients=admitted)
+    for name, plan in first_plans(SETS, profile, depth=1, seed=seed):
+        assert plan.nodes <= plan.concurrency < admitted * plan.nodes, name
+        assert plan.concurrency * resolve(plan).workload.keys * operation <= 3, name
+
+
+def test_only_a_measured_target_has_a_limit_and_it_is_far_above_the_estimate() -> None:
+    profile = Profile(costs=COUNTED)
+    for name, plan in first_plans(SETS, profile):
+        assert max(3 * cost_s(plan, profile), RUN_MAX) <= overrun_s(plan, profile) < 4 * RUN_MAX, name
+        assert overrun_s(plan, profile, expected_cpu_s=100) >= 300 and overrun_s(plan, Profile()) == math.inf
+
+
+@pytest.mark.parametrize(
+    ("bug", "verdict"), [({}, Verdict.INCONCLUSIVE), ({"bug": "stale-leader-reads"}, Verdict.FAIL)]
+)
+def test_a_run_that_overruns_is_judged_on_what_it_recorded(tmp_path: Path, bug: dict, verdict: Verdict) -> None:
+    nemesis = {"name": "partition", "interval": "1s"}
+    plan = Plan.build({"target": {"name": "raft", **bug}, "time": "1h", "nemeses": [nemesis], "seed": 1})
+    run = run_and_judge(plan, ["linearizable"], tmp_path, Keep.NONE, None, None, None, math.inf, 1.0)
+    [claim] = run.judged
+    assert (claim.verdict, run.problem, run.is_abandoned) == (verdict, "", False)
+    assert verdict is Verdict.FAIL or (claim.is_outage and "--quota cpu=2s" in claim.why)
