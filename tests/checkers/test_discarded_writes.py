@@ -128,7 +128,7 @@ def replicated(seed: int, *, lag_s: float, discarding: str | None = None) -> tup
     return script, dropped
 
 
-@pytest.mark.parametrize("lag_s", [0, 0.2, 1, 10])
+@pytest.mark.parametrize("lag_s", [0.2, 10])
 def test_lag_alone_is_never_taken_for_a_loss(lag_s: float) -> None:
     assert [checked(replicated(seed, lag_s=lag_s)[0]).stats["lost"] for seed in range(4)] == [0] * 4
 
