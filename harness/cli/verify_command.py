@@ -74,7 +74,7 @@ def command(
     """
     from splitbrain.harness.batch._known_failures.attempts import attempts, jobs_for
     from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
-    from splitbrain.harness.batch._verify import conclusion, new_build
+    from splitbrain.harness.batch._verify import new_build
     from splitbrain.harness.batch._verify.verification import Verification
     from splitbrain.harness.cli._preparing import probed_plan
     from splitbrain.harness.cli.attempts_progress import AttemptsProgress
@@ -110,7 +110,7 @@ def command(
                 verification.run(pool, budget_s, cpu_budget_s)
         except KeyboardInterrupt:
             verification.obstacle = verification.obstacle or "the command was interrupted"
-            document = conclusion.to_json(verification) | {"exit_code": 128 + signal.SIGINT}
+            document = verification.to_json() | {"exit_code": 128 + signal.SIGINT}
             _show(document, as_json)
             raise
         regression = _add(claims, verification, named, others) if claims else ""
@@ -118,7 +118,7 @@ def command(
         report = _report(failing, pool, runs_root) if failing else ""
         if failing and not report:
             verification.notes.append("the budget left no time for a report of the failing run")
-        document = conclusion.to_json(verification)
+        document = verification.to_json()
         if regression:
             document["regression"] = regression
         if report:

@@ -16,10 +16,10 @@ from splitbrain.harness.batch._reducing import builds, reliable_plans
 from splitbrain.harness.batch._reducing.failing_run import BUILD
 from splitbrain.harness.batch._reducing.failure_rate import FAILURES_ENOUGH, FailureRate, is_futile
 from splitbrain.harness.batch._reducing.stored_reduction import StoredReduction
-from splitbrain.harness.batch._verify import fix_runs, harder_plans, older_rates
+from splitbrain.harness.batch._verify import fix_runs, harder_plans, older_rates, wording
 from splitbrain.harness.batch._verify.new_build import identity
 from splitbrain.harness.batch._workers.budget import Budget
-from splitbrain.harness.contracts._documents.failures import FixRuns
+from splitbrain.harness.contracts._documents.failures import FixRuns, VerifyDocument
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule.tally import Tally
@@ -346,6 +346,12 @@ class Verification:
     @property
     def conclusion(self) -> str:
         return "failing in another way" if self.violation else _CONCLUSIONS.get(self.verdict, "not enough evidence")
+
+    def lines(self) -> Iterator[str]:
+        return wording.lines(self)
+
+    def to_json(self) -> VerifyDocument:
+        return wording.to_json(self)
 
 
 def _misfit(plan: Plan) -> str:

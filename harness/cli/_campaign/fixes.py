@@ -13,8 +13,8 @@ from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._known_failures.rates import RARER
 from splitbrain.harness.batch._reducing import automatic
 from splitbrain.harness.batch._reducing.builds import change_in_words
-from splitbrain.harness.batch._verify.conclusion import consequences, to_json
 from splitbrain.harness.batch._verify.verification import Verification
+from splitbrain.harness.batch._verify.wording import consequences
 from splitbrain.harness.batch._workers import cpu_time
 from splitbrain.harness.batch.campaign._fixes import EarlierFailures, retest
 from splitbrain.harness.batch.campaign._recording.record import Record
@@ -86,7 +86,7 @@ def with_results(found: CampaignDocument, verifications: Sequence[Verification])
 
 def _result(verification: Verification, found: CampaignDocument) -> VerifyDocument:
     """A failure is not fixed if the search that followed its variations has found it again."""
-    document = to_json(verification)
+    document = verification.to_json()
     if verification.failing is None and _is_found_again(verification.failure, found):
         return {**document, "conclusion": _STILL_FAILING, "exit_code": Verdict.FAIL.exit_code}
     return document

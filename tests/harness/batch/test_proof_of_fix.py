@@ -16,7 +16,6 @@ from splitbrain.harness.batch._known_failures.attempts import Attempts
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._reducing import failure_rate
 from splitbrain.harness.batch._verify import regression
-from splitbrain.harness.batch._verify.conclusion import lines
 from splitbrain.harness.batch._verify.verification import Verification
 from splitbrain.harness.batch._workers.worker_processes import Done, Pool
 from splitbrain.harness.contracts.verdict import Verdict
@@ -127,7 +126,7 @@ def test_all_three_agree_on_whether_a_change_is_a_fix(change, failed_runs, tmp_p
     verification, regression_test = verify(failed, failure), gate(tmp_path / "regression.yaml")
     [recheck] = gate(claims).rechecks
     answers = {
-        "verify": (verification.verdict is Verdict.PASS, " ".join(lines(verification))),
+        "verify": (verification.verdict is Verdict.PASS, " ".join(verification.lines())),
         "regression test": (regression_test.verdict is Verdict.PASS, regression_test.why),
         "memory": (recheck.state is State.GONE, recheck.why),
     }

@@ -16,7 +16,6 @@ from splitbrain.harness.batch._known_failures.attempts import Attempt, try_plan
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._reducing import failure_rate
 from splitbrain.harness.batch._verify import new_build
-from splitbrain.harness.batch._verify.conclusion import lines, to_json
 from splitbrain.harness.batch._verify.verification import Verification
 from splitbrain.harness.batch._workers import cpu_time
 from splitbrain.harness.batch._workers.budget import Budget
@@ -98,7 +97,7 @@ def test_a_shrunk_plan_must_also_pass_with_the_recorded_time(tmp_path: Path, at_
 def test_passes_do_not_make_up_for_another_symptom(
     tmp_path: Path, results: str, conclusion: str, exit_code: int
 ) -> None:
-    found = to_json(verified(tmp_path, results))
+    found = verified(tmp_path, results).to_json()
     assert (found["conclusion"], found["exit_code"]) == (conclusion, exit_code)
 
 
@@ -160,7 +159,7 @@ def test_the_cpu_budget_ends_a_verification(tmp_path: Path) -> None:
 
 def test_a_rate_of_an_earlier_simulator_is_measured_again(tmp_path: Path) -> None:
     failing = verified(tmp_path / "failing", "fail", revision=3)
-    assert list(lines(failing)) == [
+    assert list(failing.lines()) == [
         "this build: 12 of 12 variations failed",
         "the rate is stored; change the system, and run this command again",
     ]
@@ -287,4 +286,4 @@ def test_the_printed_command_drops_no_setting(setting: dict[str, Any]) -> None:
 def test_a_fix_names_what_its_passes_assumed(tmp_path: Path) -> None:
     verification = verified(tmp_path, "pass assuming")
     assert verification.conclusion == "fixed"
-    assert list(lines(verification)).count("in a passing run: a standby may lack data") == 1
+    assert list(verification.lines()).count("in a passing run: a standby may lack data") == 1

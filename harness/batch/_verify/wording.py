@@ -4,13 +4,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import TYPE_CHECKING
 
 from splitbrain.harness.batch._known_failures.rates import RARER
 from splitbrain.harness.batch._reducing import builds
 from splitbrain.harness.batch._reducing.failure_rate import FAILURES_ENOUGH
-from splitbrain.harness.batch._verify.verification import Verification
 from splitbrain.harness.contracts._documents.failures import VerifyDocument
 from splitbrain.harness.contracts.verdict import Verdict
+
+if TYPE_CHECKING:
+    from splitbrain.harness.batch._verify.verification import Verification
 
 
 def lines(verification: Verification) -> Iterator[str]:
