@@ -105,7 +105,7 @@ def _publish(request: Request, document: ComparisonDocument, labels: Sequence[st
         _show(document, labels, caption)
     if request.markdown_file is not None:
         with saving():
-            cap_table.write_between_markers(request.markdown_file, _markdown(document, labels, caption))
+            cap_table._write_between_markers(request.markdown_file, _markdown(document, labels, caption))
     if request.csv_file is not None:
         named = {str(_Pair(label, row["workload"])): one for row in rows for label, one in row["targets"].items()}
         with saving():
@@ -138,10 +138,10 @@ def _markdown(document: ComparisonDocument, labels: Sequence[str], caption: str)
     rows = document["examples"]
     body = [[row["workload"], *("; ".join(row["costs"][label]) for label in labels)] for row in rows]
     blocks = [
-        cap_table.markdown_text("; ".join(document["headline"]) + "."),
+        cap_table._cell("; ".join(document["headline"]) + "."),
         caption,
-        cap_table.markdown_table([["example", *labels], *body]),
-        cap_table.markdown_list(f"{_need(row)}: {row['answer']} {row['reason']}" for row in rows),
+        cap_table._markdown_table([["example", *labels], *body]),
+        cap_table._markdown_list(f"{_need(row)}: {row['answer']} {row['reason']}" for row in rows),
         examples.CAVEAT,
     ]
     return "\n\n".join(blocks) + "\n"

@@ -8,6 +8,7 @@ from math import ceil
 from random import Random
 from typing import Any
 
+from splitbrain.harness.batch.campaign._costs.sizing import final_reads_max
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._search.drafting import Draft
 from splitbrain.harness.batch.campaign._search.schedule import (
@@ -20,13 +21,16 @@ from splitbrain.harness.contracts._data_effects import CONSUME, READ, WITH_STEPS
 from splitbrain.harness.contracts.observations import DEFAULT_CLAIMS
 from splitbrain.harness.contracts.units import format_duration
 from splitbrain.harness.contracts.workload import LOST_WRITES
-from splitbrain.harness.running.execution._loads.rereading import REGISTERS
+from splitbrain.harness.running.planning._loads.resting_keys import REGISTERS, going_through
 from splitbrain.harness.running.planning._resolving.factories import make
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
 CLIENTS = (5, 10, 15)
 CROWDS = (24, 48)
 """The possible client counts for a crowded run. Some clients stay free while others wait for an isolated node."""
+
+_ADMITTED_SHARE = 0.75
+"""The share of a node's connections that a load may use. The rest is for probes, health checks and reconnections."""
 
 _CHURNED_KEYS, _CHURNED_LARGE_KEYS = 60, 40
 """The registers of a load that churns, with small and with large values. Every client reads each of them at the end."""
@@ -75,6 +79,27 @@ def plan_fields(
     }
 
 
+def within_limits(space: SearchSpace, profile: Profile, plan: Plan) -> Plan:
+    """Returns a plan with no more clients than the system admits, and with final reads that it can afford.
+
+    Every client reads every key at the end. A costly system therefore gets fewer keys, and then fewer clients.
+    """
+    nodes, clients = len(space.system_with(plan.nodes).serving), plan.concurrency
+    if profile.admitted_clients:
+        clients = min(clients, nodes * max(int(_ADMITTED_SHARE * profile.admitted_clients), 1))
+    reads_max, workload = final_reads_max(profile), plan.workload
+    if clients * _keys(workload, plan) > reads_max:
+        if fewest := _with_fewest_keys(space.loads[workload.name])[0].get("keys"):
+            workload = PluginSpec(name=workload.name, options=workload.options | {"keys": fewest})
+        clients = min(clients, max(int(reads_max / _keys(workload, plan)), CLIENTS[0], nodes))
+    return plan.model_copy(update={"workload": workload, "concurrency": clients})
+
+
+def _keys(workload: PluginSpec, plan: Plan) -> int:
+    keys = getattr(make("workloads", workload, concurrency=plan.concurrency), "keys", None)
+    return keys if isinstance(keys, int) else 1
+
+
 def with_resting_keys(plan: Plan) -> Plan:
     """Returns a plan whose load of registers goes through its keys once, so that data of every age meets each crash.
 
@@ -83,9 +108,7 @@ def with_resting_keys(plan: Plan) -> Plan:
     if plan.workload.name not in REGISTERS:
         return plan
     load = make("workloads", plan.workload, concurrency=plan.concurrency)
-    writes = plan.time * load.rate * (load.mix["write"] + load.mix["cas"]) / sum(load.mix.values())
-    options = plan.workload.options | {"writes_per_key": max(ceil(writes / load.keys), 1)}
-    return plan.model_copy(update={"workload": PluginSpec(name=plan.workload.name, options=options)})
+    return going_through(plan, load, keys=load.keys)
 
 
 def _churning_mix(space: SearchSpace, draft: Draft) -> dict[str, int]:

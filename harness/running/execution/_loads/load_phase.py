@@ -7,7 +7,8 @@ from collections.abc import Sequence
 from splitbrain.harness.contracts._draws.parameters import ONE_PRIMARY
 from splitbrain.harness.contracts._load.demand import Demand
 from splitbrain.harness.contracts.cluster import Cluster
-from splitbrain.harness.contracts.generators import Generator, any, clients, concat, phases, time_limit
+from splitbrain.harness.contracts.faults import family_of
+from splitbrain.harness.contracts.generators import Generator, any, clients, concat, phases, sleep, time_limit
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.nemesis import Nemesis
 from splitbrain.harness.contracts.optional_attributes import OfWorkload
@@ -34,11 +35,12 @@ from splitbrain.harness.running.execution._loads.arrivals import fixed_arrivals
 from splitbrain.harness.running.execution._loads.extension import extended, has_coverage
 from splitbrain.harness.running.execution._loads.plan_clock import HeldFaults, OnPlanClock, PlanClock, Requests
 from splitbrain.harness.running.execution._loads.racing import Racing
-from splitbrain.harness.running.execution._loads.rereading import REGISTERS, rereading
+from splitbrain.harness.running.execution._loads.rereading import rereading
 from splitbrain.harness.running.execution._loads.standing_in import StandingIn
 from splitbrain.harness.running.execution._observing.traffic import InferredLeaders
 from splitbrain.harness.running.execution.live_checks import Recorded
 from splitbrain.harness.running.planning._loads.fixed_load import fixed_rate
+from splitbrain.harness.running.planning._loads.resting_keys import REGISTERS
 from splitbrain.harness.running.planning._nemeses.aiming import Aimed
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 
@@ -145,6 +147,8 @@ def _faults(experiment: Experiment, injector: FaultInjector) -> Generator:
     groups = _exposed_roles(experiment, nemesis)
     peers = [node for group in groups for node in group] if timing.visits_all_roles else max(groups, key=len)
     planned = faults_of(nemesis, streams, plan.faults, plan.timed_faults, plan.await_recovery, peers)
+    if plan.warm_up and nemesis.family not in map(family_of, plan.timed_faults):
+        planned = concat(sleep(plan.warm_up), planned)
     if plan.timed_faults or not plan.extend or not timing.never_heals_all:
         return planned
 
