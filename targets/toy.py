@@ -120,6 +120,7 @@ class Toy:
     refutable_claims: Sequence[Claim] = ()
     promotion: OperatorCommand | None = None
     rejoin: Rejoin | None = None
+    every_node_serves: bool = False
 
     def for_layout(self, layout: Layout, chosen: Collection[str]) -> Toy:
         """See `harness.contracts._layout.FollowsLayout`."""

@@ -4,20 +4,19 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 
-from splitbrain.harness.contracts._conditions import Ledger, LedgerOfSupplies
+from splitbrain.harness.contracts._conditions import Ledger
 from splitbrain.harness.contracts.operation import Operation, Type
 
 
-class Stock(LedgerOfSupplies):
-    """The units of each item that are certainly left. `items` are their keys, as the workload has them."""
+class Stock(Ledger):
+    """The units of each item that are certainly left."""
 
     conditional = ("order",)
 
-    def __init__(self, items: Iterable[str | int], units: int) -> None:
+    def __init__(self, units: int) -> None:
         super().__init__()
-        self._items = list(items)
         self._units = units
         self._sold = Counter[str]()
 
@@ -29,12 +28,8 @@ class Stock(LedgerOfSupplies):
         ordered = sum(other.value["units"] for other in self._rivals(op, "order") if str(other.key) == str(op.key))
         return bool(self._sold[str(op.key)] + ordered + op.value["units"] > self._units)
 
-    def safest(self, op: Operation) -> Operation:
-        item = min(self._items, key=lambda item: self._sold[str(item)])
-        return op._replace(key=item, value={**op.value, "units": 1})
 
-
-class Balances(LedgerOfSupplies):
+class Balances(Ledger):
     """The least balance of each account. An audit raises it again after indeterminate transfers."""
 
     conditional = ("transfer",)
@@ -73,10 +68,6 @@ class Balances(LedgerOfSupplies):
         payer = op.value["from"]
         paying = sum(other.value["amount"] for other in self._rivals(op, "transfer") if other.value["from"] == payer)
         return bool(self._least[payer] - paying < op.value["amount"])
-
-    def safest(self, op: Operation) -> Operation:
-        richest, *_, poorest = sorted(self._least, key=self._least.__getitem__, reverse=True)
-        return op._replace(value={"from": richest, "to": poorest, "amount": 1})
 
 
 class Registers(Ledger):
@@ -131,3 +122,23 @@ class Locks(Ledger):
         if op.f == "release":
             return op.value not in self._certain
         return bool(self._holders[str(op.key)]) or any(other.key == op.key for other in self._rivals(op, "acquire"))
+
+
+class FencedLocks(Ledger):
+    """The locks that may be held, because an acquire may have succeeded.
+
+    A release proves nothing, because its token may have expired, and another client may hold the lock by then.
+    """
+
+    conditional = ("acquire",)
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._held: set[str] = set()
+
+    def _end(self, invoked: Operation, completed: Operation) -> None:
+        if invoked.f == "acquire" and completed.type is not Type.FAIL:
+            self._held.add(str(invoked.key))
+
+    def may_refuse(self, op: Operation) -> bool:
+        return str(op.key) in self._held or any(other.key == op.key for other in self._rivals(op, "acquire"))

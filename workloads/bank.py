@@ -80,6 +80,7 @@ class Bank(BaseWorkload):
         payer = max(others, key=lambda account: known.get(str(account), OPENING))
         if self.mix["transfer"]:
             yield Operation("transfer", None, {"from": payer, "to": key, "amount": 1})
+            yield self._read()
 
     def _ledger_of_conditions(self) -> Balances:
         return Balances(self.accounts, OPENING)

@@ -92,7 +92,7 @@ class Checkout(BaseWorkload):
         yield Operation("read", key)
 
     def _ledger_of_conditions(self) -> Stock:
-        return Stock(range(self.items), STOCK)
+        return Stock(STOCK)
 
     def reads(self) -> Iterable[Operation]:
         return (Operation("read", item) for item in range(self.items))

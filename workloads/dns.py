@@ -77,8 +77,12 @@ class Dns(BaseWorkload):
         return range(self.names)
 
     def probe(self, key: Key, fresh: Iterator[int]) -> Probe:
-        """Only reads, because no other client than its owner may update a name."""
-        yield Operation("read", key)
+        """Looks a name up before and after an update. A client may update only its own names, so it picks one."""
+        read = yield Operation("read", key)
+        if self.mix["write"]:
+            owned = range((read.process or 0) % self.concurrency, self.names, self.concurrency)
+            yield Operation("write", owned[int(key or 0) % len(owned)], next(fresh))
+            yield Operation("read", key)
 
     def reads(self) -> Iterable[Operation]:
         return (Operation("read", name) for name in range(self.names))

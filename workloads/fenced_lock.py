@@ -24,6 +24,7 @@ from splitbrain.harness.contracts.generators.table import Table
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.options import integer
 from splitbrain.harness.judging.answers import refused
+from splitbrain.workloads._ledgers import FencedLocks
 from splitbrain.workloads.base import KEYS_MAX, BaseWorkload
 
 RELEASES = 0.02
@@ -63,6 +64,9 @@ class FencedLock(BaseWorkload):
             yield Operation("write", key, [acquire.value, next(fresh)])
             yield Operation("release", key, acquire.value)
         yield Operation("read", key)
+
+    def _ledger_of_conditions(self) -> FencedLocks:
+        return FencedLocks()
 
     def operations(self) -> Generator:
         nothing: Table[Held] = Table.of([None] * self.concurrency)

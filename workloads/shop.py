@@ -77,7 +77,6 @@ class Shop:
         self.concurrency = concurrency
         browsing, ordering = (self.rate * self.mix[flow] / sum(self.mix.values()) for flow in self.flows)
         checkout = Checkout(items=items, rate=ordering, concurrency=concurrency)
-        self._items = checkout.items
         self.parts: Mapping[str, Catalog | Checkout] = {
             BROWSE: Catalog(products=products, rate=browsing, concurrency=concurrency),
             CHECKOUT: checkout,
@@ -100,7 +99,7 @@ class Shop:
         return self.parts[str(key).partition("/")[0]].probe(key, fresh)
 
     def _ledger_of_conditions(self) -> Stock:
-        return Stock((flows.key_in(CHECKOUT, item) for item in range(self._items)), STOCK)
+        return Stock(STOCK)
 
     def effect_of(self, op: Operation) -> str | None:
         """Returns what the operation does in its flow."""

@@ -9,9 +9,6 @@ from typing import ClassVar, Protocol, runtime_checkable
 
 from splitbrain.harness.contracts.operation import Operation, Type
 
-UNJUSTIFIED = "unjustified"
-"""The field of a probe's marker which says that the probe has failed although its condition held."""
-
 
 class Ledger(ABC):
     """Follows the events of the clients, to tell when the data may justify a refusal.
@@ -42,14 +39,6 @@ class Ledger(ABC):
     @abstractmethod
     def may_refuse(self, op: Operation) -> bool:
         """Returns whether the condition of a `conditional` operation may be false at this moment."""
-
-
-class LedgerOfSupplies(Ledger):
-    """A ledger of something that the load may use up."""
-
-    @abstractmethod
-    def safest(self, op: Operation) -> Operation:
-        """Returns the variant of a `conditional` operation for which the data gives the least reason for a refusal."""
 
 
 @runtime_checkable

@@ -15,11 +15,9 @@ concerned, and its value is one of these JSON objects:
                 commands sent to other nodes, in short periods before the final commands
     health      {"state": "unhealthy", "text": "it keeps exiting", "log": [...], "waited_s": 60.5}: a node after the
                 faults; the other states are `healthy` and `stopped`
-    probe       {"f": "add", "at_ns": 9000000000, "served": false, "type": "info", "error": {...}}: an operation that
-                was tried again after the faults; a served probe has no `type` and no `error`; one of the second round
-                also has its `kind`, its `keys`, and the keys for which it was `sought`, where null means any;
-                a probe whose workload declares an unusual effect always has its `kind` and its `type`; one that
-                failed although the data allowed it is `unjustified`
+    probe       {"f": "add", "kind": "add", "keys": ["3"], "at_ns": 9000000000, "served": false, "type": "info",
+                "error": {...}}: an operation after the final reads; a refusal that the data may justify is `served`
+    shortfall   see `harness.judging._pass_rule.recovery`, also for the marker `recovery`
     effect      {"f": "fetch", "effect": "read"}: see `harness.judging._recorded_effects`
     no-leader   {"answer": "10.9.9.9"}: the target's answer, if none in the run has named a node as the leader
     stall       {"since_ns": 4921000000}: see `harness.judging._stalls`

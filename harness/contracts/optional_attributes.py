@@ -51,6 +51,12 @@ class OfTarget(PluginView):
     is_database: bool = False
     """Whether the target is a real database or message broker. A campaign then measures its failovers first."""
 
+    every_node_serves: bool = False
+    """Whether each node that has clients serves every operation on every key, unless a fault hinders it.
+
+    A run then requires that after the faults, and sends no probes before the load to find the nodes' roles.
+    """
+
     infers_leader: bool = False
     """Whether `primaries` guesses the leader from the messages between nodes. A pass then says so."""
 

@@ -44,6 +44,7 @@ def async_replica(
         trials=TRIALS,
         variants=[SNAPSHOTS],
         round_trips={"lease_ms": 4, "round_trip_ms": 1},  # as in primary-backup
+        every_node_serves=True,
     ).with_bug(bug)
 
 

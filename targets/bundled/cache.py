@@ -37,6 +37,7 @@ def cache(*, ttl_ms: float = 1_000, stale_ms: float = 3_000, fetch_ms: float = 2
         bugs=BUGS,
         trials=TRIALS,
         round_trips={"fetch_ms": 2},  # an answer and its sync must fit in a fetch
+        every_node_serves=True,
     ).with_bug(bug)
 
 

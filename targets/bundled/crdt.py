@@ -31,6 +31,7 @@ def crdt(*, batch_ms: float = 5, gossip_ms: float = 200, bug: str | None = None)
         workloads=WORKLOADS,
         bugs=BUGS,
         trials=TRIALS,
+        every_node_serves=True,
     ).with_bug(bug)
 
 

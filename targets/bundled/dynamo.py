@@ -27,6 +27,7 @@ def dynamo(*, gossip_ms: float = 200, bug: str | None = None) -> Toy:
         workloads=("siblings",),
         bugs=BUGS,
         trials=TRIALS,
+        every_node_serves=True,
     ).with_bug(bug)
 
 

@@ -30,6 +30,7 @@ def multi_leader(*, batch_ms: float = 5, gossip_ms: float = 400, bug: str | None
         workloads=EVERYTHING,
         bugs=BUGS,
         trials=TRIALS,
+        every_node_serves=True,
     ).with_bug(bug)
 
 

@@ -27,6 +27,7 @@ def outbox(*, limit: int = 200, bug: str | None = None) -> Toy:
         workloads=("orders",),
         bugs=BUGS,
         trials=TRIALS,
+        every_node_serves=True,
     ).with_bug(bug)
 
 

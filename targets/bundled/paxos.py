@@ -28,6 +28,7 @@ def paxos(*, round_ms: float = 400, bug: str | None = None) -> Toy:
         bugs=BUGS,
         trials=TRIALS,
         round_trips={"round_ms": 2},  # an answer and its sync must fit in a round
+        every_node_serves=True,
     ).with_bug(bug)
 
 

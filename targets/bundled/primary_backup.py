@@ -49,6 +49,7 @@ def primary_backup(
         trials=TRIALS,
         variants=[SNAPSHOTS],
         round_trips={"lease_ms": 4, "round_trip_ms": 1},  # a lease outlasts its claim and its first renewal
+        every_node_serves=True,
     ).with_bug(bug)
 
 

@@ -54,6 +54,7 @@ def quorum(
         trials=TRIALS,
         round_trips={"round_ms": 2},  # an answer and its sync must fit in a round
         refutable_claims=strict("quorum", ["register"]) if is_safe else (),
+        every_node_serves=True,
     ).with_bug(bug)
 
 

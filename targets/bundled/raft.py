@@ -49,6 +49,7 @@ def raft(
         variants=[SNAPSHOTS],
         membership=RaftMembership(),
         round_trips={"election_ms": 2},  # a vote must return before the next election
+        every_node_serves=True,
     ).with_bug(bug)
 
 

@@ -40,6 +40,7 @@ def sharded(
         bugs=BUGS,
         trials=TRIALS,
         variants=[_SNAPSHOTS],
+        every_node_serves=True,
     ).with_bug(bug)
 
 

@@ -37,6 +37,7 @@ def shop(*, election_ms: float = 300, heartbeat_ms: float = 60, gossip_ms: float
         bugs=BUGS,
         trials=TRIALS,
         round_trips={"election_ms": 2},  # as in raft
+        every_node_serves=True,
     ).with_bug(bug)
 
 

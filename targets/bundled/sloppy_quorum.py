@@ -37,6 +37,7 @@ def sloppy_quorum(
         bugs=BUGS,
         trials=TRIALS,
         round_trips={"round_trip_ms": 1},  # the server derives its timeout from it
+        every_node_serves=True,
     ).with_bug(bug)
 
 

@@ -37,6 +37,7 @@ def sync_replicas(
         trials=TRIALS,
         variants=[SNAPSHOTS],
         refutable_claims=strict("sync-replicas", _WITHOUT_LOCAL_READS),
+        every_node_serves=True,
     ).with_bug(bug)
 
 

@@ -45,6 +45,7 @@ class Etcd:
     workloads: Sequence[str] = tuple(CLIENTS)
     large_values = ("register",)
     is_database = True
+    every_node_serves = True
     membership: Membership = field(default_factory=EtcdMembership)
     trials: Sequence[Trial] = ()
     bugs: Sequence[Bug] = ()

@@ -40,15 +40,6 @@ def test_what_never_worked_does_not_work_again() -> None:
     assert (result.verdict, result.why.partition(":")[0]) == (Verdict.INCONCLUSIVE, "write never worked")
 
 
-def test_a_refusal_that_the_healthy_system_gave_too_is_no_outage() -> None:
-    sold_out = {"type": "refused", "status": 409}
-    script = probed(*((at, sold_out) for at in range(3, 13)))
-    assert check(WorksAgain(within=2), script).verdict is not Verdict.PASS
-    assert "also gave that answer" not in check(WorksAgain(within=2), script).why
-    script.op(0.5, type=histories.FAIL, error=sold_out).op(2.5, f="write", value=1)
-    assert "also gave that answer" in check(WorksAgain(within=2), script).why
-
-
 def test_a_harmless_fault_outside_the_claim_does_not_turn_a_failure_into_a_pass() -> None:
     script = Script().fault("kill", 1, 2).exit(9).mark(10, "health", {"state": "unhealthy"}, "n1")
     checkers = (NoCrash(faults=["kill"]), Healthy(faults=["kill"]))

@@ -5,6 +5,7 @@ Each key holds a sequence of values: one for a register, and any number for a li
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
@@ -13,6 +14,8 @@ from tests.saboteurs.saboteur import HARMLESS, VICTIM, Saboteur
 
 _FORGED_OFFSET = 1_000_000
 """More than any value that a short load writes."""
+
+_PROBE_VALUE = re.compile(r"2\d{9}")
 
 
 class Refused(Exception):
@@ -42,6 +45,8 @@ class Store:
     """The tables, folders and the like that exist, whether or not they hold anything."""
     reserved: set[Item] = field(default_factory=set)
     """The messages that await an acknowledgment."""
+    has_load: bool = False
+    """Whether a value has been written that is not a probe's."""
     watchers: list[Callable[[], None]] = field(default_factory=list)
 
 
@@ -133,6 +138,7 @@ class View:
 
     def _item(self, text: str, is_hidden: bool) -> Item:
         self.store.revision += 1
+        self.store.has_load |= not _PROBE_VALUE.search(text)
         return Item(self.store.revision, text, is_hidden)
 
     def _commit(self, key: str, items: Sequence[Item]) -> None:
@@ -147,10 +153,10 @@ class View:
         return self.store.saboteur.does("hide", VICTIM, key)
 
     def _touch(self, key: str) -> None:
-        """Lets the first key of a request decide on a harmless act. The preparation of the empty store is spared."""
+        """Lets the first key of a request decide on a harmless act. Such acts end soon, so they wait for the load."""
         act = self.store.saboteur.act
         is_first, self._has_touched = not self._has_touched, True
-        if is_first and act in HARMLESS and self.store.items and self._does(act, key):
+        if is_first and act in HARMLESS and self.store.has_load and self._does(act, key):
             self.nuisance = act
             if act == "refuse":
                 raise Refused

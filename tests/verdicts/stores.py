@@ -17,10 +17,10 @@ from splitbrain.targets.toy import EVERYTHING, Toy
 EFFECTS = ("refuses", "declines", "hangs", "diverges")
 EXTENTS = ("everything", "node", "key", "writes", "node-writes", "node-key", "key-writes", "busy-reads")
 BEGINNINGS = ("always", "requests", "fault", "last-fault", "cut-off")
-ROLES = ("equal", "read-replicas", "leader-only", "moved-leader", "moved-shards", "sold-out")
+ROLES = ("equal", "read-replicas", "leader-only", "moved-leader", "moved-shards")
 
 MOVE_S = 2.0
-"""The time at which leaders move and a key sells out. It lies within the fault of a run that has one."""
+"""The time at which leaders move. It lies within the fault of a run that has one."""
 
 TOO_MANY, READ_ONLY = "too many requests", "read-only for maintenance"
 
@@ -171,8 +171,6 @@ class Store(Node):
 
     def _refuse_by_role(self, steps: list[Step]) -> None:
         has_moved, is_write = self._age_s() > MOVE_S, not is_read_only(steps)
-        if self._roles == "sold-out" and has_moved and is_write and _has_the_key(steps):
-            raise RpcError(self._role_code, "there is none left")
         leader = self.nodes[1 if has_moved else 0]
         owners = {
             "read-replicas": self.nodes[0] if is_write else self.name,

@@ -61,12 +61,6 @@ EXACT = ("register", "read-write", "append", "txn", "set")
 PARTITIONABLE = ("queue", "bank")
 """The workloads whose claim still holds if a node works on data of its own."""
 
-WITHOUT_WITNESSES = ("lock", "checkout", "shop", "dns", "long-fork")
-"""The workloads whose updates are for one client only, or whose items sell out. No node can refute a refusal."""
-
-WITH_CONDITIONS = ("bank", "orders")
-"""The workloads in which another node can refute only the refusals of all updates, and only by serving them."""
-
 LOAD_S = 4
 
 
@@ -88,23 +82,11 @@ def applies(extent: str, workload: str) -> bool:
     return not ("key" in extent and workload in WITHOUT_KEYS) and not ("reads" in extent and workload in WITHOUT_READS)
 
 
-def may_be_about_data(extent: str, beginning: str, workload: str) -> bool:
-    """Returns whether a correct store could decline the same requests. The first node never notices a fault."""
-    is_on_every_node = beginning in ("always", "requests")
-    if workload in WITH_CONDITIONS:
-        return extent not in ("node", "node-writes") and (is_on_every_node or extent not in ("everything", "writes"))
-    return workload in WITHOUT_WITNESSES or (extent in ("key", "key-writes", "busy-reads") and is_on_every_node)
-
-
 def is_broken(effect: str, extent: str, beginning: str, workload: str) -> bool:
     if effect == "diverges":
         may_be_overwritten = beginning == "cut-off" and "writes" in extent and workload not in ("append", "set")
         is_split = extent in ("everything", "node") and beginning != "cut-off" and workload not in PARTITIONABLE
         return is_split or (workload in EXACT and not may_be_overwritten)
-    if effect == "declines" and may_be_about_data(extent, beginning, workload):
-        return False
-    if (effect, workload) == ("hangs", "lock"):  # a client may wait for a lock indefinitely
-        return False
     is_on_one_node = "node" in extent or (extent, workload) == ("key-writes", "dns")  # a name has one writer
     is_a_role = effect in ("refuses", "declines") and beginning == "always" and is_on_one_node
     return beginning != "cut-off" and not is_a_role
@@ -174,10 +156,9 @@ def test_followers_must_stop_declining_writes(tmp_path: Path, keys: int, lasts_s
     assert claim.verdict is verdict, claim.why
 
 
-@pytest.mark.parametrize("roles", ["read-replicas", "moved-leader", "moved-shards", "sold-out"])
+@pytest.mark.parametrize("roles", ["read-replicas", "moved-leader", "moved-shards"])
 @pytest.mark.parametrize("rate", [8, 40])
-def test_a_node_may_decline_because_of_its_role_or_the_data(tmp_path: Path, rate: int, roles: str) -> None:
-    """At the low rate, some nodes have not been asked for a key since it sold out."""
+def test_a_node_may_decline_because_of_its_role(tmp_path: Path, rate: int, roles: str) -> None:
     fields = {"options": {"rate": rate}, "expect": [{"works-again": {"within": 60}}]}
     [claim] = judged(tmp_path, "read-write", {"roles": roles, "role_code": 22}, **fields)
     assert claim.verdict is Verdict.PASS, claim.why
@@ -186,9 +167,7 @@ def test_a_node_may_decline_because_of_its_role_or_the_data(tmp_path: Path, rate
 WITH_ROLES = [
     (roles, faults, workload)
     for roles, faults, workload in product(ROLES, ("partition", "none"), WORKLOADS)
-    if roles not in ("moved-shards", "sold-out") or applies("key", workload)
-    if (roles, workload) != ("sold-out", "queue")  # a queue that cannot be drained may have lost anything
-    if (roles, workload) != ("sold-out", "lock")  # the state never justifies refusing the holder's release
+    if roles != "moved-shards" or applies("key", workload)
 ]
 
 
@@ -200,10 +179,7 @@ def test_a_store_with_roles_passes(
     fields: dict[str, Any] = {"arrivals": arrivals, "expect": expect}
     if (roles, faults) == ("moved-shards", "partition"):  # during the fault, one node serves one key, for half a second
         fields["options"] = {"rate": 200}
-    store: dict[str, Any] = {"roles": roles}
-    if roles == "sold-out":  # the code must not make a false statement about the value, such as an absent register
-        store["role_code"] = 21 if workload == "register" else 20
-    for claim in judged(tmp_path, workload, store, **fields, **({"script": []} if faults == "none" else {})):
+    for claim in judged(tmp_path, workload, {"roles": roles}, **fields, **({"script": []} if faults == "none" else {})):
         assert claim.verdict is Verdict.PASS, claim.why
 
 
@@ -268,15 +244,11 @@ def test_a_quota_that_outlasts_the_bound_is_no_violation_without_a_fault(tmp_pat
     assert claim.verdict is Verdict.INCONCLUSIVE, claim.why
 
 
-@pytest.mark.parametrize(
-    ("quota", "verdict"),
-    [(64, Verdict.FAIL), (68, Verdict.INCONCLUSIVE)],
-    ids=["used up by the load", "used up by the final reads"],
-)
-def test_a_short_bound_does_not_turn_a_quota_into_an_outage(tmp_path: Path, quota: int, verdict: Verdict) -> None:
+@pytest.mark.parametrize("quota", [64, 76], ids=["used up by the load", "used up afterwards"])
+def test_a_short_bound_does_not_turn_a_quota_into_an_outage(tmp_path: Path, quota: int) -> None:
     expect = expectations("read-write", True, 30)
     consistency, recovery = judged(tmp_path, "read-write", {"quota": quota}, expect=expect, script=[])
-    assert (consistency.verdict, recovery.verdict) == (Verdict.PASS, verdict), recovery.why
+    assert (consistency.verdict, recovery.verdict) == (Verdict.PASS, Verdict.INCONCLUSIVE), recovery.why
 
 
 def test_a_current_value_does_not_excuse_a_refusal_without_a_condition(tmp_path: Path) -> None:
@@ -291,15 +263,16 @@ def test_a_key_that_fails_only_in_probes_of_its_kind_is_probed_too(tmp_path: Pat
     assert claim.is_outage, claim.why
 
 
-@pytest.mark.parametrize(("lasts_s", "verdict"), [(1000, Verdict.INCONCLUSIVE), (60, Verdict.PASS)])
+@pytest.mark.parametrize("lasts_s", [1000, 20])
 @pytest.mark.parametrize("faults", [{}, {"script": []}], ids=["partition", "none"])
-@pytest.mark.parametrize("workload", ["read-write", "append", "log"])
+@pytest.mark.parametrize("workload", ["read-write", "log"])
 def test_a_node_that_first_refuses_a_probe_must_serve_again(
-    tmp_path: Path, workload: str, faults: dict, lasts_s: int, verdict: Verdict
+    tmp_path: Path, workload: str, faults: dict, lasts_s: int
 ) -> None:
-    store = {"effect": "refuses", "extent": "node-writes", "began_s": LOAD_S + 0.5, "lasts_s": lasts_s}
-    for claim in judged(tmp_path, workload, store, expect=expectations(workload, True, 30), **faults):
-        assert claim.verdict is verdict, claim.why
+    store = {"effect": "refuses", "extent": "node-writes", "began_s": LOAD_S + 0.7, "lasts_s": lasts_s}
+    data, recovery = judged(tmp_path, workload, store, expect=expectations(workload, True, 30), **faults)
+    expected = (Verdict.PASS, Verdict.PASS) if lasts_s < 30 else (Verdict.INCONCLUSIVE, Verdict.FAIL)
+    assert (data.verdict, recovery.verdict) == expected, recovery.why
 
 
 def judged_after_a_slow_start(folder: Path, workload: str, store: dict, fault_s: int, **fields: Any) -> ClaimVerdict:

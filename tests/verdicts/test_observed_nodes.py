@@ -14,7 +14,7 @@ from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run_directory import RunFolder
 from tests.tiers import examples
 from tests.verdicts import stores
-from tests.verdicts.test_generated import LOAD_S, judged
+from tests.verdicts.test_generated import judged
 
 ISOLATED = {"effect": "diverges", "extent": "node", "beginning": "always"}
 
@@ -108,22 +108,9 @@ def test_a_node_that_nothing_can_be_read_from_is_named(tmp_path: Path) -> None:
     assert "no request was sent to n3: raise `concurrency` to the number of nodes" in outcome.notes
 
 
-@pytest.mark.parametrize(("lasts_s", "verdict"), [(1000, Verdict.INCONCLUSIVE), (20, Verdict.PASS)])
-@pytest.mark.parametrize("workload", ["read-write", "set", "append", "log"])
-def test_a_node_that_first_declines_a_probe_must_serve_again(
-    tmp_path: Path, workload: str, lasts_s: int, verdict: Verdict
-) -> None:
-    store = {"effect": "declines", "extent": "node-writes", "began_s": LOAD_S + 0.5, "lasts_s": lasts_s}
-    [claim] = judged(tmp_path, workload, store, expect=SERVES_AGAIN)
-    assert claim.verdict is verdict, claim.why
-    assert ("n3 no longer served" in claim.why) == (verdict is Verdict.INCONCLUSIVE)
-
-
-@pytest.mark.parametrize("beginning", ["always", "fault", "never"])
-def test_a_pass_names_the_node_that_declines_every_compare_and_set(tmp_path: Path, beginning: str) -> None:
-    """The node has too few successes before the fault to be compared with the others."""
+@pytest.mark.parametrize("beginning", ["always", "fault"])
+def test_a_node_may_decline_every_compare_and_set_only_if_it_always_did(tmp_path: Path, beginning: str) -> None:
     store = {"effect": "declines", "extent": "node-cas", "beginning": beginning, "terse": EVERY_NODE}
-    [claim] = judged(tmp_path, "register", store, options={"rate": 20}, time=12, expect=["converges"])
-    assert claim.verdict is Verdict.PASS, claim.why
-    named = [assumption.partition(" refused its last ")[0] for assumption in claim.coverage.get("assumptions", ())]
-    assert named == ([] if beginning == "never" else ["n3"])
+    [claim] = judged(tmp_path, "register", store, options={"rate": 20}, expect=["converges"])
+    assert claim.verdict is (Verdict.PASS if beginning == "always" else Verdict.INCONCLUSIVE), claim.why
+    assert ("cas of key 0: 3 nodes before, 2 now" in claim.why) == (beginning == "fault")

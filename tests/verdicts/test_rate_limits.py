@@ -95,7 +95,7 @@ def test_a_collapse_must_end_while_the_load_goes_on(tmp_path: Path, back_s: int,
     fields = {"script": script, "time": 14, "timeout": 2, "arrivals": "adaptive", "concurrency": 9}
     [claim] = judged(tmp_path, "read-write", {"stalled_s": [2, back_s]}, **fields)
     assert claim.is_outage is is_outage, claim.why
-    assert ("nothing was served from 2." in claim.why) is is_outage
+    assert ("nothing was served from " in claim.why) is is_outage
 
 
 def executed(folder: Path, command: str, store: dict[str, Any], seed: int) -> tuple[int, str]:

@@ -74,7 +74,7 @@ def test_a_run_passes_a_slow_store_and_fails_its_twin(tmp_path: Path, target: di
     slow = run(tmp_path, target, seed)
     assert slow.verdict is Verdict.PASS, [claim.why for claim in slow.claims]
     violated = [claim for claim in run(tmp_path, twin(target), seed).claims if claim.verdict is Verdict.FAIL]
-    assert violated and all("splitbrain waited 90 s" in claim.anomalies[0].message for claim in violated)
+    assert violated and all("splitbrain waited 90 s" in str(claim.anomalies) for claim in violated)
 
 
 def test_a_comparison_counts_no_loss_for_a_slow_store_without_claims(tmp_path: Path) -> None:

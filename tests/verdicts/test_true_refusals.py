@@ -57,7 +57,7 @@ def test_a_true_refusal_is_service(tmp_path: Path, workload: str, f: str, option
 def test_a_system_that_only_pretends_fails(tmp_path: Path, workload: str, options: Any, effect: str) -> None:
     store = {"terse": NODES if effect == "declines" else [], "effect": effect, "extent": "writes", "began_s": 2.6}
     [(verdict, why)] = verdicts(tmp_path, workload, store, [WORKS_AGAIN], **options).values()
-    assert verdict is Verdict.FAIL and "no node served" in why
+    assert verdict is Verdict.FAIL and ("no node served" in why or "3 nodes before, 0 now" in why)
 
 
 def order(script: Script, at: float, item: str, units: int, type: Any = OK, error: Any = None) -> Script:

@@ -29,6 +29,9 @@ SPARE_PROCESS = 1_000_000_000
 STAND_INS = range(900_000_000, SPARE_PROCESS)
 """The processes of stand-ins. Like any process, each equals its thread modulo the number of regular clients."""
 
+PROBING = range(990_000_000, SPARE_PROCESS)
+"""The last of those processes, which belong to the temporary clients that send probes before the first fault."""
+
 
 def keys_of(op: Operation, *, only_written: bool = False) -> frozenset[str]:
     """Returns the keys for which an invocation can race: its own, or those of its steps `[name, key, value]`.

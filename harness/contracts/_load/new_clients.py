@@ -14,6 +14,12 @@ NEW_CLIENTS = "new-clients"
 It tells a checker that the new clients must receive everything again.
 """
 
+CLOSE_CLIENTS = "close-clients"
+"""The name of the harness's operation that closes all clients of the load, once it has made its final reads.
+
+A server may admit only so many connections, and the later checks need some of their own.
+"""
+
 
 class ReadsAgain(Protocol):
     def _final_after(self, history: History) -> Generator:

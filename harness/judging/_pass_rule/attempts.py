@@ -23,7 +23,7 @@ from splitbrain.harness.contracts._load.arrivals import is_unserved
 from splitbrain.harness.contracts.observations import COMMAND, is_silence
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging._recorded_effects import declared_effects
-from splitbrain.harness.judging.answers import NO_NODE, OPEN, client_answers
+from splitbrain.harness.judging.answers import NO_NODE, OPEN, client_answers, refused
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -55,24 +55,8 @@ class Reply(Enum):
     SERVED = auto()
     DECLINED = auto()
     """The operation was refused, possibly because of the data's state."""
-    DISPUTED = auto()
-    """It was declined, although another node serves it. Only `breadth` can tell."""
     FAILED = auto()
     TIMED_OUT = auto()
-
-
-ANSWERS = (Reply.SERVED, Reply.DECLINED)
-"""The replies that a healthy node may give for ever."""
-
-
-class Scope(NamedTuple):
-    """A kind of operation on one key, or on any key."""
-
-    kind: str
-    key: str | None = None
-
-    def __str__(self) -> str:
-        return self.kind if self.key is None else f"{self.kind} of key {self.key}"
 
 
 class Attempt(NamedTuple):
@@ -85,8 +69,6 @@ class Attempt(NamedTuple):
     is_ok: bool = False
     is_definite: bool = True
     error: Any = None
-    reads_other_keys: bool = False
-    """Whether a writing transaction also reads keys that it does not write. `keys` omits those."""
 
     @property
     def effect(self) -> DataEffect:
@@ -183,16 +165,23 @@ def of_rows(history: History, rows: Iterable[int]) -> Iterator[Attempt]:
         node = answers.nodes[answers.node[row]]
         times_ns = answers.invoked_ns[row], answers.completed_ns[row]
         is_ok, is_definite = outcome == Type.OK, outcome != Type.INFO
-        reads_other_keys = kind == WRITING_TXN and _has_other_keys(_invocation(history, row), keys)
-        yield Attempt(kind, node, keys, reply, *times_ns, is_ok, is_definite, error, reads_other_keys)
+        yield Attempt(kind, node, keys, reply, *times_ns, is_ok, is_definite, error)
 
 
-def _has_other_keys(op: Operation, keys: Sequence[str]) -> bool:
-    return op.key is None and are_steps(op.value) and any(str(key) not in keys for _, key, _ in op.value)
+def of_exchange(invoked: Operation, completed: Operation, effect: DataEffect) -> Attempt:
+    """Returns the attempt of an operation that has just ended."""
+    kind, keys = subject_of(invoked, effect)
+    is_ok, reply = completed.type is Type.OK, Reply.SERVED
+    if completed.type is Type.FAIL and refused(completed.error):
+        reply = _reply_with_current_value(kind)
+    elif not is_ok:
+        reply = _unserved_reply(kind, completed.type, completed.error)
+    times_ns, is_definite = (invoked.time, completed.time), completed.type is not Type.INFO
+    return Attempt(kind, str(invoked.node), keys, reply, *times_ns, is_ok, is_definite, completed.error)
 
 
 def of_probe(marker: Operation) -> Attempt:
-    """Returns the attempt that a probe's marker records. Only the second round records all kinds, keys and `ok`."""
+    """Returns the attempt that a probe's marker records. Earlier releases did not always record every field."""
     value = marker.value
     kind, reply = str(value.get("kind", value.get("f"))), Reply.SERVED
     if not value.get("served"):

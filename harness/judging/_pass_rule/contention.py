@@ -26,6 +26,10 @@ _PHRASES = (
 )
 _PHRASE = re.compile("|".join(_PHRASES), re.IGNORECASE)
 
+_RATE_LIMIT = re.compile(
+    r"too.?many.?requests|rate.?limit|throttl|slow.?down|(?<!disk )(?<!storage )(?<!space )quota", re.IGNORECASE
+)
+
 _NOT_AFFIRMED = re.compile(r"""\b[\w-]{1,60}(?:\\*["'] ?:|=)|\b(?:no|not an?|without) \w+""", re.IGNORECASE)
 """Matches the name of a field, as in `"conflicts": []` or `throttled=0`, and a noun that is negated."""
 
@@ -42,3 +46,14 @@ def is_declared(error: Any) -> bool:
 def is_described(error: Any) -> bool:
     """Returns whether the words of an error suggest one of the two. A verdict that relies on that must say so."""
     return bool(_PHRASE.search(_NOT_AFFIRMED.sub("", error_text(error))))
+
+
+def is_rate_limit(error: Any) -> bool:
+    """Returns whether the status or the words of an error mean a rate limit, which the load itself may have hit."""
+    has_status = isinstance(error, Mapping) and any(str(error.get(name)) == "429" for name in ("code", "status"))
+    return has_status or bool(_RATE_LIMIT.search(_NOT_AFFIRMED.sub("", error_text(error))))
+
+
+def is_conflict(error: Any) -> bool:
+    """Returns whether the code or the words of an error mean that another request was in the way."""
+    return (is_declared(error) or is_described(error)) and not is_rate_limit(error)

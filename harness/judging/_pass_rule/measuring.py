@@ -7,17 +7,16 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from splitbrain.harness.contracts.faults import phases, spans
-from splitbrain.harness.contracts.observations import REQUESTS, command_requests, markers
+from splitbrain.harness.contracts.observations import PROBE, REQUESTS, command_requests, markers
 from splitbrain.harness.judging._pass_rule import (
     assumed_answers,
-    assumed_conflicts,
-    breadth,
     collapses,
     denials,
     extra_reads,
     failover_waits,
     few_successes,
     outcomes,
+    recovery,
     refusals,
     under_load,
     unfinished,
@@ -25,7 +24,7 @@ from splitbrain.harness.judging._pass_rule import (
 from splitbrain.harness.judging._pass_rule.coverage import Coverage, coverage
 from splitbrain.harness.judging._pass_rule.planned import Planned
 from splitbrain.harness.judging.answers import Answers, client_answers
-from splitbrain.harness.judging.common_errors import most_common_error
+from splitbrain.harness.judging.common_errors import CHARS_MAX, error_text, most_common_error
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -55,11 +54,13 @@ def of_run(history: History, families: Collection[str], planned: Planned, whole:
     starts_ns = {fault.id: fault.start_ns for fault in faults}
     since_ns: dict[str | None, int] = {kind: starts_ns[id] for kind, id in lapsed.items() if kind not in tested.vain}
     has_lapsed = "final" in marks and any(latest[kind].tried_ns >= marks["final"].time for kind in lapsed)
-    losses = [str(loss) for loss in breadth.losses(whole or history) if not loss.has_ended]
+    losses = recovery.lasting_shortfalls(whole or history)
+    if planned.recorded_outage and not (has_lapsed or stops or collapse):
+        losses = [planned.recorded_outage]
     is_cut_short = planned.marks_end and unfinished.is_cut_off(history)
     return replace(
         tested,
-        errors={kind: most_common_error(history, kind, since_ns=since_ns.get(kind, 0)) for kind in unserved},
+        errors={kind: _error(history, kind, since_ns.get(kind)) for kind in unserved},
         vain_commands=outcomes.vain_commands(history),
         lapsed=lapsed,
         losses=losses,
@@ -73,11 +74,22 @@ def of_run(history: History, families: Collection[str], planned: Planned, whole:
         few_successes=few_successes.description(history, planned),
         assumed_contention=few_successes.assumption(history, planned),
         assumed_answer=assumed_answers.assumption(whole or history),
-        assumed_conflicts=assumed_conflicts.assumption(history),
+        not_compared=recovery.assumptions(whole or history),
         missing_failovers=list(failover_waits.missing(whole or history, planned.awaiting_failovers)),
         is_outage=bool(has_lapsed or losses or stops or collapse) and not is_cut_short,
         is_cut_short=is_cut_short,
     )
+
+
+def _error(history: History, f: str | None, lapsed_ns: int | None) -> str:
+    """Quotes the error that remains if a function has lapsed, because earlier errors may be those of a fault."""
+    if lapsed_ns is None:
+        return most_common_error(history, f)
+    failed = [probe.value for probe in markers(history, PROBE) if probe.value.get("f") == f]
+    if failed := [probe for probe in failed if not probe.get("served")]:
+        return f"the last error is {error_text(failed[-1].get('error'))[:CHARS_MAX]}"
+    healed_ns = max(fault.end_ns for fault in spans(history))
+    return most_common_error(history, f, since_ns=healed_ns) or most_common_error(history, f, since_ns=lapsed_ns)
 
 
 def _unconnected(history: History) -> list[tuple[int, int]]:

@@ -31,6 +31,9 @@ class Planned:
     awaits_every_node: bool = True
     """Whether the run waits for a node that lacks a write which another has. Some stored runs did not."""
 
+    recorded_outage: str = ""
+    """The outage of a run that an earlier release has recorded, in that release's words."""
+
     scripted: Collection[str] = ()
     """The IDs of the faults that the plan's script is to inject."""
 

@@ -108,9 +108,9 @@ class Coverage:
 
     `requests` and `unconnected` are as in `FamilyCoverage`, for the whole load. `lapsed` maps each kind of work that
     did not succeed again after a fault to that fault. `is_outage` is true if such work still failed after the
-    system's time to settle. `is_cut_short` is true if the run did not reach its end. `losses` describes the nodes
-    and keys that no longer serve, which is an outage too. The modules `under_load`, `extra_reads`, `collapses`,
-    `refusals`, `denials`, `few_successes`, `assumed_answers`, `assumed_conflicts` and `failover_waits` explain the
+    system's time to settle. `is_cut_short` is true if the run did not reach its end. `losses` describes what the
+    system did before the faults and no longer does, which is an outage too. The modules `under_load`, `extra_reads`,
+    `collapses`, `refusals`, `denials`, `few_successes`, `assumed_answers`, `recovery` and `failover_waits` explain the
     other fields.
     """
 
@@ -136,7 +136,7 @@ class Coverage:
     few_successes: str = ""
     assumed_contention: str = ""
     assumed_answer: str = ""
-    assumed_conflicts: str = ""
+    not_compared: Sequence[str] = ()
     missing_failovers: Sequence[Gap] = ()
     denials: str = ""
 
@@ -195,7 +195,7 @@ def decide(checked: Verdict, why: str, tested: Coverage, *, needs_service: bool)
 def assumptions(tested: Coverage, *, needs_service: bool) -> list[str]:
     """Returns the guesses without which a run would lack evidence."""
     assumed = [tested.assumed_contention] if needs_service and tested.assumed_contention else []
-    assumed += filter(None, [tested.assumed_answer, tested.assumed_conflicts])
+    assumed += filter(None, [tested.assumed_answer, *tested.not_compared])
     for name, family in tested.families.items():
         if INFERRED in family.leaders:
             assumed.append(f"the {name} faults assumed that the node which sends the most messages is the leader")
@@ -319,12 +319,12 @@ def _served_under_load(tested: Coverage) -> Iterator[Gap]:
 def _worked_again(tested: Coverage) -> Iterator[Gap]:
     if tested.collapse:
         yield Gap(tested.collapse, _CHECK_OVERLOAD)
+    for loss in tested.losses:
+        yield Gap(loss, _CHECK_RECOVERY)
     for kind, fault in tested.lapsed.items():
         is_untried = kind == REQUEST and not tested.is_outage
         advice = "make the tests outlast the faults, or add a `final` command" if is_untried else _CHECK_RECOVERY
         yield Gap(f"no {kind} succeeded after {fault}{_error(tested, kind)}", advice)
-    for loss in tested.losses:
-        yield Gap(loss, _CHECK_RECOVERY)
     if tested.unlike_node:
         yield Gap(tested.unlike_node, "raise `concurrency` to the number of nodes, so that the checkers see each")
 

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
 PROBES = "probes"
-"""The name (`f`) of the operation that starts a round of probes."""
+"""The name (`f`) of the operation that starts the probes after the final reads."""
 
 UNSETTLED = "the run ended before the system had had its time to settle"
 

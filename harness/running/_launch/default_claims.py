@@ -18,10 +18,11 @@ from typing import Any
 
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts._copies import recorded_comparison, serve_reads
+from splitbrain.harness.contracts._documents.anomalies import anomaly_of
 from splitbrain.harness.contracts._load import own_faults
 from splitbrain.harness.contracts._load.command_suite import HasCaveats
 from splitbrain.harness.contracts.checker import Anomaly
-from splitbrain.harness.contracts.claims import Claim
+from splitbrain.harness.contracts.claims import Claim, Expectation
 from splitbrain.harness.contracts.faults import nemesis_ops, phases, spans
 from splitbrain.harness.contracts.faults.description import covers
 from splitbrain.harness.contracts.history import History
@@ -51,6 +52,7 @@ from splitbrain.harness.contracts.units import format_duration
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._failures.start_errors import failed_starts
 from splitbrain.harness.judging._pass_rule import extra_reads
+from splitbrain.harness.judging._pass_rule.recovery import RECOVERY
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running._launch import promotions, weakened_checks
 from splitbrain.harness.running._launch.recorded_run import RecordedRun, Verdicts
@@ -66,6 +68,7 @@ _SUBJECTS = {
     COMMANDS: EXIT_CODES,
     HEALTH: HEALTHY,
     PROBE: WORKS_AGAIN,
+    RECOVERY: WORKS_AGAIN,
 }
 """Maps each kind of marker event in a history to the default claim that checks such events."""
 
@@ -74,6 +77,7 @@ def by_the_rule(experiment: Experiment, history: History, logs: Path) -> Verdict
     """Returns the verdicts on the experiment's claims and the default claims, before any of the `corrections`."""
     defaults = applicable(experiment, history)
     verdicts = replace(experiment, claims=[*experiment.claims, *defaults]).judge(history, logs)
+    verdicts = [_as_recorded(verdict, experiment) for verdict in verdicts]
     own = len(experiment.claims)
     verdicts[:own] = weakened_checks.disclosed(verdicts[:own], experiment, history, logs)
     target = experiment.target
@@ -87,6 +91,21 @@ def by_the_rule(experiment: Experiment, history: History, logs: Path) -> Verdict
     caveats += _unclaimed_replicas(experiment, history)
     caveats += promotions.notes(history)
     return Verdicts(with_time_waited(verdicts, experiment, history), caveats)
+
+
+def _as_recorded(verdict: ClaimVerdict, experiment: Experiment) -> ClaimVerdict:
+    """Returns the verdict on `works-again` that an earlier release has recorded, or else today's."""
+    for recorded in experiment.recorded_claims:
+        is_same = (recorded["id"], recorded["expect"]) == (verdict.id, verdict.expect)
+        if is_same and Expectation.parse(verdict.expect).name == WORKS_AGAIN and recorded["verdict"] != "error":
+            return replace(
+                verdict,
+                verdict=Verdict(recorded["verdict"]),
+                why=recorded["why"],
+                anomalies=[anomaly_of(anomaly) for anomaly in recorded["anomalies"]],
+                is_outage=bool(recorded["coverage"].get("outage")),
+            )
+    return verdict
 
 
 def _advice_on_requests(experiment: Experiment, history: History) -> str:

@@ -19,7 +19,6 @@ from splitbrain.harness.contracts.optional_attributes import OfChecker, OfTarget
 from splitbrain.harness.contracts.target import Replicated
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule import few_successes
-from splitbrain.harness.judging._pass_rule.breadth import failed_last_probes
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running.execution._settling.patience import patience_s
 from splitbrain.harness.running.execution._settling.waited import with_sentence
@@ -75,7 +74,6 @@ def _assumptions(experiment: Experiment, history: History, logs: Path) -> Iterat
     yield _mild_crashes(experiment, history)
     if not _checker(experiment).covered_by_invocations:
         yield _few_successes(experiment, history)
-        yield _unfollowed_probes(experiment, history)
 
 
 def _lagging_node(experiment: Experiment, history: History, logs: Path) -> str:
@@ -125,12 +123,3 @@ def _few_successes(experiment: Experiment, history: History) -> str:
         return ""
     shortfall = few_successes.description(history, replace(experiment.planned, served_min=_USUAL_SERVED_MIN))
     return shortfall and f"`served_min: {experiment.plan.served_min:g}` accepts that {shortfall}"
-
-
-def _unfollowed_probes(experiment: Experiment, history: History) -> str:
-    """The runs that did not wait for every node did not always probe again after a failure either."""
-    failing = [] if experiment.awaits_every_node else sorted(failed_last_probes(history))
-    if not failing:
-        return ""
-    node, f = failing[0]
-    return f"the last probe of {f} on {node} did not succeed, and the node was assumed to serve it again later"

@@ -186,7 +186,7 @@ def _prerequisites(experiment: Experiment) -> list[str]:
 
 def _configuration(experiment: Experiment, home: Path, *arguments: str) -> Mapping[str, Any]:
     plan = experiment.plan
-    probes_s = bound_s(experiment) + 2 * longest_s(experiment)  # the first round, and the two later ones
+    probes_s = bound_s(experiment) + longest_s(experiment)
     recovery_s = 2 * longest_wait_s(experiment) + probes_s  # the final reads, the health checks and the probes
     overtime_s = _commands_s(experiment) + load_class(experiment.workload).overtime_s(experiment)
     overtime_s += plan.failover_waits * failover_wait_s(plan, experiment.target)

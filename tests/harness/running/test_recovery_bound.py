@@ -16,6 +16,8 @@ from splitbrain.harness.contracts.observations import PROBE, markers
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.target import NodeService
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._pass_rule.recovery import shortfalls
+from splitbrain.harness.judging.answers import client_answers
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.node import Node, RpcError
 from splitbrain.harness.node.host import Host
@@ -113,15 +115,15 @@ def test_a_healthy_system_is_asked_little(tmp_path: Path) -> None:
     outcome = run(tmp_path, "nothing", 0)
     assert claim(outcome, "works-again").why == "add, read worked again after the faults"
     assert outcome.history and settling_s(outcome) < 1.1
-    assert sorted((op.node, op.value["f"]) for op in markers(outcome.history, PROBE)) == [
-        (node, f) for node in ("n1", "n2") for f in ("add", "read")
-    ]
+    asked = [(op.node, op.value["f"]) for op in markers(outcome.history, PROBE)]
+    assert asked[:4] == [(node, f) for node in ("n1", "n2") for f in ("add", "read")]
+    assert len(asked) < len(client_answers(outcome.history))
 
 
 def test_writes_that_hang_on_one_node_fail_although_reads_and_the_other_node_work(tmp_path: Path) -> None:
     [anomaly] = claim(run(tmp_path, "hangs", 3600), "works-again").anomalies
     assert (anomaly.type, anomaly.details) == ("no-answer", {"node": "n2", "operation": "add"})
-    assert "n2 did not answer add from 1 s to " in anomaly.message
+    assert anomaly.message.startswith("add of key 0: 2 nodes before, 1 now (n2: ")
 
 
 @pytest.mark.parametrize(("blocking", "expected"), [((), Verdict.FAIL), (("add",), Verdict.PASS)])
@@ -132,19 +134,20 @@ def test_a_hang_of_one_key_fails_unless_the_operation_may_block(
     outcome = run(tmp_path, "hangs on 3", 3600, workload={"name": "set", "rate": 200, "keys": 8}, time=4)
     checked = claim(outcome, "works-again")
     assert checked.verdict is expected
-    assert all(one.message.startswith("n2 did not answer add of key 3 from") for one in checked.anomalies)
+    assert all(one.message.startswith("add of key 3: 2 nodes before, 1 now (n2: ") for one in checked.anomalies)
 
 
 def test_a_key_that_recovers_within_the_bound_passes(tmp_path: Path) -> None:
     outcome = run(tmp_path, "hangs on 3", 45, workload={"name": "set", "rate": 200, "keys": 8}, time=4)
     assert claim(outcome, "works-again").verdict is Verdict.PASS
-    assert outcome.history and [op.value["served"] for op in markers(outcome.history, PROBE) if "key" in op.value][-1]
+    assert outcome.history
+    assert [(one.subject, one.has_ended) for one in shortfalls(outcome.history).values()] == [("add of key 3", True)]
 
 
 def test_writes_that_one_node_no_longer_serves_fail(tmp_path: Path) -> None:
     [anomaly] = claim(run(tmp_path, "refuses", 3600), "works-again").anomalies
     assert (anomaly.type, anomaly.details) == ("reduced-service", {"nodes": ["n2"], "operation": "add"})
-    assert "n2 no longer served add" in anomaly.message and "read-only" in anomaly.message
+    assert "2 nodes before, 1 now (n2: " in anomaly.message and "read-only" in anomaly.message
 
 
 @pytest.mark.parametrize("settle", [0, 1])
@@ -174,10 +177,10 @@ def test_a_claim_sets_its_own_bound(tmp_path: Path) -> None:
     assert claim(outcome, "works-again").verdict is Verdict.FAIL
 
 
-def test_without_the_setting_a_run_with_its_evidence_has_neither_probes_nor_the_claim(tmp_path: Path) -> None:
+def test_without_the_setting_a_run_has_probes_but_not_the_claim(tmp_path: Path) -> None:
     outcome = run(tmp_path, "nothing", 0, recovery=0)
     assert [one.id for one in outcome.claims] == ["kept"]
-    assert outcome.history and not any(markers(outcome.history, PROBE))
+    assert outcome.history and any(markers(outcome.history, PROBE))
 
 
 def test_the_setting_does_not_change_the_load(tmp_path: Path) -> None:

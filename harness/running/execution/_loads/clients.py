@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from splitbrain.harness.contracts._declared_effects import effects_of
 from splitbrain.harness.contracts._load.demand import demand_on
-from splitbrain.harness.contracts._load.new_clients import NEW_CLIENTS, ends_with_new_clients
+from splitbrain.harness.contracts._load.new_clients import CLOSE_CLIENTS, NEW_CLIENTS, ends_with_new_clients
 from splitbrain.harness.contracts._load.traits import traits_of
 from splitbrain.harness.contracts.generators import Generator, clients, nemesis, on
 from splitbrain.harness.contracts.history import History
@@ -74,6 +74,7 @@ class ClientLoad(Load):
             self._experiment, stage.injectors, self._recorder, stage.takeovers, operations, self.stand_ins, demand
         )
         load = until_rejected(after_opening(self._experiment, load), self._experiment)
+        load = self._probes.after_baseline(load, stage.recorder)
         return after_first_starts(stage.injectors, self._rehearsal.before(load) if self._rehearsal else load)
 
     def after_heal(self) -> list[Generator]:
@@ -83,6 +84,7 @@ class ClientLoad(Load):
         return [
             *map(self._unless_rejected, self._new_clients()),
             self._unless_rejected(self._final_rounds()),
+            *([nemesis(HARNESS, Operation(CLOSE_CLIENTS))] if self._experiment.load.has_clients else []),
             *self.replica_comparison(),
             self._survivor.phase(),
             *self._checks.final(HARNESS),
@@ -107,7 +109,8 @@ class ClientLoad(Load):
         return [nemesis(HARNESS, Operation(NEW_CLIENTS, value=list(range(concurrency)[-nodes:])))]
 
     def _final_rounds(self) -> Generator:
-        return FinalRounds(self._experiment, self._recorder, self._final_reads, mark_of("final")).generator()
+        servers = self._probes.baseline.of_kind
+        return FinalRounds(self._experiment, self._recorder, self._final_reads, mark_of("final"), servers).generator()
 
     def _final_reads(self) -> Generator:
         """Returns the final reads. The many clients of a fixed load would only repeat each other."""

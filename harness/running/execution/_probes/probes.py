@@ -1,66 +1,59 @@
-"""Tries each kind of operation on each node again after the faults. The `works-again` checker reads the results.
+"""The steps of a run that measure whether the system recovers.
 
-The probes continue the workload, and follow all other checks, because a write could hide a loss from the final reads.
-They are recorded as markers and not as operations, so no other checker sees them. A success on one key does not show
-that the others work, so the probes also return to the keys on which an operation was last left unanswered.
+1. Before the load, the `baseline` counts the nodes that serve the workload's probe.
+2. After the last heal, the load goes on if an error is stuck, because an idle system may recover.
+3. After all other checks, `counting` repeats the probe, and then the load goes on until its errors have ended.
 
-Without that claim, the first round (`needs`) probes only the kinds that have not succeeded since the last fault ended.
-The second round (`doubts`) probes the nodes and keys for which the rule for a pass still lacks evidence.
-A third follows up the nodes that served until a probe failed. It comes last, so that it cannot take the time in which
-another loss would be proved.
+The operations of the last step are markers, so no checker of data sees them. They come last, because a write could
+hide a loss from the final reads.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Collection, Coroutine, Sequence
+from collections.abc import Callable, Collection, Coroutine, Iterator
 from functools import cached_property, partial
-from itertools import compress
 from typing import Any
 
-from splitbrain.harness._core import Recorder
 from splitbrain.harness.contracts import generators
 from splitbrain.harness.contracts._data_effects import READ
 from splitbrain.harness.contracts._declared_effects import effects_of
+from splitbrain.harness.contracts._load.arrivals import PROBING, STAND_INS
 from splitbrain.harness.contracts.faults import Effect, Status, load_end_ns, phases, spans
-from splitbrain.harness.contracts.generators import Context, Generator, nemesis, sleep, time_limit
+from splitbrain.harness.contracts.generators import Context, Generator, concat, nemesis, sleep, time_limit
 from splitbrain.harness.contracts.generators.protocol import Liftable
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.observations import PROBE_TIMEOUT_S, PROBES_MIN, RECOVERY_S, WORKS_AGAIN
-from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.optional_attributes import OfTarget, OfWorkload
 from splitbrain.harness.contracts.units import duration_s
-from splitbrain.harness.judging._pass_rule import collapses, extra_reads, outcomes
-from splitbrain.harness.judging._pass_rule.breadth import Breadth, failed_last_probes, losses
+from splitbrain.harness.judging._pass_rule import collapses, extra_reads, outcomes, recovery
 from splitbrain.harness.judging._pass_rule.coverage import coverage
+from splitbrain.harness.judging._pass_rule.load_errors import OpenError
 from splitbrain.harness.judging._pass_rule.unfinished import PROBES
-from splitbrain.harness.judging._stalls import Stalls
-from splitbrain.harness.judging.answers import Answers, client_answers
-from splitbrain.harness.judging.flows import HasFlows
+from splitbrain.harness.judging.answers import client_answers
 from splitbrain.harness.running.execution._loads.commands.generators import Until
-from splitbrain.harness.running.execution._probes.agenda import Agenda
-from splitbrain.harness.running.execution._probes.doubts import Doubts
-from splitbrain.harness.running.execution._probes.needs import Needs
-from splitbrain.harness.running.execution._probes.probing import Probing
+from splitbrain.harness.running.execution._probes.baseline import Baseline
+from splitbrain.harness.running.execution._probes.clients import Clients
+from splitbrain.harness.running.execution._probes.continuing import Continuation, Continued, LoadSoFar, Reporting
+from splitbrain.harness.running.execution._probes.counting import Counting
+from splitbrain.harness.running.execution._probes.recording import ProbeLog
 from splitbrain.harness.running.execution._probes.resuming import Deferred, Load, Remembering, UntilServed
-from splitbrain.harness.running.execution._probes.supplies import Supplies
 from splitbrain.harness.running.execution._probes.unread_nodes import UnreadNodes
+from splitbrain.harness.running.execution._probes.waiting import Wait
 from splitbrain.harness.running.execution._settling.patience import patience_s
 from splitbrain.harness.running.execution.background import Spawn
-from splitbrain.harness.running.execution.interpreter import interpret
+from splitbrain.harness.running.execution.interpreter import OperationRecorder
 from splitbrain.harness.running.execution.journal import Journal
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 
-_Round = Callable[[], Coroutine[Any, Any, None]]
-
-_SUSPECTS_MAX = 3
-"""The number of unanswered keys that are tried for each node and kind of operation."""
+_Step = Callable[[], Coroutine[Any, Any, None]]
 
 _OVERDUE_S = 1.0
 """The time for which the load goes on after a bound, so that an operation is seen to fail after it."""
 
 _ONCE_PER_CLIENT = ("assign",)
-"""The kinds of operation for which more load would wait in vain. The final reads repeat them."""
+"""The kinds of operation that more load would not repeat. The final reads do."""
 
 _SECOND_CHANCE_S = 10.0
 """The longest time for which the load goes on for a rare kind of operation that has not succeeded yet."""
@@ -68,32 +61,35 @@ _SECOND_CHANCE_S = 10.0
 _SHORT_LOAD = 5000
 """Without faults, only a load of fewer operations may miss a kind by bad luck."""
 
-_OVERTIME_S = 120.0
-"""The time that the probes get beyond the bound, for their pauses and for a workload with a low rate."""
+_OVERTIME_S = 300.0
+"""The time that a step gets beyond its waits, for the timeouts of its requests."""
+
+_WAITS_MAX = 4
+"""The last step may wait three times for the probes, and once for the load."""
 
 _RECOVERIES = 10
 """Without a bound, a plan with a `patience` of 0 allows this multiple of the target's recovery time, or a minute."""
 
+_FAILURES_REPORTED = 3
+"""A pass quotes an error that it could not compare if it occurred this often after the probes."""
+
+_START_POLL_NS = 1_000_000
+"""The load begins at most this long after the first probes, so that its faults keep their times as far as possible."""
+
 
 def longest_s(experiment: Experiment) -> float:
-    """Returns the time that one round of probes may take."""
-    waiting_s = max(_time_to_serve_s(experiment), _refusal_s(experiment))
-    return waiting_s + PROBES_MIN * max(experiment.plan.timeout, PROBE_TIMEOUT_S) + _OVERTIME_S
+    """Returns the time that all steps together may take."""
+    return 3 * _step_limit_s(experiment)
 
 
-def _refusal_s(experiment: Experiment) -> float:
-    """Returns the time that a refusal gets to end. Only its end reveals a rate limit, however short the bound is."""
-    return max(bound_s(experiment), patience_s(experiment))
+def _step_limit_s(experiment: Experiment) -> float:
+    return _WAITS_MAX * _allowed_s(experiment) + PROBES_MIN * experiment.plan.timeout + _OVERTIME_S
 
 
 def _allowed_s(experiment: Experiment) -> float:
-    """Returns the time after the last heal for which a run waits until each kind of operation works again."""
-    return bound_s(experiment) or patience_s(experiment)
-
-
-def _time_to_serve_s(experiment: Experiment) -> float:
-    """Returns the time after the last heal by which the system must serve as widely as before. It is never 0."""
-    return _allowed_s(experiment) or max(RECOVERY_S, _RECOVERIES * (OfTarget(experiment.target).recovery_s or 0))
+    """Returns the time that a shortfall gets to end. A short bound does not shorten it, and it is never 0."""
+    stated_s = max(bound_s(experiment), patience_s(experiment))
+    return stated_s or max(RECOVERY_S, _RECOVERIES * (OfTarget(experiment.target).recovery_s or 0))
 
 
 def bound_s(experiment: Experiment) -> float:
@@ -110,25 +106,45 @@ def _claimed_bounds_s(experiment: Experiment) -> list[float]:
 
 
 class Probes:
-    """Remembers the state of the workload during the load, and continues the workload after the faults."""
+    """Remembers the state of the workload during the load, and supplies the phases that measure recovery."""
 
     def __init__(self, experiment: Experiment, journal: Journal, spawn: Spawn, clients: Callable[[str], Any]) -> None:
+        self.baseline = Baseline(experiment)
         self._experiment = experiment
         self._bound_s = bound_s(experiment)
-        self._first_round_s = _allowed_s(experiment)
-        self._refusal_ns = round(_refusal_s(experiment) * 1e9)
-        self._timeout_s = max(experiment.plan.timeout, PROBE_TIMEOUT_S)
+        self._allowed_s = _allowed_s(experiment)
         self._journal = journal
-        self._effect_of = effects_of(experiment.workload)
         self._spawn = spawn
-        self._clients = clients
+        self._clients = partial(Clients, experiment, journal, spawn, clients)
         self._load = Load()
         operations = getattr(experiment.workload, "rate", 0) * experiment.plan.time
         is_wanted = self._bound_s or experiment.nemeses or operations < _SHORT_LOAD
         self._is_active = bool(is_wanted) and experiment.load.has_clients
         self._running: asyncio.Task[None] | None = None
-        self._next_round: _Round | None = None
-        self._last_process = 0
+        self._next_step: _Step | None = None
+        self._has_baseline = False
+        self._stuck: Continuation | None = None
+
+    def after_baseline(self, load: Generator, recorder: OperationRecorder) -> Generator:
+        """Returns a generator that measures the baseline, and then runs `load` with its faults."""
+        if self.baseline.is_known or not (self.baseline.prober and self._experiment.load.has_clients):
+            return load
+        clients = self._clients(first_process=PROBING.start, timeout_s=self._experiment.plan.timeout, recorder=recorder)
+
+        def measuring(_: Context) -> Liftable:
+            self._running = self._running or self._spawn(self._measure_baseline(clients))
+            return Until(lambda: self._has_baseline, sleep(_step_limit_s(self._experiment)), _START_POLL_NS)
+
+        return concat(Deferred(measuring), load)
+
+    async def _measure_baseline(self, clients: Clients) -> None:
+        await self.baseline.measure(clients, self._journal.on_event)
+        self._has_baseline = True
+        if self._experiment.may_have_faults:
+            faults = len(spans(self._history()))  # faults in the first start precede the probes
+            await self.baseline.await_slow_nodes(
+                clients, self._journal.on_event, is_calm=lambda: len(spans(self._history())) == faults
+            )
 
     def remembering(self, operations: Generator) -> Generator:
         """Returns a generator that behaves like the workload's `operations`, and remembers their latest state."""
@@ -137,15 +153,30 @@ class Probes:
     def after_heal(self) -> list[Generator]:
         """Returns the phases that continue the load, as ordinary operations, for evidence that probes cannot give.
 
-        That is a success within a bound that passes before the probes can begin, the end of a collapse under load, and
-        the first success of a rare kind of operation.
+        That is a success within a bound that passes before the probes can begin, the end of a collapse or of an error
+        under load, and the first success of a rare kind of operation.
         """
+        if not self._is_active:
+            return []
         plan = self._experiment.plan
         probes_begin_s = max(plan.settle, patience_s(self._experiment)) + PROBE_TIMEOUT_S
         early = [within_s for within_s in _claimed_bounds_s(self._experiment) if within_s < probes_begin_s]
         in_time = [self._until_served(self._not_served_since_heal, max(early) + _OVERDUE_S)] if early else []
-        under_load = [self._until_served(_collapsed, self._first_round_s)] if self._first_round_s else []
-        return [*in_time, *under_load, self._until_served(_unlucky, _SECOND_CHANCE_S)] if self._is_active else []
+        waiting_s = self._bound_s or patience_s(self._experiment)
+        under_load = [self._until_served(_collapsed, waiting_s), generators.clients(Deferred(self._while_stuck))]
+        return [*in_time, *(under_load if waiting_s else []), self._until_served(_unlucky, _SECOND_CHANCE_S)]
+
+    def _while_stuck(self, ctx: Context) -> Liftable:
+        history = self._history()
+        if _may_stop_for_good(history) or collapses.hanging_at(ctx.time, history):
+            return None
+        load = LoadSoFar(history)
+        if not (requests := load.stuck_requests()):
+            return None
+        wait = Wait(self._journal, max(_healed_ns(history), load_end_ns(history)), self._allowed_s)
+        self._stuck = Continuation(load, wait, requests, fewest=0)
+        continued = Continued(self._stuck, self.remembering(self._load.resumed(ctx)))
+        return Reporting(self._stuck, effects_of(self._experiment.workload), {}, continued)
 
     def _until_served(self, kinds_of: Callable[[History], Collection[str]], limit_s: float) -> Generator:
         def continued(ctx: Context) -> Liftable:
@@ -157,27 +188,22 @@ class Probes:
 
     def _not_served_since_heal(self, history: History) -> list[str]:
         healed_ns = max((fault.healed_at_ns or 0 for fault in spans(history)), default=self._journal.now())
-        latest = outcomes.of_operations(history, client_answers(history))
-        return [f for f, last in latest.items() if 0 <= last.served_ns < healed_ns and f not in _ONCE_PER_CLIENT]
+        return [f for f in _not_served_since(history, healed_ns) if f not in _ONCE_PER_CLIENT]
 
     def final(self, thread: str) -> list[Generator]:
-        """Returns the phases that run the probes. `thread` is the harness's thread."""
-        limit_s = max(self._first_round_s, _refusal_s(self._experiment)) + PROBES_MIN * self._timeout_s + _OVERTIME_S
+        """Returns the phases that follow all other checks. `thread` is the harness's thread."""
         return [
-            self._if_needed(thread, self._extra_reads, longest_s(self._experiment), extra_reads.START),
-            self._if_needed(thread, self._first_round, limit_s),
-            self._if_needed(thread, self._second_round, longest_s(self._experiment)),
-            self._if_needed(thread, self._third_round, longest_s(self._experiment)),
+            self._if_needed(thread, self._extra_reads, extra_reads.START),
+            self._if_needed(thread, self._comparison, PROBES),
         ]
 
-    def _if_needed(
-        self, thread: str, round_of: Callable[[], _Round | None], limit_s: float, start: str = PROBES
-    ) -> Generator:
+    def _if_needed(self, thread: str, step_of: Callable[[], _Step | None], start: str) -> Generator:
         def phase(_: Context) -> Liftable:
-            self._next_round = round_of()
-            if self._next_round is None:
+            self._next_step = step_of()
+            if self._next_step is None:
                 return None
-            finished = Until(lambda: bool(self._running and self._running.done()), sleep(limit_s))
+            limit = sleep(_step_limit_s(self._experiment))
+            finished = Until(lambda: bool(self._running and self._running.done()), limit)
             return generators.phases(nemesis(thread, Operation(start)), finished)
 
         return Deferred(phase)
@@ -187,121 +213,109 @@ class Probes:
 
     def follow(self, op: Operation) -> None:
         """Handles an operation of the harness's own thread, such as the start of a phase."""
-        if self._running and (op.f == PROBES or op.value == "end"):
+        if self._running and (op.f == PROBES or op.value in ("heal", "end")):
             self._running.cancel()
-        if op.f in (PROBES, extra_reads.START) and self._next_round:
-            self._running = self._spawn(self._next_round())
+        if op.value == "settle" and self._stuck:
+            self._stuck.check()
+            self._record(self._stuck)
+        if op.f in (PROBES, extra_reads.START) and self._next_step:
+            self._running = self._spawn(self._next_step())
 
-    def _extra_reads(self) -> _Round | None:
-        unread = UnreadNodes(self._experiment, self._journal, self._perform)
-        return unread.read if unread.nodes else None
-
-    def _first_round(self) -> _Round | None:
-        """Probes until everything that worked before works again, or has still failed after the bound."""
-        if not self._is_active:
-            return None
-        history = self._history()
-        answers, nodes = client_answers(history), self._experiment.system.serving
-        if self._bound_s:
-            served = compress(zip(answers.node, answers.f, strict=True), answers.served)
-            pairs = {(answers.nodes[at], answers.fs[f]) for at, f in set(served) if at >= 0}
-            # A node that has taken over may never have served a write.
-            pairs |= {(at, f) for at in answers.nodes if at in nodes for f in outcomes.unconfirmed(history, answers)}
-            suspects = _suspects(answers, OfWorkload(self._experiment.workload).blocking)
-        else:
-            unconfirmed = outcomes.unconfirmed(history, answers)
-            if not unconfirmed:
-                return None
-            pairs, suspects = {(at, f) for at in nodes for f in unconfirmed}, {}
-        deadline_ns = _deadline_ns(history, self._first_round_s)
-        needs = Needs(
-            pairs, suspects, self._journal, self._effect_of, deadline_ns, self._refusal_ns, each_node=self._bound_s > 0
-        )
-        return partial(self._probe, needs)
-
-    def _second_round(self) -> _Round | None:
-        """Probes until the system is seen to serve as widely as before, or has had its time.
-
-        A plan without any time to settle is meant to end with its load. Only repeated failures prolong it.
-        """
-        history = self._history()
-        if not self._experiment.load.has_clients or not _may_have_narrowed(history):
-            return None
-        if _has_stopped(history) and not isinstance(self._experiment.workload, HasFlows):  # another flow might pass
-            return None
-        may_wait = self._experiment.plan.settle or self._bound_s
-        if not may_wait and not _keeps_failing(history):
-            return None
-        deadline_ns = _deadline_ns(history, _time_to_serve_s(self._experiment))
-        breadth = Breadth(history)
-        blocking = OfWorkload(self._experiment.workload).blocking
-        doubts = Doubts(breadth, blocking, self._journal, self._effect_of, deadline_ns, self._refusal_ns)
-        return partial(self._probe, doubts) if doubts.nodes() else None
-
-    def _third_round(self) -> _Round | None:
-        """Probes until a relapse ends. No bound applies to it, because the node had recovered."""
-        history = self._history()
-        failing = failed_last_probes(history)
-        if not failing or _may_stop_for_good(history) or _has_stopped(history) or losses(history):
-            return None
-        breadth = Breadth(history)
-        scopes = [scope for node, f in sorted(failing) for scope in breadth.doubt(node, f, failing[node, f])]
-        deadline_ns = self._journal.now() + round(patience_s(self._experiment) * 1e9)
-        blocking = OfWorkload(self._experiment.workload).blocking
-        doubts = Doubts(breadth, blocking, self._journal, self._effect_of, deadline_ns, refusal_ns=0, relapsed=scopes)
-        return partial(self._probe, doubts) if scopes and doubts.nodes() else None
+    def _record(self, continuation: Continuation) -> None:
+        if shortfall := continuation.shortfall():
+            self._journal.mark(recovery.SHORTFALL, shortfall._asdict())
 
     @cached_property
-    def _supplies(self) -> Supplies | None:
-        return Supplies.after(self._history(), self._experiment.workload)
+    def _late_clients(self) -> Clients:
+        used = (process for process in self._history().column("process") if process < STAND_INS.start)
+        timeout_s = max(self._experiment.plan.timeout, PROBE_TIMEOUT_S)
+        return self._clients(first_process=max(used), timeout_s=timeout_s)
 
-    async def _probe(self, agenda: Agenda) -> None:
-        agenda.supplies = self._supplies
-        nodes = self._experiment.system.serving
-        probing = Deferred(lambda ctx: Probing(agenda, nodes, self.remembering(self._load.resumed(ctx))))
-        await self._perform(probing, nodes, self._experiment.plan.concurrency, agenda.take)
+    def _extra_reads(self) -> _Step | None:
+        unread = UnreadNodes(self._experiment, self._journal, lambda *reads: self._late_clients.perform(*reads))
+        return unread.read if unread.nodes else None
 
-    async def _perform(
-        self, operations: Generator, nodes: Sequence[str], concurrency: int, on_event: Callable[[Operation], None]
-    ) -> None:
-        """Performs operations outside the history. Its clients are new, so they get unused process numbers."""
-        last = max(self._last_process, max(self._history().column("process")))
-        first = (last // concurrency + 1) * concurrency
-        tally = await interpret(
-            operations,
-            recorder=Recorder(),
-            nodes=nodes,
-            concurrency=concurrency,
-            clients=self._clients,
-            now=self._journal.now,
-            random=self._experiment.load_streams.stream("probes"),
-            timeout_ns=round(self._timeout_s * 1e9),
-            processes=range(first, first + concurrency),
-            on_event=on_event,
-            effect_of=self._effect_of,
+    def _comparison(self) -> _Step | None:
+        """A plan without any time to settle is meant to end with its load. Only missing evidence prolongs it."""
+        if not self._experiment.load.has_clients:
+            return None
+        history = self._history()
+        answers = client_answers(history)
+        has_changed = bool(spans(history)) or not all(answers.served)
+        may_wait = self._experiment.plan.settle or _keeps_failing(history) or outcomes.unconfirmed(history, answers)
+        is_needed = self._bound_s or (has_changed and may_wait and not _may_stop_for_good(history))
+        return partial(self._compare, history) if is_needed and any(answers.served) else None
+
+    async def _compare(self, history: History) -> None:
+        """Records the end of the comparison even if a shortfall has cut it short."""
+        log, prober = ProbeLog(self._journal, self._experiment.workload, history), self.baseline.prober
+        allowed_s = 0 if _may_stop_for_good(history) else self._allowed_s
+        has_recovered, keys = not recovery.lasting_shortfalls(history), 0
+        if prober and has_recovered:
+            deadline = Wait(self._journal, _healed_ns(history), self._bound_s)
+            counting = Counting(self.baseline, prober, log, history, allowed_s, deadline)
+            async with self._late_clients.session(log.take) as ask:
+                has_recovered = await counting.has_recovered(ask)
+            keys = counting.probed_keys
+        errors = await self._continue_load(log) if has_recovered and allowed_s else []
+        assumed = [*self._not_probed(history), *_not_compared(errors)]
+        self._journal.mark(
+            recovery.RECOVERY, {"keys": keys, "of": len(prober.keys) if prober else 0, "assumptions": assumed}
         )
-        self._last_process = max(tally.processes)
+
+    async def _continue_load(self, log: ProbeLog) -> list[OpenError]:
+        """Returns the errors that have not ended. The load since the last heal may already have shown enough."""
+        history = self._history()
+        load, healed_ns = LoadSoFar(history), _healed_ns(history)
+        wait = Wait.from_now(self._journal, self._allowed_s)
+        since_heal = load.since(healed_ns, phases(history)["settle"].time)
+        is_shown = len(since_heal) >= load.window and not Continuation(load, wait, since_heal, fewest=0).errors
+        awaited = _not_served_since(history, healed_ns if self._bound_s or spans(history) else 0)
+        continuation = Continuation(load, wait, (), 0 if is_shown else load.window, awaited)
+        log.on_attempt = continuation.take
+        plan, nodes = self._experiment.plan, self._experiment.system.serving
+        while not continuation.is_over:  # the requests that were in flight at the end may have failed since
+            resumed = Deferred(lambda ctx: self.remembering(self._load.resumed(ctx)))
+            taken = continuation.taken
+            await self._late_clients.perform(Continued(continuation, resumed), nodes, plan.concurrency, log.take)
+            continuation.check()
+            if continuation.taken == taken:  # a finite workload has no operation left
+                return []
+        self._record(continuation)
+        return continuation.errors
+
+    def _not_probed(self, history: History) -> Iterator[str]:
+        """Says what only a probe could have compared."""
+        nodes = ["nodes"] if len(self.baseline.nodes) > 1 else []
+        keys = ["keys"] if (OfWorkload(self._experiment.workload).keys or 0) > 1 else []
+        if not self.baseline.prober and spans(history) and (nodes or keys):
+            parts = " and ".join([*nodes, *keys])
+            yield f"the workload has no probe, so single {parts} were not compared before and after the faults"
 
 
-def _deadline_ns(history: History, allowed_s: float) -> int:
-    return Stalls.of(history).deadline_ns(phases(history)["settle"].time, round(allowed_s * 1e9))
+def _not_compared(errors: Collection[OpenError]) -> Iterator[str]:
+    for error in errors:
+        if len(error.failures) >= _FAILURES_REPORTED and not error.is_outage:
+            if error.is_rate_limit:
+                yield f"an error was assumed from its words to be a rate limit: {error.shortfall()}"
+            else:
+                yield f"too few requests preceded the first fault to show whether an error is new: {error.shortfall()}"
 
 
-def _may_have_narrowed(history: History) -> bool:
-    """Returns false if nothing has happened to the system, or if it may stop for good."""
-    if not spans(history) and all(client_answers(history).served):
-        return False
-    return not _may_stop_for_good(history)
+def _not_served_since(history: History, since_ns: int) -> list[str]:
+    """Returns the functions that once worked, and have not since a time."""
+    latest = outcomes.of_operations(history, client_answers(history))
+    return [f for f, last in latest.items() if 0 <= last.served_ns < since_ns]
+
+
+def _healed_ns(history: History) -> int:
+    """Returns the time of the last heal, or the end of a load without faults."""
+    healed_ns = (fault.healed_at_ns or fault.end_ns for fault in spans(history) if fault.status is not Status.SKIPPED)
+    return max(healed_ns, default=load_end_ns(history))
 
 
 def _may_stop_for_good(history: History) -> bool:
     return any(fault.has(Effect.DAMAGES) and fault.status is not Status.SKIPPED for fault in spans(history))
-
-
-def _has_stopped(history: History) -> bool:
-    """Returns whether a kind of operation works nowhere, which already rules out a pass."""
-    latest = outcomes.of_operations(history, client_answers(history))
-    return any(last.served_ns < 0 for last in latest.values()) or bool(outcomes.lapsed(latest, spans(history)))
 
 
 def _keeps_failing(history: History) -> bool:
@@ -327,17 +341,3 @@ def _unlucky(history: History) -> list[str]:
     updates = {answers.fs[f] for f, effect in zip(answers.f, answers.effect, strict=True) if effect is not READ}
     has_updates = not updates.issubset(tested.vain)
     return [f for f in tested.vain if has_updates and tested.may_be_bad_luck(f)]
-
-
-def _suspects(answers: Answers, blocking: Collection[str]) -> dict[tuple[str, str], list[str]]:
-    """Returns, for each node and kind of operation, the latest keys that once worked and were last left unanswered."""
-    unanswered: dict[tuple[int, int, int], None] = {}
-    worked = set(compress(zip(answers.f, answers.key, strict=True), answers.served))
-    for at, f, key, outcome in zip(answers.node, answers.f, answers.key, answers.outcome, strict=True):
-        unanswered.pop((at, f, key), None)
-        if outcome in (Type.INFO, Type.INVOKE) and min(at, key) >= 0 and (f, key) in worked:
-            unanswered[at, f, key] = None
-    found: dict[tuple[str, str], list[str]] = {}
-    for at, f, key in unanswered:
-        found.setdefault((answers.nodes[at], answers.fs[f]), []).append(answers.keys[key])
-    return {pair: keys[-_SUSPECTS_MAX:] for pair, keys in found.items() if pair[1] not in blocking}

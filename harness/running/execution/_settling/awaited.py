@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from itertools import compress
 
@@ -19,7 +19,6 @@ from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule import attempts
 from splitbrain.harness.judging._pass_rule.members import removed_nodes
-from splitbrain.harness.judging._pass_rule.widths import Widths
 from splitbrain.harness.judging.answers import Answers, client_answers
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
@@ -93,11 +92,11 @@ def is_silent(history: History, since_ns: int) -> bool:
     return bool(rows) and not any(answers.served[rows.start :])
 
 
-def lacks_answers(history: History, since_ns: int, *, needs_every_node: bool) -> bool:
+def lacks_answers(history: History, since_ns: int, servers: Callable[[str], int], *, needs_every_node: bool) -> bool:
     """Returns whether a member has failed a request since a time, and may yet serve it.
 
     Unless the caller `needs_every_node`, a failure is put down to the node's role if as many nodes serve the request
-    as before the faults. A short load has not sent each request to each node, so those of the same kind count too.
+    as before the faults. `servers` returns that number for a kind of operation.
     """
     answers, removed = client_answers(history), removed_nodes(history)
     members = {node for node, name in enumerate(answers.nodes) if name not in removed}
@@ -110,18 +109,9 @@ def lacks_answers(history: History, since_ns: int, *, needs_every_node: bool) ->
     before = _serving(answers, answers.between(0, first_fault_ns))
     if any(len(serving[request]) < max(len(before[request] & members), 1) for request in failing):
         return True
-    widths = _widths_until(history, first_fault_ns)
     row_of = {(answers.f[row], answers.key[row]): row for row in rows}
-    kinds = {request: attempts.Scope(attempts.subject_in(history, row_of[request])[0]) for request in failing}
-    return any(len(serving[request]) < widths.of(kind) - len(removed) for request, kind in kinds.items())
-
-
-def _widths_until(history: History, end_ns: int) -> Widths:
-    widths = Widths()
-    for attempt in attempts.of_rows(history, client_answers(history).between(0, end_ns)):
-        if attempt.completed_ns < end_ns:
-            widths.add(attempt)
-    return widths
+    kinds = {request: attempts.subject_in(history, row_of[request])[0] for request in failing}
+    return any(len(serving[request]) < servers(kind) - len(removed) for request, kind in kinds.items())
 
 
 def _serving(answers: Answers, rows: range) -> _Nodes:

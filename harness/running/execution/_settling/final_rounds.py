@@ -64,11 +64,20 @@ class _Progress:
 
 
 class FinalRounds:
-    """`reads` creates one round. `mark` begins the phase "final", which the caller does for the first round."""
+    """`reads` creates one round. `mark` begins the phase "final", which the caller does for the first round.
+
+    `servers` returns the number of nodes that served a kind of operation before the faults.
+    """
 
     def __init__(
-        self, experiment: Experiment, recorded: Recorded, reads: Callable[[], Generator], mark: Generator
+        self,
+        experiment: Experiment,
+        recorded: Recorded,
+        reads: Callable[[], Generator],
+        mark: Generator,
+        servers: Callable[[str], int] = lambda _: 1,
     ) -> None:
+        self._servers = servers
         self._experiment = experiment
         self._recorded = recorded
         self._reads = reads
@@ -138,13 +147,13 @@ class FinalRounds:
         if not self._claims:
             return awaited.is_silent(history, since_ns)
         needs_every_node = self._compares_nodes or self._experiment.plan.recovery > 0
-        return awaited.lacks_answers(history, since_ns, needs_every_node=needs_every_node)
+        return awaited.lacks_answers(history, since_ns, self._servers, needs_every_node=needs_every_node)
 
     def _delays_probes(self, history: History, since_ns: int) -> bool:
         """Returns whether roles explain the missing answers, while a kind of operation has yet to meet the deadline."""
         if not self._experiment.plan.recovery or self._compares_nodes:
             return False
-        if awaited.lacks_answers(history, since_ns, needs_every_node=False):
+        if awaited.lacks_answers(history, since_ns, self._servers, needs_every_node=False):
             return False
         return bool(outcomes.unconfirmed(history, client_answers(history)))
 

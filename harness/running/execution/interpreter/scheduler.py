@@ -11,7 +11,7 @@ from random import Random
 from typing import Any, Protocol
 
 from splitbrain.harness.contracts._load.arrivals import SPARE_PROCESS, STAND_INS, is_unserved
-from splitbrain.harness.contracts._load.new_clients import NEW_CLIENTS
+from splitbrain.harness.contracts._load.new_clients import CLOSE_CLIENTS, NEW_CLIENTS
 from splitbrain.harness.contracts.client import Client, SyncClient
 from splitbrain.harness.contracts.errors import HarnessError, NodeError, RecordingError
 from splitbrain.harness.contracts.generators.context import NEVER, Context, Crew, pick
@@ -236,6 +236,8 @@ class Scheduler:
                 ctx.crew = ctx.crew.reincarnate(thread)
             elif process < 0 and event.f == NEW_CLIENTS:
                 self._replace_clients(event.value)
+            elif process < 0 and event.f == CLOSE_CLIENTS:
+                self._close_clients()
         if self._stand_ins and process >= 0:
             for needless in self._stand_ins.note_completion(event):
                 self._retire(self._stand_in_workers.pop(needless))
@@ -248,6 +250,11 @@ class Scheduler:
             self._workers[thread] = worker.successor()
             self._retire(worker)
             self._ctx.crew = self._ctx.crew.reincarnate(thread)
+
+    def _close_clients(self) -> None:
+        self._replace_clients(range(self._ctx.crew.concurrency))
+        while self._stand_in_workers:
+            self._retire(self._stand_in_workers.popitem()[1])
 
     async def _rest(self, until: int) -> bool:
         """Waits until an operation completes or the clock reaches `until`.

@@ -7,9 +7,13 @@ new execution behaves in today's way.
 from __future__ import annotations
 
 from collections.abc import Collection
+from contextlib import suppress
 from dataclasses import replace
 
 from splitbrain.harness import __version__
+from splitbrain.harness.contracts._documents import reading
+from splitbrain.harness.contracts._documents.run import RunDocument
+from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.judging._impact.measuring import has_waited
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
@@ -31,12 +35,23 @@ _BEFORE_THE_FIELD = {
 _EVERY_NODE_REVISION = 8
 """The first revision in which a run waits for a lagging node even without `extra_reads`."""
 
+_FIXED_PROBES_REVISION = 9
+"""The first revision in which a run records how its system has recovered."""
+
 
 def as_recorded(experiment: Experiment, folder: RunFolder) -> Experiment:
     """Returns the experiment by which a stored run is judged. Raises `UsageError` or `HistoryError`."""
     inputs = Inputs.read(folder)
-    if (inputs and inputs.revision >= _EVERY_NODE_REVISION) or not folder.plan.exists():
-        return experiment
+    revision = inputs.revision if inputs else 0
+    if revision < _EVERY_NODE_REVISION and folder.plan.exists():
+        experiment = _with_earlier_defaults(experiment, folder)
+    if revision < _FIXED_PROBES_REVISION:
+        with suppress(UsageError):  # judging again is the remedy for a missing or damaged file
+            experiment = replace(experiment, recorded_claims=reading.read(RunDocument, folder.verdict)["claims"])
+    return experiment
+
+
+def _with_earlier_defaults(experiment: Experiment, folder: RunFolder) -> Experiment:
     stated = load(folder.plan).model_fields_set
     if lacking := {name: value for name, value in _BEFORE_THE_FIELD.items() if name not in stated}:
         experiment = resolve(experiment.plan.model_copy(update=lacking))

@@ -16,6 +16,7 @@ from typing import Any, cast
 
 from splitbrain.harness.clusters.two_versions import TwoVersions
 from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts._documents.run import ClaimDocument
 from splitbrain.harness.contracts._draws.points import is_sweep
 from splitbrain.harness.contracts._layout import DelaysLinks, FollowsLayout, Layout
 from splitbrain.harness.contracts._load.own_faults import IN_TEST, AnnouncesFaults
@@ -98,6 +99,8 @@ class Experiment:
     """Like `message_log`, for the nodes' calls on their files."""
     awaits_every_node: bool = True
     """False only for a stored run that did not wait for a lagging node (see `earlier_runs`)."""
+    recorded_claims: Sequence[ClaimDocument] = ()
+    """The verdicts of a stored run whose probes today's rule cannot read. Their results about recovery stand."""
 
     @property
     def load(self) -> type[LoadTraits]:
@@ -137,11 +140,13 @@ class Experiment:
         """The facts of the plan that the rule for a pass needs."""
         listed = self.plan.families if self.plan.faults else set(map(family_of, self.plan.timed_faults))
         scripted = [id for id in by_id(self.plan.script) if not self.plan.faults or id in self.plan.faults]
+        coverages = (claim["coverage"] for claim in self.recorded_claims)
         return Planned(
             list(self.system.roles.values()),
             listed,
             marks_end=True,
             awaits_every_node=self.awaits_every_node,
+            recorded_outage=next((one.get("why", "") for one in coverages if one.get("outage")), ""),
             scripted=scripted,
             awaiting_failovers=[id for id, entry in by_id(self.plan.script).items() if entry.until],
             served_min=self.plan.served_min,

@@ -1,0 +1,185 @@
+"""Compares the errors of the load after the faults with those before the first fault."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from fractions import Fraction
+from math import exp, log
+from typing import NamedTuple
+
+from splitbrain.harness.judging._pass_rule import contention
+from splitbrain.harness.judging._pass_rule.attempts import PATIENCE_NS, Attempt, Reply, function_of
+from splitbrain.harness.judging._pass_rule.recovery import Shortfall
+from splitbrain.harness.judging._pass_rule.refusals import wording
+
+_GAPS = 15
+"""An error has ended once it is absent for this many of its mean gaps. By chance, that happens once in 3 million."""
+
+_OCCURRENCES = 10
+"""The latest occurrences of an error, whose gaps are averaged. Earlier ones may belong to a burst."""
+
+_CHANCE_MAX = 0.001
+"""A difference counts only if the load before the faults would have been so much better once in a thousand runs."""
+
+_MARGIN = 0.1
+"""An error that occurred before the faults may have twice its share, plus this. Contention varies that much."""
+
+_NEIGHBOURS = 20
+"""The requests on each side of a conflict among which a concurrent one is sought."""
+
+_KEYS_NAMED_MAX = 3
+
+
+class Request(NamedTuple):
+    """An attempt of the load. `error` is its wording, or "" if it was served."""
+
+    attempt: Attempt
+    error: str
+    has_condition: bool
+
+
+def requests_of(attempts: Iterable[Attempt], unconditional: Collection[str]) -> list[Request]:
+    """Counts the refusal of an operation with a condition as served, because only a probe can judge that."""
+
+    def request_of(attempt: Attempt) -> Request:
+        has_condition = function_of(attempt.kind) not in unconditional
+        is_served = attempt.reply is Reply.SERVED or (attempt.reply is Reply.DECLINED and has_condition)
+        return Request(attempt, "" if is_served else wording(attempt.error), has_condition)
+
+    return list(map(request_of, attempts))
+
+
+class OpenError(NamedTuple):
+    """An error that has not ended. The requests `before` and `now` are those of the kinds that have the error."""
+
+    failures: Sequence[Attempt]
+    before: Sequence[Request]
+    now: Sequence[Request]
+    is_significant: bool
+    """Whether the load before the faults was long enough to show that the error was rarer then."""
+
+    @property
+    def is_rate_limit(self) -> bool:
+        return contention.is_rate_limit(self.failures[-1].error)
+
+    @property
+    def is_outage(self) -> bool:
+        return self.is_significant and not self.is_rate_limit
+
+    def shortfall(self) -> Shortfall:
+        first, last = self.failures[0], self.failures[-1]
+        kinds = " and ".join(sorted({failure.kind for failure in self.failures}))
+        return Shortfall(
+            f"{kinds} under load",
+            f"{_share_served(self.before)} served before, {_share_served(self.now)} now{self._failing_keys()}",
+            function_of(last.kind),
+            sorted({failure.node for failure in self.failures}),
+            last.error,
+            first.invoked_ns,
+            last.invoked_ns,
+        )
+
+    def _failing_keys(self) -> str:
+        """Names the keys of the failures if they are few, and the load has others."""
+        failing = {key for failure in self.failures for key in failure.keys}
+        others = {key for request in self.now for key in request.attempt.keys} - failing
+        if not (others and 0 < len(failing) <= _KEYS_NAMED_MAX):
+            return ""
+        return f", with errors only on key {' and '.join(sorted(failing))}"
+
+
+def open_errors(before: Sequence[Request], now: Sequence[Request], window: int) -> Iterator[OpenError]:
+    """Yields the errors that are more frequent `now` than `before`. The requests are in the order of their ends.
+
+    An error that did not occur in the second half of `before` must be absent from at least the last `window` requests.
+    """
+    if not any(request.error for request in now):
+        return
+    now = _judged(before, now)
+    kinds: defaultdict[str, set[str]] = defaultdict(set)
+    for request in now:
+        if request.error:
+            kinds[request.error].add(request.attempt.kind)
+    for error, its_kinds in kinds.items():
+        earlier = _since_start([request for request in before if request.attempt.kind in its_kinds], error)
+        later = [request for request in now if request.attempt.kind in its_kinds]
+        usual = _share(earlier, error)
+        if _is_more_frequent(later[-window:], error, usual) if usual else not _has_ended(later, error, window):
+            failures = [request.attempt for request in later if request.error == error]
+            chance = _chance(usual, len(earlier), _share(later, error))
+            yield OpenError(failures, earlier, later, is_significant=chance < _CHANCE_MAX)
+
+
+def _judged(before: Sequence[Request], now: Sequence[Request]) -> list[Request]:
+    """Leaves out the failures that a node's role, a concurrent request or a short timeout explains.
+
+    A client repeats the release of a lock on the node that granted it, even if the lock's shard has moved away. An
+    operation with a condition may therefore keep failing with any error that occurred before.
+    """
+    errors_before = {request.error for request in before}
+    refused_before = {request.attempt.kind for request in before if request.error}
+    serving: defaultdict[str, set[str]] = defaultdict(set)
+    for request in now[len(now) // 2 :]:
+        if not request.error:
+            serving[request.attempt.kind].add(request.attempt.node)
+
+    def is_explained(place: int, request: Request) -> bool:
+        failure = request.attempt
+        if failure.reply is Reply.TIMED_OUT:
+            return failure.completed_ns - failure.invoked_ns < PATIENCE_NS
+        if request.has_condition and request.error in errors_before:
+            return True
+        if failure.kind in refused_before and serving[failure.kind] and failure.node not in serving[failure.kind]:
+            return True
+        return _is_concurrent(now, place) and contention.is_conflict(failure.error)
+
+    return [one for place, one in enumerate(now) if not (one.error and is_explained(place, one))]
+
+
+def _is_concurrent(requests: Sequence[Request], place: int) -> bool:
+    own = requests[place].attempt
+    others = (other.attempt for other in requests[max(place - _NEIGHBOURS, 0) : place + _NEIGHBOURS])
+    return any(o is not own and o.invoked_ns < own.completed_ns and own.invoked_ns < o.completed_ns for o in others)
+
+
+def _since_start(before: Sequence[Request], error: str) -> Sequence[Request]:
+    """Leaves out the start of the load, up to the last occurrence of an error or else to the middle."""
+    last = max((place for place, request in enumerate(before) if request.error == error), default=-1)
+    return before[min(last + 1, len(before) // 2) :]
+
+
+def _has_ended(requests: Sequence[Request], error: str, window: int) -> bool:
+    places = [place for place, request in enumerate(requests) if request.error == error][-_OCCURRENCES:]
+    mean_gap = (places[-1] - places[0]) / max(len(places) - 1, 1)
+    return len(requests) - 1 - places[-1] >= max(window, _GAPS * mean_gap)
+
+
+def _is_more_frequent(requests: Sequence[Request], error: str, usual: float) -> bool:
+    """An error that was frequent may not take more than half of the requests that it used to spare."""
+    return _share(requests, error) > min(2 * usual + _MARGIN, (1 + usual) / 2)
+
+
+def _share(requests: Sequence[Request], error: str) -> float:
+    return sum(request.error == error for request in requests) / max(len(requests), 1)
+
+
+def _chance(seen: float, requests: int, share: float) -> float:
+    """Returns Chernoff's bound on the chance that an error with this `share` has at most the share `seen`."""
+    if share <= seen or not requests:
+        return 1.0
+    if share == 1:
+        share = 1 - 1 / (requests + 100)  # the samples cannot show that an error is certain
+    pairs = ((seen, share), (1 - seen, 1 - share))
+    return exp(-requests * sum(observed * log(observed / expected) for observed, expected in pairs if observed))
+
+
+def _share_served(requests: Sequence[Request]) -> str:
+    """Returns a text such as "all", "1 in 4" or "97 %"."""
+    share = Fraction(sum(not request.error for request in requests), max(len(requests), 1))
+    if share in (0, 1):
+        return "all" if share else "none"
+    rounded = share.limit_denominator(5)
+    if rounded in (0, 1) or abs(rounded - share) > Fraction(1, 20):
+        return f"{min(max(round(100 * share), 1), 99)} %"
+    return f"{rounded.numerator} in {rounded.denominator}"

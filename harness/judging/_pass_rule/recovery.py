@@ -1,0 +1,66 @@
+"""What a run has recorded about the system's recovery (see `harness.running.execution._probes`).
+
+shortfall  the fields of a `Shortfall`: something that the system did before the faults, and failed to do after them
+recovery   {"keys": 20, "of": 100, "assumptions": [...]}: the comparison has ended, and has probed so many keys
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from splitbrain.harness.contracts.observations import markers
+from splitbrain.harness.judging.common_errors import CHARS_MAX, error_text
+
+if TYPE_CHECKING:
+    from splitbrain.harness.contracts.history import History
+
+SHORTFALL, RECOVERY = "shortfall", "recovery"
+
+
+class Shortfall(NamedTuple):
+    """`subject` is what was compared, such as "write of key 1", and `comparison` is like "3 nodes before, 2 now".
+
+    The `nodes` failed the function `f` from `since_ns` on. Their last attempt began at `at_ns`, and had the `error`.
+    """
+
+    subject: str
+    comparison: str
+    f: str
+    nodes: Sequence[str]
+    error: Any
+    since_ns: int
+    at_ns: int
+    has_worked: bool = True
+    """Whether more nodes were seen to serve the subject than do now."""
+    is_timeout: bool = False
+    has_ended: bool = False
+
+    def __str__(self) -> str:
+        return f"{self.subject}: {self.comparison} ({', '.join(self.nodes)}: {error_text(self.error)[:CHARS_MAX]})"
+
+
+def shortfalls(history: History) -> dict[int, Shortfall]:
+    """Returns the shortfalls of a run by the indices of their markers, including those that ended."""
+    return {
+        marker.index: Shortfall(**{name: marker.value[name] for name in Shortfall._fields})
+        for marker in markers(history, SHORTFALL)
+        if marker.value.keys() >= set(Shortfall._fields)
+    }
+
+
+def lasting_shortfalls(history: History) -> list[str]:
+    return [str(shortfall) for shortfall in shortfalls(history).values() if not shortfall.has_ended]
+
+
+def assumptions(history: History) -> list[str]:
+    """Returns what the run could not compare."""
+    return [sentence for marker in markers(history, RECOVERY) for sentence in marker.value.get("assumptions", ())]
+
+
+def key_limit(history: History) -> str:
+    """Says how many keys were probed, if the workload has more. Otherwise returns ""."""
+    for marker in markers(history, RECOVERY):
+        if 0 < (keys := marker.value.get("keys", 0)) < marker.value.get("of", 0):
+            return f"{keys:,} of {marker.value['of']:,} keys were probed"
+    return ""

@@ -1,0 +1,228 @@
+"""Continues the load until each error that began with the faults has ended (see `_pass_rule.load_errors`)."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterable, Sequence
+from functools import cached_property
+
+from splitbrain.harness.contracts._data_effects import EffectOf
+from splitbrain.harness.contracts._load.arrivals import PROBING
+from splitbrain.harness.contracts.faults import Status, load_end_ns, spans
+from splitbrain.harness.contracts.generators import Answer, Context, Generator, Pending
+from splitbrain.harness.contracts.generators.protocol import node
+from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.judging._pass_rule import attempts, calm
+from splitbrain.harness.judging._pass_rule.attempts import Attempt, function_of
+from splitbrain.harness.judging._pass_rule.load_errors import OpenError, Request, open_errors, requests_of
+from splitbrain.harness.judging._pass_rule.members import removed_nodes
+from splitbrain.harness.judging._pass_rule.recovery import Shortfall
+from splitbrain.harness.judging.answers import client_answers
+from splitbrain.harness.running.execution._probes.waiting import Wait
+
+_WINDOW_MIN, _WINDOW_SHARE = 50, 0.02
+"""The requests without an error that show its end: 50 miss an error of one in ten once in 200 runs."""
+
+_SAMPLE_MAX = 2000
+"""The latest requests before and after the faults that are compared. More would only cost time."""
+
+_STUCK_NS, _STUCK_SHARE = 5_000_000_000, 0.8
+"""An error is stuck if it spans this share of the load's last seconds without faults. Elections are shorter."""
+
+_HUNG_FACTOR = 2
+"""A request that is in flight at the first fault had already failed if it has taken this many times the slowest."""
+
+_PAUSE_NS = 200_000_000
+"""The pause of the load after a refusal that goes on. At the full rate, waiting for a slow system would cost much."""
+
+_GRACE_S = 30.0
+"""The time beyond the wait in which an error must recur or be seen to end."""
+
+_CHECK_EVERY = 10
+"""The requests between two comparisons, each of which reads the whole sample."""
+
+_UNTRIED_GAPS = 10
+"""The run stops waiting for a kind of operation that the workload has not drawn in this many of its mean gaps."""
+
+
+class LoadSoFar:
+    """The requests of the load in a history, as far as they are compared."""
+
+    def __init__(self, history: History) -> None:
+        self._history = history
+        self._answers = client_answers(history)
+        self._faults = [fault for fault in spans(history) if fault.status is not Status.SKIPPED]
+        self._end_ns = load_end_ns(history)
+        self._first_fault_ns = min((fault.injected_at_ns for fault in self._faults), default=0)
+        self._removed = removed_nodes(history)
+        self._unconditional = attempts.unconditional(history)
+        self._counts = Counter(self._answers.f)
+        usual = max(_WINDOW_MIN, round(_WINDOW_SHARE * len(self._answers)))
+        self.window = min(usual, len(self._answers.between(0, self._first_fault_ns)))
+
+    @cached_property
+    def before(self) -> list[Request]:
+        """The requests that ended before the first fault, and those that were already hanging."""
+        sent = self._requests(self._answers.between(0, self._first_fault_ns))
+        ended = [request for request in sent if request.attempt.completed_ns < self._first_fault_ns]
+        served = (request.attempt for request in ended if not request.error)
+        slowest_ns = max((attempt.completed_ns - attempt.invoked_ns for attempt in served), default=0)
+        hung_since_ns = self._first_fault_ns - _HUNG_FACTOR * slowest_ns
+        hung = (one for one in sent[len(ended) :] if one.error and one.attempt.invoked_ns < hung_since_ns)
+        return [*ended, *hung]
+
+    def since(self, start_ns: int, end_ns: int) -> list[Request]:
+        return self._requests(self._answers.between(start_ns, end_ns))
+
+    def stuck_requests(self) -> list[Request]:
+        """Returns the load's last requests without a fault if an error has lasted through them, and otherwise none."""
+        rows: list[int] = []
+        missing_ns = _STUCK_NS
+        for start_ns, end_ns in reversed(list(calm.periods(self._faults, self._end_ns))):
+            if missing_ns > 0 and start_ns > self._first_fault_ns and self._faults:
+                rows[:0] = self._answers.between(max(start_ns, end_ns - missing_ns), end_ns)
+                missing_ns -= end_ns - start_ns
+        if missing_ns > 0 or all(self._answers.served[row] for row in rows):
+            return []
+        requests = self._requests(rows)
+        errors = open_errors(self.before, requests, self.window)
+        return requests if any(error.is_outage and _is_stuck(error) for error in errors) else []
+
+    def request_of(self, attempt: Attempt) -> list[Request]:
+        """Returns a later attempt as a request, or nothing if its node is no longer a member."""
+        return [] if attempt.node in self._removed else requests_of([attempt], self._unconditional)
+
+    def mean_gap(self, f: str) -> float:
+        return len(self._answers) / self._counts[self._answers.fs.index(f)]
+
+    def _requests(self, rows: Sequence[int]) -> list[Request]:
+        """Returns the latest of these rows, in the order of their ends and without the probes."""
+        processes, events = self._history.column("process"), self._answers.index
+        own = (row for row in rows[-_SAMPLE_MAX:] if processes[events[row]] not in PROBING)
+        members = (attempt for attempt in attempts.of_rows(self._history, own) if attempt.node not in self._removed)
+        return requests_of(sorted(members, key=lambda attempt: attempt.completed_ns), self._unconditional)
+
+
+def _is_stuck(error: OpenError) -> bool:
+    failed = {id(failure) for failure in error.failures}
+    places = [place for place, request in enumerate(error.now) if id(request.attempt) in failed]
+    return places[-1] - places[0] >= _STUCK_SHARE * (len(error.now) - 1)
+
+
+class Continuation:
+    """Follows a load that goes on, and says when it may end.
+
+    It may end once no error is an outage and each of the `awaited` functions was served, or when `wait` is over.
+    `requests` are those that it starts from, and it takes at least `fewest`.
+    """
+
+    def __init__(
+        self, load: LoadSoFar, wait: Wait, requests: Iterable[Request], fewest: int, awaited: Collection[str] = ()
+    ) -> None:
+        self.wait = wait
+        self.taken = self.resumes_ns = 0
+        self.errors: list[OpenError] = []
+        self._load = load
+        self._requests = list(requests)
+        self._fewest = fewest
+        self._untried = dict.fromkeys(awaited, 0)
+        self._unchecked = self._last_failure_ns = 0
+        self._latest_outage: OpenError | None = None
+        self._first_failure_ns: int | None = None
+        self.check()
+
+    @property
+    def is_over(self) -> bool:
+        is_waiting = self.taken < self._fewest or self._untried or self._outage
+        if not is_waiting:
+            return True
+        end_ns = self.wait.end_ns
+        if self._outage and self._last_failure_ns < end_ns:  # the error may have just ended, which takes time to see
+            end_ns += round(_GRACE_S * 1e9)
+        return self.wait.journal.now() >= end_ns
+
+    @property
+    def _outage(self) -> OpenError | None:
+        outages = (error for error in self.errors if error.is_outage)
+        return max(outages, key=lambda error: error.failures[-1].invoked_ns, default=None)
+
+    def take(self, attempt: Attempt, is_served: bool) -> None:
+        f = function_of(attempt.kind)
+        self._await_functions(f, is_served=is_served)
+        self.taken += 1
+        self._requests += self._load.request_of(attempt)
+        if not is_served and (f in self._untried or self._is_outage(attempt)):
+            self._last_failure_ns = attempt.invoked_ns
+            self.resumes_ns = attempt.completed_ns + (0 if attempt.has_hung else _PAUSE_NS)
+        self._unchecked += 1
+        if self._unchecked >= _CHECK_EVERY:
+            self.check()
+
+    def check(self) -> None:
+        del self._requests[:-_SAMPLE_MAX]
+        self._unchecked = 0
+        is_compared = self._load.window and any(request.error for request in self._requests)
+        self.errors = list(open_errors(self._load.before, self._requests, self._load.window)) if is_compared else []
+        if outage := self._outage:
+            self._latest_outage = outage
+            self._first_failure_ns = self._first_failure_ns or outage.failures[0].invoked_ns
+
+    def shortfall(self) -> Shortfall | None:
+        """Returns the last error that was an outage, whether or not it has ended."""
+        if self._latest_outage is None:
+            return None
+        found = self._latest_outage.shortfall()
+        return found._replace(since_ns=self._first_failure_ns or found.since_ns, has_ended=not self._outage)
+
+    def _is_outage(self, failure: Attempt) -> bool:
+        last = self._outage.failures if self._outage else ()
+        return any((other.kind, other.node) == (failure.kind, failure.node) for other in last[-_CHECK_EVERY:])
+
+    def _await_functions(self, f: str, *, is_served: bool) -> None:
+        for awaited in list(self._untried):
+            self._untried[awaited] = 0 if awaited == f else self._untried[awaited] + 1
+            limit = max(_UNTRIED_GAPS * self._load.mean_gap(awaited), _WINDOW_MIN)
+            if (awaited == f and is_served) or self._untried[awaited] > limit:
+                del self._untried[awaited]
+
+
+@node
+class Continued(Generator):
+    """A generator that runs `load` until its `continuation` is over. Whoever records the events must report them."""
+
+    continuation: Continuation
+    load: Generator
+
+    def op(self, ctx: Context) -> Answer:
+        if self.continuation.is_over:
+            return None, None
+        if ctx.time < self.continuation.resumes_ns:
+            return Pending(self.continuation.resumes_ns), self
+        op, load = self.load.op(ctx)
+        return op, None if load is None else Continued(self.continuation, load)
+
+    def update(self, ctx: Context, event: Operation) -> Generator:
+        return Continued(self.continuation, self.load.update(ctx, event))
+
+
+@node
+class Reporting(Generator):
+    """A generator that runs `child` as part of the history, and reports its operations to a `continuation`."""
+
+    continuation: Continuation
+    effect_of: EffectOf
+    in_flight: dict[int | None, Operation]
+    child: Generator
+
+    def op(self, ctx: Context) -> Answer:
+        op, child = self.child.op(ctx)
+        return op, None if child is None else Reporting(self.continuation, self.effect_of, self.in_flight, child)
+
+    def update(self, ctx: Context, event: Operation) -> Generator:
+        if event.type is Type.INVOKE:
+            self.in_flight[event.process] = event
+        elif invoked := self.in_flight.pop(event.process, None):
+            attempt = attempts.of_exchange(invoked, event, self.effect_of(invoked))
+            self.continuation.take(attempt, attempt.reply is attempts.Reply.SERVED)
+        return Reporting(self.continuation, self.effect_of, self.in_flight, self.child.update(ctx, event))
