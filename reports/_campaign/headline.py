@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from splitbrain.harness._explaining.headline import plain
+from splitbrain.harness.batch.campaign._overview.coverage import Coverage, one_line
 from splitbrain.harness.batch.campaign._situations.text import unclaimed_loss
 from splitbrain.harness.contracts._checker_names import printed
 from splitbrain.harness.contracts._documents.campaign import CampaignDocument, CampaignFailure
@@ -35,13 +36,14 @@ def _tried_families(document: CampaignDocument) -> set[str]:
     """Returns the faults under which a claim was judged. Early records only say which ones took effect."""
     if not document["experiments"]:
         return {family for family, runs in document["coverage"]["faults"].items() if runs["applied"]}
-    experiments = (experiment for account in document["experiments"].values() for experiment in account["each"])
-    return {experiment["family"] for experiment in experiments if experiment["state"] == "tried"} - {""}
+    return set(Coverage.of(document).tried)
 
 
 def _missing_evidence(document: CampaignDocument) -> str:
     if document["unproven"]:
         return f"runs of {few((run['target'] for run in document['unproven']), 'target')} were inconclusive"
+    if essentials := [one for one in document.get("essentials", ()) if not one["is_done"]]:
+        return f"a pass still needs {one_line((essential['text'], essential['role']) for essential in essentials)}"
     if document["unchecked"]:
         return f"no run checked {few((printed(claim['claim']) for claim in document['unchecked']), 'claim')}"
     if missing := document.get("uninjected"):

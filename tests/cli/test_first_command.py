@@ -8,17 +8,14 @@ from typing import Any
 
 import pytest
 
+from splitbrain.harness.batch.campaign._overview.coverage import Coverage
 from splitbrain.harness.batch.campaign._overview.sentences import with_own_options
 from splitbrain.harness.batch.campaign._search.scope import TOO_HARSH
-from splitbrain.harness.cli._campaign import brief
 from splitbrain.reports.serve.campaigns import Campaigns
 from splitbrain.reports.serve.store import Store
 
 CARTS = ("test", "crdt", "--workload", "cart", "--name", "carts", "--jobs", "1")
 BUG = ("--bug", "forgets-removals")
-
-# The first two runs need about a tenth of this.
-SHORT = ("--cpu-budget", "12s")
 
 
 def recorded(splitbrain: Any, name: str, call: int) -> list[dict[str, Any]]:
@@ -54,7 +51,7 @@ def test_a_failure_is_explained_and_recurs_until_it_is_fixed(splitbrain: Any) ->
 def test_a_failure_whose_run_was_deleted_prevents_a_pass(splitbrain: Any) -> None:
     assert splitbrain(*CARTS, *BUG, "--budget", "1h").returncode == 1
     shutil.rmtree(splitbrain.folder / "runs/crdt")
-    done = splitbrain(*CARTS, *SHORT)
+    done = splitbrain(*CARTS, "--seeds", "1")
     assert done.returncode == 3 and "its plan failed earlier" in done.stdout, done.stdout
     assert "splitbrain verify" not in done.stdout
     served = Campaigns(Store(splitbrain.folder / "runs")).one("carts")
@@ -63,7 +60,7 @@ def test_a_failure_whose_run_was_deleted_prevents_a_pass(splitbrain: Any) -> Non
 
 def test_a_change_that_breaks_a_system_is_found_by_the_repeated_command(splitbrain: Any) -> None:
     store = ("test", "quorum", "--workload", "read-write", "--name", "store", "--jobs", "1")
-    assert splitbrain(*store, *SHORT).returncode == 0
+    assert splitbrain(*store, "--seeds", "1").returncode == 0
     assert splitbrain(*store, "--bug", "timestamps-by-clock", "--budget", "1h").returncode == 1
     assert recorded(splitbrain, "store", 1)[0]["schedule"] == "contention"
     page = (splitbrain.folder / "runs/campaigns/store/campaign.html").read_text()
@@ -71,23 +68,34 @@ def test_a_change_that_breaks_a_system_is_found_by_the_repeated_command(splitbra
 
 
 def test_a_pass_says_what_is_untried_and_the_next_command_goes_on(splitbrain: Any) -> None:
-    done = splitbrain("test", "raft", *SHORT, "--jobs", "1")
+    done = splitbrain("test", "raft", "--seeds", "1", "--jobs", "1")
     assert done.returncode == 0 and done.stdout.startswith("✓ pass  raft: no claim was violated in"), done.stdout
     rows = {line.split()[0]: line for line in done.stdout.splitlines()[2:]}
-    assert all(fault in rows["tried"] for fault in ("contention", "kill", "power"))
-    assert "claims, under any fault: raft-" in rows["untried"] and "goes on" in rows["next"]
+    assert "concurrent writes, 3 kills, 3 SIGTERMs, 3 power losses, a partition until a failover" in rows["tried"]
+    assert "any fault against raft-" in done.stdout and "goes on" in rows["next"]
     assert "what each fault costs" not in done.stdout
     runs = len(recorded(splitbrain, "raft", 0))
     page = (splitbrain.folder / rows["page"].split()[1]).read_text()
     assert f"violated in {runs} runs" in done.stdout and f'<p class="lead">{runs} runs' in page
 
-    found = splitbrain.json("test", "raft", *SHORT, "--jobs", "1")
+    found = splitbrain.json("test", "raft", "--seeds", "1", "--jobs", "1")
     assert (found["verdict"], found["call"]) == ("pass", 1)
     earlier, later = (
         {run["seed"] for run in recorded(splitbrain, "raft", call) if "is_measuring" not in run} for call in (0, 1)
     )
     assert earlier.isdisjoint(later)
-    assert recorded(splitbrain, "raft", 1)[0]["schedule"] == "contention", "the system may have changed"
+    assert not any(run.get("is_measuring") for run in recorded(splitbrain, "raft", 1)), "nothing has changed"
+
+
+def test_a_budget_that_holds_no_run_never_passes_and_its_repetition_ends_in_the_failure(splitbrain: Any) -> None:
+    store = ("test", "quorum", "--bug", "flushes-later", "--workload", "read-write", "--name", "store")
+    tiny = (*store, "--cpu-budget", "1ms", "--jobs", "1")
+    first = splitbrain(*tiny)
+    assert first.returncode == 3 and "  missing  the short runs that measure the system" in first.stdout
+    answers = (splitbrain.json(*tiny) for _ in range(8))
+    decided = next(answer for answer in answers if answer["verdict"] != "inconclusive")
+    assert decided["verdict"] == "fail" and decided["call"] > 2
+    assert all(len(recorded(splitbrain, "store", call + 1)) == 1 for call in range(decided["call"]))
 
 
 @pytest.mark.parametrize(
@@ -107,6 +115,6 @@ def test_advice_about_a_setting_that_the_command_lacks_is_left_out(advice: str, 
 def test_a_pass_names_the_faults_that_a_claim_about_time_never_gets() -> None:
     impossible = [{"family": family, "why": TOO_HARSH} for family in ("sweep", "kill")]
     impossible.append({"family": "disk", "why": "no claim covers it"})
-    account = {"each": [{"family": "kill"}], "impossible": impossible}
-    lines = list(brief._too_harsh({"experiments": {"cache": account}}))
-    assert lines == ["faults that are too harsh for claims about time: sweep"]
+    account = {"each": [{"family": "kill", "claim": "available", "state": "tried"}], "impossible": impossible}
+    found = {"experiments": {"cache": account}, "unchecked": [], "claims": [], "situations": []}
+    assert Coverage.of(found).too_harsh == ["sweep"]

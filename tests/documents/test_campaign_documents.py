@@ -17,6 +17,7 @@ from splitbrain.harness.batch.campaign._recording.observations import Derivation
 from splitbrain.harness.batch.campaign._recording.record import CHARS_MAX, Record, Run
 from splitbrain.harness.batch.campaign._results.findings import document
 from splitbrain.harness.batch.campaign._search.caveats import Exits
+from splitbrain.harness.batch.campaign._search.search_space import Bounds
 from splitbrain.harness.batch.campaign._situations.circumstances import Circumstances
 from splitbrain.harness.contracts._documents import campaign, campaign_record, experiments, finding, listings, reading
 from splitbrain.harness.contracts._documents.campaign import CampaignDocument
@@ -134,7 +135,7 @@ def test_optional_keys_are_spelled_as_declared() -> None:
     """mypy accepts any key in `get` and before `in`."""
     modules = campaign, campaign_record, experiments, finding, listings
     kinds = [kind for module in modules for kind in vars(module).values() if is_typeddict(kind)]
-    declared = {key for kind in kinds for key in kind.__annotations__}
+    declared = {key for kind in kinds for key in kind.__annotations__} | Bounds().to_json().keys()
     readers = (
         *(f"harness/batch/campaign/{package}/*.py" for package in ("_overview", "_recording", "_results")),
         "harness/batch/campaign/_profiling/stored_profiles.py",

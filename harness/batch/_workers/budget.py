@@ -56,6 +56,7 @@ class Budget:
     Attributes:
         limit: The budget as the user has set it.
         reserved: What is held back for work that follows the runs, such as a replay.
+        overtime: What the runs may use beyond the limit, for as long as the caller leaves it set.
         is_exhausted: Set by a caller whose next run does not fit, and who therefore needs no further plans.
     """
 
@@ -63,17 +64,27 @@ class Budget:
         self.limit = Cost(wall_s, cpu_s)
         self.estimates = Estimates()
         self.reserved = Cost()
+        self.overtime = Cost()
         self.is_exhausted = False
         self._meter = Meter(may_include_start=may_include_start and self.is_limited)
         steps = _steps.finished() if self._meter.is_of_whole_command else _steps.Finished()
         # The end of a command takes about as long as its start, on a slow or busy machine too.
         report = (self.used - steps.cost).at_most(_REPORT_MAX) if self._meter.is_of_whole_command else Cost()
-        self._end = Cost(_end_s(wall_s, report.wall_s), _end_s(cpu_s, report.cpu_s))
-        self._stop = Cost(self._end.wall_s + _GRACE * wall_s, self._end.cpu_s + _GRACE * cpu_s)
+        self._usual_end = Cost(_end_s(wall_s, report.wall_s), _end_s(cpu_s, report.cpu_s))
         self._running_cpu_s = 0.0
         self._begun: list[_Begun] = []
         self._has_stopped_runs = False
         self._excuse(steps)
+
+    @property
+    def _end(self) -> Cost:
+        """The time at which the runs are to have ended."""
+        return self._usual_end + self.overtime
+
+    @property
+    def _stop(self) -> Cost:
+        """The time at which they are stopped."""
+        return self._end + self.limit * _GRACE
 
     @property
     def is_limited(self) -> bool:
@@ -210,7 +221,7 @@ class Budget:
 
     def _excuse(self, steps: _steps.Finished) -> None:
         """Says so if a preparation has outlasted the budget. It is never stopped, because later commands reuse it."""
-        if steps.last and not self.used.is_below(self.limit * (1 + 2 * _GRACE)):
+        if steps.last and not self.used.is_below(self.limit * (1 + 2 * _GRACE) + self.overtime):
             _log.warning("note: the budget was exceeded to finish %s (%.0f s)", steps.last, steps.cost.wall_s)
 
 

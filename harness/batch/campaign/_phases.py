@@ -3,14 +3,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from splitbrain.harness.batch._overload import Subject
+from splitbrain.harness.batch.campaign._essentials.evidence import counted_runs
+from splitbrain.harness.batch.campaign._essentials.work import Announce, do_essentials
 from splitbrain.harness.batch.campaign._isolation import Survey
 from splitbrain.harness.batch.campaign._profiling import stored_profiles
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._recording.builds import of_build
-from splitbrain.harness.batch.campaign._recording.record import Record, Recorder, without_repeats
+from splitbrain.harness.batch.campaign._recording.record import Record, Recorder, Run, without_repeats
 from splitbrain.harness.batch.campaign._results.own_evidence import LAST_FAILURE
 from splitbrain.harness.batch.campaign._search.chooser import Chooser
 from splitbrain.harness.batch.campaign._search.overloading import Overloading
@@ -34,7 +37,7 @@ class Agenda:
         from_seed: The seed from which unused seeds are taken.
         is_blind: Whether the targets are searched without measuring them.
         failed_plans: The plans of earlier failures, which are repeated before anything else.
-        may_have_changed: Whether the first runs of a simulation are made again. If nothing changed, they are cached.
+        is_test: Whether the command is `splitbrain test`, which does the essentials before any other work.
     """
 
     spaces: Sequence[SearchSpace]
@@ -45,35 +48,54 @@ class Agenda:
     from_seed: int
     is_blind: bool = False
     failed_plans: Sequence[Plan] = ()
-    may_have_changed: bool = False
+    is_test: bool = False
 
 
-def run_phases(agenda: Agenda, runner: Runner, recorder: Recorder, end_measuring: Callable[[], None]) -> None:
+def run_phases(
+    agenda: Agenda, runner: Runner, recorder: Recorder, end_measuring: Callable[[], None], announce: Announce
+) -> None:
     """Executes the phases in turn. Each does nothing once the runner has reached a limit.
 
     They are the earlier failures, the overload, the first runs, a database's rows about its primary, its isolation
-    table, and the search.
+    table, and the search. `splitbrain test` makes the first runs and its essentials before the overload.
     """
     spaces, isolation, before = agenda.spaces, agenda.isolation, agenda.before
     seeds, first_seed = before.seeds(agenda.from_seed), next(before.seeds(agenda.from_seed))
-    evidence = of_build(recorder.read()).runs
+    record, call = recorder.read(), len(before.calls)
+    evidence = of_build(record).runs
     runner.measure_for(LAST_FAILURE, agenda.failed_plans)
+    profiles: dict[str, Profile] = {}
+    if agenda.is_test and spaces:
+        [space], earlier = spaces, counted_runs(record, call)
+        is_new_build = not any(run.is_measuring and run.schedule != LAST_FAILURE for run in earlier)
+        profiles = stored_profiles.completed(spaces, recorder, runner, first_seed, again=is_new_build)
+        if not do_essentials(space, profiles[space.target.name], earlier, runner, recorder, announce):
+            _recorded_chooser(agenda, profiles, evidence, runner, recorder)  # its scope says what is untried
+            return
+    runner.end_overtime()
     Overloading(runner, recorder, seeds).search(agenda.subjects, is_whole_campaign=not spaces)
-    profiles = {}
-    if not agenda.is_blind:
-        profiles = stored_profiles.completed(spaces, recorder, runner, first_seed, again=agenda.may_have_changed)
+    if not (agenda.is_blind or profiles):
+        profiles = stored_profiles.completed(spaces, recorder, runner, first_seed)
     runner.measure_for(SITUATION, failover_plans(agenda.tours, profiles, [*evidence, *runner.ended]))
     end_measuring()
     isolation.profiles = profiles
     runner.survey(seeds, isolation, isolation.without_faults())
     runner.measure([] if agenda.is_blind else isolation.measuring_plans(first_seed), None)
     runner.survey(seeds, isolation, isolation.with_faults())
-    call = len(before.calls)
-    first_runs = [replace(run, call=call) for run in runner.ended if run.is_measuring]
-    chooser = Chooser(spaces, profiles, without_repeats([*evidence, *first_runs]), call, fits=runner.fits)
-    for scope in chooser.scopes():
-        if scope != before.scopes.get(scope.target):
-            recorder.append_scope(scope)
+    chooser = _recorded_chooser(agenda, profiles, evidence, runner, recorder)
     if spaces:
         situations = SituationSurvey(agenda.tours, profiles, [*evidence, *runner.ended])
         runner.search(seeds, chooser, survey=isolation, situations=situations)
+
+
+def _recorded_chooser(
+    agenda: Agenda, profiles: Mapping[str, Profile], evidence: Sequence[Run], runner: Runner, recorder: Recorder
+) -> Chooser:
+    """Returns the chooser of the search, and records its scopes. `evidence` has the earlier runs of the build."""
+    call = len(agenda.before.calls)
+    first_runs = [replace(run, call=call) for run in runner.ended if run.is_measuring]
+    chooser = Chooser(agenda.spaces, profiles, without_repeats([*evidence, *first_runs]), call, fits=runner.fits)
+    for scope in chooser.scopes():
+        if scope != agenda.before.scopes.get(scope.target):
+            recorder.append_scope(scope)
+    return chooser

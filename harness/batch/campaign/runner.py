@@ -41,6 +41,7 @@ from splitbrain.harness.batch.campaign._search.stored import Attempt
 from splitbrain.harness.batch.campaign._situations import survey as situation_survey
 from splitbrain.harness.batch.campaign._situations.survey import SituationSurvey
 from splitbrain.harness.batch.campaign.replays import _reduce_failures, _reserve, replay_smallest
+from splitbrain.harness.contracts._cost import Cost
 from splitbrain.harness.contracts._documents.fields import Json
 from splitbrain.harness.contracts._no_claim import NO_CLAIM
 from splitbrain.harness.contracts.errors import HarnessError
@@ -58,6 +59,9 @@ _FAILED_STARTS_MAX = 2
 
 _REPLACEMENTS_MAX = 3
 """The number of runs by which a campaign may exceed its number of seeds. More would hardly meet a fault that works."""
+
+_ONE_RUN = Cost(wall_s=600, cpu_s=600)
+"""The overtime for the one run that an invocation must finish. It only guards against a run that never ends."""
 
 _MEASURING = "measuring"
 """What the record calls the schedule of a measuring run, and the variant of its faults."""
@@ -104,7 +108,8 @@ class Settings:
     """The limits for one `splitbrain campaign` command, and the policy for saving runs.
 
     `budget_s` and `cpu_budget_s` are the wall time and the CPU time of the whole command. `recovery_s` is the
-    `recovery` of every plan; by default, it depends on the target.
+    `recovery` of every plan; by default, it depends on the target. `overtime_s` is the wall time by which the
+    essentials may outlast the budget. With `finishes_one_run`, no budget applies until a run of the search has ended.
     """
 
     runs_root: Path
@@ -118,6 +123,8 @@ class Settings:
     recovery_s: float | None = None
     cpu_budget_s: float = math.inf
     stop_on_violation: bool = False
+    overtime_s: float = 0
+    finishes_one_run: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -222,6 +229,17 @@ class Runner:
         self._has_violation = False
         self.has_mistake = False
         """Whether a run has shown a mistake in a target file."""
+        self._overtime_s = settings.overtime_s
+        self._allow_overtime()
+
+    def end_overtime(self) -> None:
+        """Makes the usual budget apply to all further runs."""
+        self._overtime_s = 0
+        self._allow_overtime()
+
+    def _allow_overtime(self) -> None:
+        needs_run = self._settings.finishes_one_run and not any(run.searches for run in self.ended)
+        self.budget.overtime = _ONE_RUN if needs_run else Cost(wall_s=self._overtime_s)
 
     @property
     def _is_stopped(self) -> bool:
@@ -466,6 +484,7 @@ class Runner:
         is_uneventful = run.is_measuring and run.verdict not in (Verdict.FAIL, Verdict.ERROR)
         self._recorder.append({"measuring": entry} if is_uneventful else {"run": entry})
         self.ended.append(run)
+        self._allow_overtime()
         self._proven = proven_by([run], self._settings.runs_root, self._proven)
         self._has_violation |= bool(run.failures)
         self.has_mistake |= bool(mistakes.mistake_in(run))

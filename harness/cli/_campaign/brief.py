@@ -4,32 +4,23 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
 from splitbrain.harness._explaining import finding_text
 from splitbrain.harness._explaining.cause import is_ready_for_a_fix
 from splitbrain.harness.batch._reducing import record
-from splitbrain.harness.batch.campaign._overview.sentences import caveats, changes, missing_failovers
-from splitbrain.harness.batch.campaign._recording.record import Run
-from splitbrain.harness.batch.campaign._search.account import State
-from splitbrain.harness.batch.campaign._search.schedule import AT_RANDOM
-from splitbrain.harness.batch.campaign._search.scope import TOO_HARSH
+from splitbrain.harness.batch.campaign._overview import coverage, fault_names
+from splitbrain.harness.batch.campaign._overview.sentences import caveats, changes, missing_failovers, with_own_options
+from splitbrain.harness.batch.campaign._results.uninjected import is_impossible
 from splitbrain.harness.cli import show
 from splitbrain.harness.cli._campaign import fixes, summary, tables, wording
-from splitbrain.harness.cli._campaign.next_step import Effort, next_step
+from splitbrain.harness.cli._campaign.next_step import USUAL_LARGER_LIMIT, next_step
 from splitbrain.harness.cli._failed_runs import print_rows
 from splitbrain.harness.cli._wrapping import print_row
 from splitbrain.harness.contracts._checker_names import printed
 from splitbrain.harness.contracts._documents.campaign import CampaignDocument, CampaignFailure
-from splitbrain.harness.contracts._documents.experiments import ExperimentDocument
 from splitbrain.harness.contracts.verdict import Verdict
-
-_NAMES_MAX = 4
-"""The number of claims, variants of faults or kinds of exit that are named. The page has all."""
-
-_UNDESCRIBED = ("trial", AT_RANDOM)
-"""The variants whose names say nothing about the fault."""
 
 _Row = tuple[str, str]
 """A label, and its text without markup."""
@@ -39,13 +30,12 @@ def show_brief(
     found: CampaignDocument,
     runs_root: Path,
     target: str,
-    passes: Sequence[Run],
     fix_rows: Iterable[_Row] = (),
-    effort: Effort | None = None,
+    larger_limit: str = USUAL_LARGER_LIMIT,
 ) -> None:
     """Prints the answer of a campaign that stops at its first failure.
 
-    `passes` are the passing runs of this invocation, and `fix_rows` tell of its earlier failures.
+    `fix_rows` tell of its earlier failures, and `larger_limit` has the options with which it would have gone further.
     """
     out = show.console()
     failures = [failure for failure in found["failures"] if failure["here"]]
@@ -56,8 +46,7 @@ def show_brief(
     elif obstacle := found.get("mistake") or next(iter(found["problems"]), None):
         for line in obstacle["why"].splitlines():
             print_row(out, "  ", show.plain(line))
-    effort = effort or Effort()
-    rows = _of_failures(found, failures, runs_root) if failures else _of_search(found, runs_root, passes, effort)
+    rows = _of_failures(found, failures, runs_root) if failures else _of_search(found, runs_root, larger_limit)
     out.print()
     _print_rows([*fix_rows, *rows])
     if not (failures or "mistake" in found) and (table := list(tables.table_lines(found, runs_root))):
@@ -94,15 +83,15 @@ def _effort(found: CampaignDocument) -> str:
 
 def _of_failures(found: CampaignDocument, failures: Sequence[CampaignFailure], runs_root: Path) -> Iterator[_Row]:
     failure, *others = failures
-    faults = ", ".join(failure["nemeses"])
+    faults = ", ".join(map(fault_names.in_words, failure["nemeses"]))
     under = f"under {faults}" if faults else "without any fault"
     again = "again " if failure["times"] > failure["here"] else ""
     if "finding" not in failure:
         yield "claim", wording.in_words(failure)
-    yield "found", f"{again}with {failure['workload']} {under}, in {_effort(found)}"
+    yield "found", f"{again}with the workload {failure['workload']}, {under}, in {_effort(found)}"
     symptoms = (f"{printed(other['claim'])}: {other['anomaly']}" for other in (*failure.get("also", ()), *others))
     if also := list(dict.fromkeys(symptoms)):
-        yield "also", _listed(also, "; ")
+        yield "also", coverage.listed(also, "; ")
     if not failure["run"]:
         return
     folder = runs_root / failure["run"]
@@ -114,13 +103,13 @@ def _of_failures(found: CampaignDocument, failures: Sequence[CampaignFailure], r
         yield "next", finding["next"]
 
 
-def _of_search(found: CampaignDocument, runs_root: Path, passes: Sequence[Run], effort: Effort) -> Iterator[_Row]:
+def _of_search(found: CampaignDocument, runs_root: Path, larger_limit: str) -> Iterator[_Row]:
     if "mistake" in found:
-        yield "next", next_step(found, runs_root, effort)
+        yield "next", next_step(found, runs_root, larger_limit)
         return
     if not found["problems"]:
-        yield from (("because", obstacle) for obstacle in summary.obstacles(found))
-        yield from _coverage(found, passes)
+        yield from (("because", obstacle) for obstacle in _obstacles(found))
+        yield from _coverage(found)
     for failure in found["failures"][:1] if "fixes" not in found else ():
         command = shlex.join(["splitbrain", "verify", str(runs_root / failure["run"])])
         advice = f"; `{command}` tells whether that is fixed" if (runs_root / failure["run"]).is_dir() else ""
@@ -128,75 +117,25 @@ def _of_search(found: CampaignDocument, runs_root: Path, passes: Sequence[Run], 
             yield "earlier", f"{printed(failure['claim'])} was violated before{advice}"
     if found.get("page"):
         yield "page", str(found["page"])
-    yield "next", next_step(found, runs_root, effort)
+    yield "next", next_step(found, runs_root, larger_limit)
 
 
-def _coverage(found: CampaignDocument, passes: Sequence[Run]) -> Iterator[_Row]:
-    """`held` and the faults in `tried` are about this invocation, and the rest is about the current build."""
-    experiments = [experiment for account in found["experiments"].values() for experiment in account["each"]]
-    tried = [experiment for experiment in experiments if experiment["state"] != State.UNTRIED.value]
-    untried = [experiment for experiment in experiments if experiment["state"] == State.UNTRIED.value]
+def _obstacles(found: CampaignDocument) -> Iterator[str]:
+    """Yields the reasons against a pass. What has merely had no run yet is left to the line `missing`."""
+    missing = [essential for essential in found.get("essentials", ()) if not essential["is_done"]]
+    if missing:
+        impossible = [fault for fault in found["uninjected"] if is_impossible(fault)]
+        found = {**found, "unchecked": [], "undisturbed": [], "uninjected": impossible}
+    yield from summary.obstacles(found)
+    for essential in [essential for essential in missing if essential["obstacle"]][:1]:
+        why = with_own_options(essential["obstacle"], is_test=True).partition("\n")[0]
+        yield f"no run with {coverage.one_line([(essential['text'], essential['role'])])} has passed: {why}"
+
+
+def _coverage(found: CampaignDocument) -> Iterator[_Row]:
     if not found["failures"]:  # after a fix, the change is no news
         yield from (("changed", sentence) for sentence in changes(found).values())
-    unchecked = {claim["claim"] for claim in found["unchecked"]}
-    if held := sorted({printed(claim) for run in passes for claim in run.claims if claim not in unchecked}):
-        yield "held", _listed(held)
-    loads = sorted({run.schedule for run in passes if run.schedule and run.searches and not run.nemeses})
-    families = sorted({family for run in passes for family in run.applied})
-    names = ", ".join(dict.fromkeys([*loads, *families]))
-    calls = found["total"]["calls"] - max((change["call"] for change in found.get("changes", ())), default=0)
-    in_all = f", in {calls} invocations" if calls > 1 else ""
-    count = f" ({len(tried):,} of {len(experiments):,} combinations of claim, fault and place{in_all})"
-    yield "tried", (names or "nothing") + (count if experiments else "")
+    yield from coverage.rows(found)
     yield from (("load", item["text"]) for item in found["overload"])
-    met = {*families, *(family for row in found["situations"] for family in row["faults"])}
-    for place, gap in enumerate([*_untried(tried, untried, met), *_too_harsh(found)]):
-        yield "" if place else "untried", gap
     yield from (("failover", sentence) for sentence in missing_failovers(found).values())
-    yield from ((caveat.label, caveat.text) for caveat in caveats(found, _NAMES_MAX))
-
-
-def _untried(
-    tried: Sequence[ExperimentDocument], untried: Sequence[ExperimentDocument], met: Collection[str]
-) -> Iterator[str]:
-    """Yields the widest gaps first. The account lists the likeliest faults first, and each line keeps that order.
-
-    `met` has the families that the line `tried` or the table names. Only variants of them are called untried.
-    """
-    with_fault = set(_claims(experiment for experiment in tried if experiment["family"]))
-    claims = _claims(experiment for experiment in untried if experiment["family"])
-    if unchecked := [claim for claim in claims if claim not in with_fault]:
-        yield f"claims, under any fault: {_listed(unchecked)}"
-    families = {*met, *(experiment["family"] for experiment in tried)}
-    planned = dict.fromkeys(experiment["family"] for experiment in untried)
-    if absent := [family for family in planned if family and family not in families]:
-        yield f"faults: {', '.join(absent)}"
-    made = set(map(_variant, tried))
-    described = (experiment for experiment in untried if not experiment["variant"].startswith(_UNDESCRIBED))
-    variants = dict.fromkeys(_variant(experiment) for experiment in described if experiment["family"] in families)
-    if likeliest := [variant for variant in variants if variant not in made]:
-        yield f"likeliest variants: {_listed(likeliest)}"
-    elif untried and not (unchecked or absent):
-        yield f"{len(untried):,} combinations of faults that were tried with other claims, or in other places"
-
-
-def _too_harsh(found: CampaignDocument) -> Iterator[str]:
-    """Yields the claimed faults that no further invocation will try."""
-    for account in found["experiments"].values():
-        planned = {experiment["family"] for experiment in account["each"]}
-        harsh = [fault["family"] for fault in account["impossible"] if fault["why"] == TOO_HARSH]
-        if never_planned := [family for family in harsh if family not in planned]:
-            yield f"faults that are too harsh for claims about time: {', '.join(never_planned)}"
-
-
-def _variant(experiment: ExperimentDocument) -> str:
-    return f"{experiment['family']} ({experiment['variant']})" if experiment["family"] else experiment["variant"]
-
-
-def _claims(experiments: Iterable[ExperimentDocument]) -> list[str]:
-    return list(dict.fromkeys(printed(experiment["claim"]) for experiment in experiments))
-
-
-def _listed(names: Sequence[str], separator: str = ", ") -> str:
-    more = len(names) - _NAMES_MAX
-    return separator.join(names) if more <= 1 else f"{separator.join(names[:_NAMES_MAX])} and {more:,} more"
+    yield from ((caveat.label, caveat.text) for caveat in caveats(found, coverage.NAMES_MAX))

@@ -18,13 +18,14 @@ from splitbrain.harness.batch._judged_runs.judged_run import Keep
 from splitbrain.harness.batch._overload import Subject
 from splitbrain.harness.batch._workers import cpu_time, machines
 from splitbrain.harness.batch.campaign import runner
+from splitbrain.harness.batch.campaign._essentials.essential import FIRST_RUNS
 from splitbrain.harness.batch.campaign._fixes import EarlierFailures
 from splitbrain.harness.batch.campaign._isolation import Survey
 from splitbrain.harness.batch.campaign._phases import Agenda, run_phases
 from splitbrain.harness.batch.campaign._profiling import stored_profiles
 from splitbrain.harness.batch.campaign._recording import builds
 from splitbrain.harness.batch.campaign._recording.record import ITEMS_MAX, Record, Recorder, Run
-from splitbrain.harness.batch.campaign._results import findings, own_evidence
+from splitbrain.harness.batch.campaign._results import findings
 from splitbrain.harness.batch.campaign._search import last_failures, overloading
 from splitbrain.harness.batch.campaign._search.candidates import any_plan
 from splitbrain.harness.batch.campaign._search.named_faults import named_faults
@@ -42,7 +43,7 @@ from splitbrain.harness.cli._campaign import fixes
 from splitbrain.harness.cli._campaign import table as campaign_table
 from splitbrain.harness.cli._campaign.brief import show_brief
 from splitbrain.harness.cli._campaign.known_rows import KnownRows
-from splitbrain.harness.cli._campaign.next_step import Effort, larger_limit
+from splitbrain.harness.cli._campaign.next_step import larger_limit
 from splitbrain.harness.cli._campaign.page import with_page
 from splitbrain.harness.cli._campaign.progress import CampaignProgress
 from splitbrain.harness.cli._campaign.summary import show_summary
@@ -97,8 +98,10 @@ class _Options(TypedDict):
     stop_on_violation: NotRequired[bool]
     verbose: NotRequired[bool]
     is_brief: NotRequired[bool]
-    """True for `splitbrain test`. It repeats earlier failures and the first runs, makes tables only for databases,
-    and passes once the claims of one workload are checked. It lists the others as untried."""
+    """True for `splitbrain test`. It repeats earlier failures, makes tables only for databases, and passes once its
+    essentials are done and the claims of one workload are checked. It lists the others as untried."""
+    overtime: NotRequired[str]
+    """How long the essentials may go on after the budget."""
 
 
 def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given: Unpack[_Options]) -> int:
@@ -137,6 +140,7 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         recovery_s=None if (recovery := given.get("recovery")) is None else duration_s(recovery),
         cpu_budget_s=cpu_budget_s,
         stop_on_violation=bool(given.get("stop_on_violation")),
+        overtime_s=duration_s(given.get("overtime", 0)),
     )
     families = None if bounds.families is None else expanded_families(bounds.families)
     is_brief = bool(given.get("is_brief"))
@@ -150,13 +154,15 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         bounds = menus[0].bounds if menus else bounds
         from_seed = given["from_seed"] if given["from_seed"] is not None else first
         hashes = builds.settings_of(space.target for space in menus)
-        changes = builds.changes_since(before, hashes)
+        changes = builds.changes_since(before, hashes, bounds.cluster)
         survey = Survey(menus, builds.of_build(before, changed=changes).runs)
         claims = [*required_claims(menus), *overloading.claims_of(subjects), *survey.claims()]
         claims = (is_brief and first_claims(menus)) or list(dict.fromkeys(claims))
         earlier = EarlierFailures()
         if is_brief:
             earlier, settings = fixes.retested(menus, before, settings, began)
+            # Otherwise, a budget that is smaller than the next run would never get any further.
+            settings = replace(settings, finishes_one_run=bool(before.calls) and not changes)
         call: CallEntry = {
             "at_s": round(time.time(), 3),
             "targets": list(targets),
@@ -175,6 +181,7 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
             call["changes"] = changes
         if is_brief:
             call["is_test"] = True
+            call["essentials"] = [FIRST_RUNS.to_json()] if menus else []
             owed = [run.folder for space in menus for run in last_failures.unresolved(space, before)]
             call["repeats"] = owed[:ITEMS_MAX]
             repeatable = {run.folder for run, _ in last_failures.plans(menus, before, runs_root)}
@@ -191,7 +198,7 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
                 agenda = Agenda(
                     menus, subjects, tours, survey, before, from_seed, given["blind"], earlier.plans, is_brief
                 )
-                run_phases(agenda, running, recorder, progress.end_measuring)
+                run_phases(agenda, running, recorder, progress.end_measuring, progress.announce)
                 progress.end_search()
         except (KeyboardInterrupt, HarnessError) as stop:
             ending = stop
@@ -222,10 +229,9 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
     if as_json:
         echo(json.dumps(found))
     elif is_brief:
-        effort = Effort(larger_limit(given_limits, found["runs"]), own_evidence.has_progressed(record, found["call"]))
         with saving():
             fix_rows = fixes.rows(found, earlier.verifications, targets[0])
-            show_brief(found, runs_root, specs[0].name, _passes(record, found["call"]), fix_rows, effort)
+            show_brief(found, runs_root, specs[0].name, fix_rows, larger_limit(given_limits, found["runs"]))
     else:
         show = campaign_table.show_answer if given.get("verbose", True) else show_summary
         with saving():
@@ -235,12 +241,6 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
             raise ending
         echo(f"splitbrain: stopped early: {str(ending) or 'interrupted'}", err=True)
     return found["exit_code"]
-
-
-def _passes(record: Record, call: int) -> list[Run]:
-    """Returns the passing runs of an invocation: the repeats of earlier failures, and those of the search."""
-    repeats = (run for run in record.runs if run.call == call and run.schedule == own_evidence.LAST_FAILURE)
-    return [*(run for run in repeats if run.verdict is Verdict.PASS), *own_evidence.passes(record, call)]
 
 
 def _measuring_runs(menus: Sequence[SearchSpace], subjects: Sequence[Subject], record: Record) -> int:

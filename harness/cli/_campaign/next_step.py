@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import math
 from pathlib import Path
-from typing import NamedTuple
 
 from splitbrain.harness.batch.campaign._results.own_evidence import UNREPEATABLE
 from splitbrain.harness.batch.campaign._results.uninjected import is_impossible
@@ -18,16 +17,7 @@ _LONGER, _LONG_S = 10, 600
 """A suggested limit is this many times the present one, and a suggested budget is at least this long."""
 
 
-class Effort(NamedTuple):
-    """How far an invocation got.
-
-    Attributes:
-        larger_limit: The options with which the search would have gone further.
-        has_progressed: Whether it has tried something new. Otherwise, a repetition would make the same runs.
-    """
-
-    larger_limit: str = "--budget 10m"
-    has_progressed: bool = True
+USUAL_LARGER_LIMIT = "--budget 10m"
 
 
 def larger_limit(settings: Settings, seeded_runs: int) -> str:
@@ -35,7 +25,7 @@ def larger_limit(settings: Settings, seeded_runs: int) -> str:
     budgets_s = {"--budget": settings.budget_s, "--cpu-budget": settings.cpu_budget_s}
     given = {option: limit_s for option, limit_s in budgets_s.items() if math.isfinite(limit_s)}
     if not given:
-        return Effort().larger_limit
+        return USUAL_LARGER_LIMIT
     if seeded_runs >= settings.runs_max:
         return f"--seeds {_LONGER * int(settings.runs_max)}"
     return " ".join(f"{option} {_longer_minutes(limit_s)}m" for option, limit_s in given.items())
@@ -45,7 +35,8 @@ def _longer_minutes(limit_s: float) -> int:
     return math.ceil(max(_LONG_S, _LONGER * limit_s) / 60)
 
 
-def next_step(found: CampaignDocument, runs_root: Path, effort: Effort) -> str:
+def next_step(found: CampaignDocument, runs_root: Path, larger: str) -> str:
+    """Returns the advice. `larger` are the options with which the search would have gone further."""
     undecided = found["problems"] or found["unproven"]
     if "mistake" in found or any(run["run"] for run in undecided):
         return summary.next_step(found, (), runs_root)
@@ -53,14 +44,15 @@ def next_step(found: CampaignDocument, runs_root: Path, effort: Effort) -> str:
         return "restore that run, or give a new --name to forget its failure"
     if any(map(is_impossible, found["uninjected"])):
         return "remove the fault that cannot be injected from --nemesis"
-    if found["problems"] or _has_inconclusive_runs(found):
+    missing = [essential for essential in found.get("essentials", ()) if not essential["is_done"]]
+    if found["problems"] or _has_inconclusive_runs(found) or any(essential["obstacle"] for essential in missing):
         return "`splitbrain campaign` with this target and --keep all saves every run, and their reports say more"
-    if not effort.has_progressed:
-        return f"raise the budget, as with {effort.larger_limit}"
+    if missing:
+        return f"repeat the command, which begins with what is missing and finishes at least one run; or give {larger}"
     accounts = found["experiments"].values()
     is_all_tried = bool(accounts) and not any(account["untried"] for account in accounts)
     rest = "other seeds" if is_all_tried else "the untried"
-    return f"the same command goes on with {rest}; {effort.larger_limit} searches for longer"
+    return f"the same command goes on with {rest}; {larger} searches for longer"
 
 
 def _has_inconclusive_runs(found: CampaignDocument) -> bool:

@@ -11,6 +11,9 @@ from pathlib import Path
 
 from splitbrain.harness._explaining.finding import stored_finding
 from splitbrain.harness.batch._reducing import automatic
+from splitbrain.harness.batch._workers.budget import Budget
+from splitbrain.harness.batch.campaign._essentials.essential import FIRST_RUNS, Essential
+from splitbrain.harness.batch.campaign._overview.coverage import one_line
 from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.batch.campaign._results.findings import Finding, findings
 from splitbrain.harness.batch.campaign.runner import Runner
@@ -63,17 +66,21 @@ class CampaignProgress(Ticker):
         self._searched = 0
         self._status = "starting"
         self._failures_announced = 0
+        self._missing = FIRST_RUNS.text
         self.reducing = Reducing()
 
     def follow(self, runner: Runner, measuring_expected: int) -> None:
         """Also counts a runner's CPU budget and its measuring runs, of which about `measuring_expected` are due."""
         self._runner, self._measuring_expected = runner, measuring_expected
 
+    def announce(self, missing: Sequence[Essential]) -> None:
+        self._missing = one_line((essential.text, essential.role) for essential in missing)
+
     def end_measuring(self) -> None:
         self._measuring_expected = 0
 
     def end_search(self) -> None:
-        self._share, self._status = 1, "writing the reports"
+        self._share, self._status, self._missing = 1, "writing the reports", ""
 
     def watch(self, ended: Sequence[Run], plans: Sequence[Plan]) -> None:
         for line in self._rows.news(ended) if self._rows else ():
@@ -120,6 +127,8 @@ class CampaignProgress(Ticker):
         budget = self._runner.budget if self._runner and self._runner.budget.is_limited else None
         elapsed_s = budget.used.wall_s if budget else time.monotonic() - self._began
         spent = budget.used_share if budget else 0
+        if budget and spent >= 1 and budget.overtime.wall_s and self._missing:
+            return f"{self._title}: {elapsed_s:.0f} s{self._overtime(budget)} · {self._status}"
         is_typical = spent > max(self._share, _TYPICAL_SHARE) or self._searched >= _TYPICAL_RUNS
         of_budget = f" of {format_duration(self._budget_s)}" if math.isfinite(self._budget_s) else ""
         limit_s = self._budget_s
@@ -128,3 +137,10 @@ class CampaignProgress(Ticker):
             limit_s = math.inf  # the CPU time may end long before the wall time
         left = share_and_time_left(max(self._share, spent), elapsed_s, limit_s, is_typical=is_typical)
         return f"{self._title}: {elapsed_s:.0f} s{of_budget} · {left} · {self._status}"
+
+    def _overtime(self, budget: Budget) -> str:
+        """Says why the command has outlasted its budget. Only the run that it must finish gets further CPU time."""
+        if budget.overtime.cpu_s:
+            return " · going on beyond the budget until one run has ended"
+        minutes = (self._budget_s + budget.overtime.wall_s) / 60
+        return f" of at most {minutes:.0f} min · going on, because a pass needs {self._missing}"

@@ -12,12 +12,17 @@ from splitbrain.harness.cli._options.options import bug_option, json_option, run
 from splitbrain.harness.cli._options.repeated_options import CommaList
 from splitbrain.harness.cli.completion import names, names_with_commas
 
-_BUDGET = "1m"
+_BUDGET, _OVERTIME = "1m", "9m"
+"""The default search lasts a minute. Its essentials may take ten in all, which suffices on a fifth of a core."""
 
 
 @click.command("test", cls=GroupedCommand)
 @click.argument("target", shell_complete=names("targets"))
-@click.option("--budget", metavar="DURATION", help=f"How long to search, such as 10m.  [default: {_BUDGET}]")
+@click.option(
+    "--budget",
+    metavar="DURATION",
+    help="How long to search, such as 5m.  [default: 1m, or up to 10m until the essentials are done]",
+)
 @click.option(
     "--cpu-budget", metavar="DURATION", help="Limit the CPU time instead, which depends less on the number of cores."
 )
@@ -25,7 +30,7 @@ _BUDGET = "1m"
     "--seeds",
     "runs_max",
     type=click.IntRange(1),
-    help="Limit the runs instead: the short first runs, and this many more. A slow machine then tries as much.",
+    help="Limit the runs instead: the essentials, and this many more. A slow machine then tries as much.",
 )
 @click.option(
     "--workload",
@@ -70,7 +75,8 @@ def command(target: str, runs_root: Path, as_json: bool, **given: Any) -> int:
     TARGET is a compose file, a target file, a pytest scenario as FILE.py::TEST, or a name from `splitbrain list
     targets`. The loads and faults follow from what the first runs show of the system.
 
-    A pass says what was tried, and what was not. The same command then goes on with the untried. A failure is reduced
+    A pass needs the essentials that apply to the system: concurrent writes, a kill and a SIGTERM of each busy role,
+    power losses, lost replies and a partition. The same command then goes on with what is untried. A failure is reduced
     by replays, in further time of its own. After your fix, the same command says whether the failure is gone.
     `splitbrain campaign` is the same search for longer jobs, with more options.
 
@@ -79,7 +85,7 @@ def command(target: str, runs_root: Path, as_json: bool, **given: Any) -> int:
     from splitbrain.harness.cli._campaign.campaign import run_campaign
 
     if all(given[limit] is None for limit in ("budget", "cpu_budget", "runs_max")):
-        given["budget"] = _BUDGET
+        given |= {"budget": _BUDGET, "overtime": _OVERTIME}
     chosen_by_search = dict.fromkeys(("time_text", "interval", "ray"))
     given |= {"keep": "failures", "blind": False, "stop_on_violation": True, "is_brief": True, **chosen_by_search}
     return run_campaign([target], runs_root, as_json, **given)

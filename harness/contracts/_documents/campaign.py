@@ -114,6 +114,20 @@ class MissingFault(TypedDict):
     """Present in `untried` if a longer campaign may try it."""
 
 
+class EssentialDocument(TypedDict):
+    """One item of the work that a pass of `splitbrain test` needs."""
+
+    text: str
+    """The item in words, without its role."""
+    family: str
+    """Its fault, or empty if it has none."""
+    role: str
+    """The role that the fault must affect, or empty for any."""
+    is_done: bool
+    obstacle: str
+    """The reason why the call has given up on it. Empty if it is done, or if a limit has ended the call first."""
+
+
 class FaultRuns(TypedDict):
     """The runs that had a fault, and those in which it took effect."""
 
@@ -258,6 +272,8 @@ class CampaignDocument(RunCounts):
     isolation: list[IsolationRow]
     situations: list[SituationRow]
     profiles: NotRequired[dict[str, ProfileDocument]]
+    essentials: NotRequired[list[EssentialDocument]]
+    """Present for `splitbrain test`. One that is not done prevents a pass."""
     fixes: NotRequired[list[VerifyDocument]]
     """The tests of the earlier failures with which `splitbrain test` has begun, if it had any."""
     changes: NotRequired[list[BuildChange]]

@@ -5,7 +5,7 @@ A field of the type `Json` holds state of the search. Its own model validates it
 
 from __future__ import annotations
 
-from typing import Annotated, NotRequired, TypeAlias, TypeVar
+from typing import Annotated, Literal, NotRequired, TypeAlias, TypeVar
 
 from pydantic import BeforeValidator, Field
 from typing_extensions import TypedDict
@@ -38,6 +38,26 @@ class TourEntry(TypedDict):
     """The reason for each situation that is impossible."""
 
 
+EssentialKind: TypeAlias = Literal["first-runs", "contention", "fault", "crash-points", "lost-replies"]
+
+
+class EssentialEntry(TypedDict):
+    """One item of the work that a pass of `splitbrain test` needs."""
+
+    kind: EssentialKind
+    text: str
+    """The item in words, without its role."""
+    family: str
+    role: str
+    """The role that the fault must affect, or empty for any."""
+    variant: str
+    """The variant that the fault must have, or empty for any."""
+    times: Annotated[int, Field(ge=1, le=ITEMS_MAX)]
+    """How often the fault must take effect."""
+    obstacle: str
+    """The reason why the invocation has given up on it, if it has."""
+
+
 class CallEntry(TypedDict):
     """The start of an invocation of the command."""
 
@@ -57,7 +77,9 @@ class CallEntry(TypedDict):
     faults: NotRequired[_List[_Triple]]
     """The target and family of each fault that it must inject, and the reason if it cannot."""
     is_test: NotRequired[bool]
-    """Whether the command is `splitbrain test`, which passes only on the evidence of this invocation."""
+    """Whether the command is `splitbrain test`."""
+    essentials: NotRequired[_List[EssentialEntry]]
+    """What a pass needs, until a `profile` line replaces the list."""
     repeats: NotRequired[_List[str]]
     """The folders of the earlier failures whose plans must pass."""
     unrepeatable: NotRequired[_List[str]]
@@ -149,7 +171,7 @@ class RunEntry(TypedDict):
 
 
 class ProfileEntry(TypedDict, total=False):
-    """The measurements of a target, or one of the last four fields. Older readers refuse new kinds of line."""
+    """The measurements of a target, or one of the last five fields. Older readers refuse new kinds of line."""
 
     target: str
     bounds: JsonObject
@@ -161,6 +183,8 @@ class ProfileEntry(TypedDict, total=False):
     """The SHA-256 hashes of further files that the runs of `target` have read, by path."""
     scope: Json
     """The experiments that the search can make."""
+    essentials: _List[EssentialEntry]
+    """What a pass of the latest invocation needs."""
     overload: OverloadResult
     stopped: VerdictName
     """The best verdict that is left to the invocation, because an interrupt or an error has ended it early."""

@@ -26,7 +26,7 @@ def settings_of(targets: Iterable[PluginSpec]) -> dict[str, str]:
     return {name: hashlib.sha256(text).hexdigest()[:12] for name, text in texts.items()}
 
 
-def changes_since(record: Record, settings: Mapping[str, str]) -> dict[str, str]:
+def changes_since(record: Record, settings: Mapping[str, str], cluster: str = "sim") -> dict[str, str]:
     """Returns a clause such as `server.py has changed` for each target that is no longer as in the record."""
     recorded = {target: digest for call in record.calls for target, digest in call.settings.items()}
     changes = {}
@@ -35,6 +35,8 @@ def changes_since(record: Record, settings: Mapping[str, str]) -> dict[str, str]
             changes[target] = change_in_words(files)
         elif recorded.get(target, digest) != digest:
             changes[target] = "the target's settings or images have changed"
+        elif record.calls and record.calls[-1].bounds.get("cluster", "sim") != cluster:
+            changes[target] = "the cluster has changed"
     return changes
 
 

@@ -21,6 +21,7 @@ from types import TracebackType
 from typing import BinaryIO, NamedTuple, Self
 
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+from splitbrain.harness.batch.campaign._essentials.essential import Essential
 from splitbrain.harness.batch.campaign._recording.observations import KEPT, Observations
 from splitbrain.harness.batch.campaign._search.caveats import Exits
 from splitbrain.harness.batch.campaign._search.stored import Attempt, Scope
@@ -29,6 +30,7 @@ from splitbrain.harness.contracts._documents import reading
 from splitbrain.harness.contracts._documents.campaign_record import ITEMS_MAX as ITEMS_MAX
 from splitbrain.harness.contracts._documents.campaign_record import (
     CallEntry,
+    EssentialEntry,
     FailureEntry,
     ProfileEntry,
     PropertyEntry,
@@ -369,7 +371,7 @@ class Call:
     """The targets that have a table of situations."""
     needs_fault: bool = False
     is_test: bool = False
-    """Whether the command is `splitbrain test` (see `_results.own_evidence`)."""
+    """Whether the command is `splitbrain test`."""
     repeats: tuple[str, ...] = ()
     """The folders of the earlier failures whose plans must pass."""
     stopped: Verdict | None = None
@@ -380,6 +382,8 @@ class Call:
     """A hash of each target's options."""
     changes: Mapping[str, str] = field(default_factory=dict)
     """What has changed in each target since the previous invocation (see `builds`)."""
+    essentials: tuple[Essential, ...] = ()
+    """The work that a pass of `splitbrain test` needs."""
 
     @classmethod
     def from_json(cls, raw: Json) -> Call | None:
@@ -406,6 +410,7 @@ class Call:
             unrepeatable=_texts(entry.get("unrepeatable", ())),
             settings={_text(target): _text(digest) for target, digest in entry.get("settings", {}).items()},
             changes={_text(target): _text(what) for target, what in entry.get("changes", {}).items()},
+            essentials=tuple(map(_essential, entry.get("essentials", ()))),
         )
 
 
@@ -459,6 +464,8 @@ class Record:
                 scope_lines.setdefault(scope.target, []).append(scope)
             elif calls and "profile" in fields and (stopped := fields["profile"].get("stopped")):
                 calls[-1] = replace(calls[-1], stopped=Verdict(stopped))
+            elif calls and "profile" in fields and "essentials" in fields["profile"]:
+                calls[-1] = replace(calls[-1], essentials=tuple(map(_essential, fields["profile"]["essentials"])))
             elif "profile" in fields and "files" in fields["profile"]:
                 files.setdefault(fields["profile"].get("target", ""), {}).update(_hashes(fields["profile"]["files"]))
             elif "profile" in fields:
@@ -595,6 +602,11 @@ def _admit(head: RecordLine, file: str) -> None:
 def _failure(entry: FailureEntry) -> Failure:
     texts = entry["claim"], entry["anomaly"], entry["message"], entry["fingerprint"], entry["subject"], entry["cause"]
     return Failure(*_texts(texts))
+
+
+def _essential(entry: EssentialEntry) -> Essential:
+    text, family, role, variant = _texts((entry["text"], entry["family"], entry["role"], entry["variant"]))
+    return Essential(entry["kind"], text, family, role, variant, entry["times"], _text(entry["obstacle"]))
 
 
 def _hashes(stored: Mapping[str, str]) -> dict[str, str]:

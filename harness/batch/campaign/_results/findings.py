@@ -16,6 +16,7 @@ from functools import cache
 from splitbrain.harness.batch._known_failures.confidence import bound, sentence
 from splitbrain.harness.batch._known_failures.identity import OUTAGES, fingerprint
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
+from splitbrain.harness.batch.campaign._essentials import evidence
 from splitbrain.harness.batch.campaign._isolation import isolation_table, system_of
 from splitbrain.harness.batch.campaign._overview.document import experiments, untried_faults
 from splitbrain.harness.batch.campaign._overview.sentences import with_own_options
@@ -380,6 +381,8 @@ def document(
         "isolation": isolation_table(build),
         "situations": situations.table(build),
     }
+    if record.is_test(call):
+        answer["essentials"] = evidence.documents(record, call)
     if changes := latest_changes(record, call):
         answer["changes"] = changes
     if mistake := first_mistake(here):
@@ -390,7 +393,7 @@ def document(
 def verdict_of(record: Record, call: int) -> Verdict:
     """Returns the verdict of one invocation of the command, for every output."""
     worst = _verdict_of_campaign(record, call)
-    if worst is Verdict.PASS and any(own_evidence.doubts(record, call)):
+    if worst is Verdict.PASS and (any(own_evidence.doubts(record, call)) or not evidence.is_finished(record, call)):
         worst = Verdict.INCONCLUSIVE
     return Verdict.worst([worst, _stopped(record, call) or worst])
 

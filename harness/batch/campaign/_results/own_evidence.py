@@ -1,33 +1,20 @@
 # mypy: disallow-any-explicit
-"""What `splitbrain test` demands beyond a campaign. It is repeated after changes, which outdate earlier passes."""
+"""The earlier failures that keep `splitbrain test` from passing, until their plans have passed."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
 from splitbrain.harness.batch.campaign._isolation import system_of
-from splitbrain.harness.batch.campaign._recording.builds import of_build
-from splitbrain.harness.batch.campaign._recording.record import Record, Run, without_repeats
+from splitbrain.harness.batch.campaign._recording.record import Record, Run
 from splitbrain.harness.contracts.verdict import Verdict
 
 LAST_FAILURE = "last-failure"
 """What the record calls the schedule of a run that repeats the plan of an earlier failure."""
 
 _NOT_REPEATED = "its earlier failure is not shown to be gone; repeat the command, or give a new --name to forget it"
-_NO_FAULT = "no run with a fault has passed this time"
 
 UNREPEATABLE = "its plan failed earlier, and cannot be repeated: the run was deleted, or no longer suits the target"
-
-
-def passes(record: Record, call: int) -> list[Run]:
-    """Returns the runs of invocation number `call` in which claims were checked, and held."""
-    return [run for run in record.runs if run.call == call and run.searches and run.verdict is Verdict.PASS]
-
-
-def has_progressed(record: Record, call: int) -> bool:
-    """Returns whether invocation number `call` has a pass that is no repetition of an earlier first run."""
-    earlier = without_repeats([run for run in of_build(record, call).runs if run.call < call])
-    return len(without_repeats([*earlier, *passes(record, call)])) > len(earlier)
 
 
 def unrepeatable(record: Record, call: int) -> list[Run]:
@@ -52,11 +39,8 @@ def doubts(record: Record, call: int) -> Iterator[tuple[Run, str]]:
     """Yields the runs that keep an invocation of `splitbrain test` from passing, each with the reason."""
     if not record.is_test(call):
         return
-    passed = passes(record, call)
     here = [run for run in record.runs if run.call == call]
     owed = {run.folder: run for run in record.runs if run.call < call and run.folder in record.calls[call].repeats}
     for run in owed.values():
         if not has_passed_since(run, here):
             yield run, UNREPEATABLE if run.folder in record.calls[call].unrepeatable else _NOT_REPEATED
-    if passed and record.calls[call].needs_fault and not any(run.applied or run.has_own_faults for run in passed):
-        yield passed[-1], _NO_FAULT

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from splitbrain.harness.batch.campaign._recording.record import ClaimKey, Run
+from splitbrain.harness.batch.campaign._search.account import has_held
 from splitbrain.harness.contracts.verdict import Verdict
 
 
@@ -23,5 +24,5 @@ def unchecked(required: Iterable[ClaimKey], runs: Iterable[Run], call: int) -> l
 def _can_check(run: Run) -> bool:
     """A first run without faults does not, or a campaign could pass before a claim has met any."""
     if run.is_measuring:
-        return run.is_evidence and run.searches and bool(run.applied)
+        return bool(run.applied) and ((run.is_evidence and run.searches) or has_held(run))
     return not run.is_in_vain

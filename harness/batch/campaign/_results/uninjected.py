@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from splitbrain.harness.batch.campaign._recording.record import NamedFault, Record, Run
+from splitbrain.harness.batch.campaign._search.account import has_held
 from splitbrain.harness.batch.campaign._search.stored import Scope
 from splitbrain.harness.contracts._documents.campaign import MissingFault
 from splitbrain.harness.contracts.verdict import Verdict
@@ -21,15 +22,10 @@ def is_impossible(fault: MissingFault) -> bool:
 def uninjected(record: Record, call: int) -> list[MissingFault]:
     """Returns the items of `uninjected` in the JSON document of invocation number `call`.
 
-    As for claims, an earlier invocation counts with its passing runs. The runs that only measure count just for a fault
-    that the search does not have, because no claim covers it.
+    An earlier invocation, or a run for a table, counts if a claim has held in it. A run without claims counts just for
+    a fault that the search does not have, because no claim covers it.
     """
-    counted = [
-        run
-        for run in record.runs
-        if run.searches and run.is_evidence
-        if run.call == call or (run.call < call and run.verdict is Verdict.PASS)
-    ]
+    counted = [run for run in record.runs if run.call <= call and (has_held(run) or _is_searched_evidence(run, call))]
     injected = {(run.target, family) for run in counted if not run.is_in_vain for family in run.applied}
     searched = {(target, planned.family) for target, scope in record.scopes.items() for planned in scope.planned}
     measured = {
@@ -42,6 +38,10 @@ def uninjected(record: Record, call: int) -> list[MissingFault]:
         for fault in named
         if (fault.target, fault.family) not in injected
     ]
+
+
+def _is_searched_evidence(run: Run, call: int) -> bool:
+    return run.searches and run.is_evidence and (run.call == call or run.verdict is Verdict.PASS)
 
 
 def _why(fault: NamedFault, runs: Sequence[Run], record: Record, call: int) -> str:

@@ -14,6 +14,9 @@ from splitbrain.harness.contracts.workload import LOST_WRITES
 _FAMILIES = ("partition", "kill", "pause")
 """The faults that take a primary away, the best first. One that is cut off may accept writes that are then lost."""
 
+UNTIL_A_FAILOVER = "until a failover"
+"""The variant of the fault."""
+
 _RATE = 20
 
 
@@ -31,7 +34,7 @@ def failover_probes(space: SearchSpace, profile: Profile) -> list[ScriptedSchedu
                     within(roles, family, targets=ONE_PRIMARY),
                     warm_up_s(space),
                     HELD_S,
-                    variant="until a failover",
+                    variant=UNTIL_A_FAILOVER,
                     until_failover=True,
                 )
             ],

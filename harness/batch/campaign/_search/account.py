@@ -10,10 +10,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from enum import StrEnum
+from itertools import product
 
 from splitbrain.harness.batch.campaign._recording.record import Record, Run
-from splitbrain.harness.batch.campaign._search.experiments import Experiment, Place
+from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Experiment, Place
 from splitbrain.harness.batch.campaign._search.stored import Impossible
+from splitbrain.harness.contracts.observations import DEFAULT_CLAIMS
 from splitbrain.harness.contracts.verdict import Verdict
 
 
@@ -83,11 +85,11 @@ class Account:
         return places
 
     def add(self, run: Run) -> None:
-        """Counts a run of this target. One that only measures counts just where it failed."""
+        """Counts a run of this target. Without a fault, one that only measures counts just where it failed."""
         if run.attempt is None and not (run.is_measuring or run.schedule):
             self.unaccounted_runs += 1
         for experiment, outcome in outcomes(run):
-            if not run.searches and outcome is not Outcome.FAILED:
+            if not (run.searches or run.attempt is None or outcome is Outcome.FAILED):
                 continue
             tally = self.experiments.setdefault(experiment, Tally())
             tally.passed += outcome is Outcome.PASSED
@@ -113,6 +115,7 @@ def accounts(record: Record) -> dict[str, Account]:
 def outcomes(run: Run) -> Iterator[tuple[Experiment, Outcome]]:
     """Yields the experiments that a run made, aimed at or revealed."""
     if run.attempt is None:
+        yield from _outcomes_outside_the_search(run)
         return
     judged = _judged(run, run.attempt.claims)
     in_vain = Outcome.NO_FAILOVER if run.attempt.lacks_failover else Outcome.NO_EFFECT
@@ -126,12 +129,28 @@ def outcomes(run: Run) -> Iterator[tuple[Experiment, Outcome]]:
             yield Experiment(run.workload, claim, disturbance), outcome
 
 
+def has_held(run: Run) -> bool:
+    """Returns whether a run has made an experiment whose claim held."""
+    return any(outcome is Outcome.PASSED for _, outcome in outcomes(run))
+
+
+def _outcomes_outside_the_search(run: Run) -> Iterator[tuple[Experiment, Outcome]]:
+    """Yields what has held in a run for a table, or in the repetition of a failure. Its faults have no places."""
+    if run.schedule and run.verdict is Verdict.PASS:
+        held = [claim for claim in run.claims if claim not in (*DEFAULT_CLAIMS, *run.excused)]
+        for family, claim in product(run.applied, held):
+            yield Experiment(run.workload, claim, Disturbance(family, run.schedule, Place())), Outcome.PASSED
+
+
 def _judged(run: Run, claims: Iterable[str]) -> dict[str, Outcome]:
     """Returns the outcome for each of `claims`, and for each other claim that the run violated.
 
-    A pass for which indeterminate operations had to excuse missing data is no judgement.
+    A pass for which indeterminate operations had to excuse missing data is no judgement. Neither is one in a run that
+    does not bear on the verdict.
     """
     verdicts = run.verdicts
     passed = {claim for claim, verdict in verdicts.items() if verdict is Verdict.PASS} - set(run.excused)
+    if run.is_in_vain or not run.is_evidence:
+        passed.clear()
     intended = {claim: Outcome.PASSED if claim in passed else Outcome.UNJUDGED for claim in claims}
     return intended | {claim: Outcome.FAILED for claim, verdict in verdicts.items() if verdict is Verdict.FAIL}

@@ -96,6 +96,7 @@ class _Target:
         self.ledger.begin(run.schedule, run.workload, run.attempt)
         self.ledger.settle(run)
         self.rare.learn(run, None)
+        self.crashes.learn(run, None)
 
     def open_sweeps(self) -> list[Part]:
         """Returns the sweeps of crash points that go before other schedules."""

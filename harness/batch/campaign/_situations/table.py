@@ -204,7 +204,7 @@ def losses_of(samples: Sequence[Sample]) -> LossCell | None:
         return None
     is_violation = any(sample.run.failures for sample in samples if sample.shows_loss)
     measured = [sample for sample in measured if sample.run.is_controlled and sample.impact.lost_writes] or measured
-    worst = _worst(measured, weight_of_loss)
+    worst = _worst(sorted(measured, key=lambda sample: sample.impact.acknowledged_writes or 0), weight_of_loss)
     return {
         "count": worst.impact.lost_writes or 0,
         "acknowledged": worst.impact.acknowledged_writes or 0,

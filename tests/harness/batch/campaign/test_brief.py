@@ -10,11 +10,11 @@ from typing import Any
 
 import pytest
 
+from splitbrain.harness.batch.campaign._essentials.essential import Essential
 from splitbrain.harness.batch.campaign._recording import builds
 from splitbrain.harness.batch.campaign._recording.record import Call, NamedFault, Record, Run
 from splitbrain.harness.batch.campaign._recording.run_summary import _shortened
 from splitbrain.harness.batch.campaign._results.findings import document
-from splitbrain.harness.batch.campaign._results.own_evidence import has_progressed
 from splitbrain.harness.batch.campaign._search import caveats
 from splitbrain.harness.batch.campaign.runner import Settings
 from splitbrain.harness.cli._campaign.brief import show_brief
@@ -31,8 +31,8 @@ from tests.situations.test_situation_table import CALL, measured
 Capture = pytest.CaptureFixture[str]
 
 
-def printed(found: dict[str, Any], capsys: Capture, *passes: Run) -> str:
-    show_brief(found, Path("runs"), "raft", passes)
+def printed(found: dict[str, Any], capsys: Capture) -> str:
+    show_brief(found, Path("runs"), "raft")
     return capsys.readouterr().out
 
 
@@ -49,7 +49,7 @@ def test_a_pass_names_the_excused_exits_and_the_refused_features(capsys: Capture
         "the simulator lacks io_uring_setup, which the program requested, so it may act differently on Linux",
     ]
     show_summary(found, Path("runs"))
-    for output in capsys.readouterr().out, printed(found, capsys, run):
+    for output in capsys.readouterr().out, printed(found, capsys):
         assert "✓ pass" in output and all(sentence in output for sentence in sentences)
     assert [caveat.text for caveat in context(found, {})["caveats"]] == sentences
 
@@ -85,10 +85,23 @@ def test_the_advice_of_an_inconclusive_run_is_whole_and_names_no_budget(capsys: 
     assert advice in output and "budget" not in output
 
 
-def test_a_repetition_of_the_same_first_runs_is_no_progress() -> None:
-    first = run_with([STEPS], is_measuring=True)
-    record = Record((called(), called()), (first, replace(first, call=1)))
-    assert [has_progressed(record, call) for call in (0, 1)] == [True, False]
+@pytest.mark.parametrize(
+    ("obstacle", "advice"),
+    [("", "repeat the command, which begins with what is missing"), ("no request", "--keep all")],
+)
+def test_a_missing_essential_is_named_and_a_budget_is_advised_only_if_it_can_help(
+    obstacle: str, advice: str, capsys: Capture
+) -> None:
+    essentials = [
+        Essential("fault", "a kill", "kill", role, obstacle=obstacle * (role == "db")) for role in ("api", "db")
+    ]
+    output = printed(latest(run_with([kill("api")]), calls=[called(essentials=essentials)]), capsys)
+    assert (
+        output.startswith("? inconclusive")
+        and "missing  a kill of db\n" in output
+        and "tried    a kill of api" in output
+    )
+    assert advice in output and obstacle in output and ("budget" in output) == (not obstacle)
 
 
 def test_the_suggested_limit_is_larger_than_the_one_that_ended_the_search() -> None:
@@ -98,19 +111,6 @@ def test_the_suggested_limit_is_larger_than_the_one_that_ended_the_search() -> N
     assert suggested(budget_s=60) == "--budget 10m"
     assert suggested(cpu_budget_s=1800) == "--cpu-budget 300m"
     assert suggested(budget_s=60, runs_max=3) == "--seeds 30"
-
-
-def test_a_claim_that_has_met_no_fault_is_not_said_to_have_held(capsys: Capture) -> None:
-    calm = run_with([STEPS], nemeses=(), applied=(), is_measuring=True)
-    output = printed(latest(calm, calls=[called(claims=(("raft", "register", "held"),))]), capsys, calm)
-    assert "not checked: raft: held" in output and "  held     works-again\n" in output
-
-
-def test_a_fault_with_a_row_in_the_table_is_not_called_untried(capsys: Capture) -> None:
-    searched, killed = run_with([STEPS]), replace(measured(situation="all-killed"), applied=("kill",))
-    assert "faults: kill" in printed(latest(searched), capsys, searched)
-    output = printed(latest(searched, killed, calls=[called(tours=CALL.tours)]), capsys, searched)
-    assert "faults: kill" not in output and "likeliest variants: kill (outage of 1s)" in output
 
 
 def test_the_runs_of_an_earlier_build_are_no_evidence_but_its_failures_stay(capsys: Capture) -> None:
@@ -134,6 +134,7 @@ def test_a_change_of_a_file_or_of_the_settings_is_noticed_once(tmp_path: Path) -
     lines = [{"call": call}, *({"profile": entry} for entry in files)]
     assert builds.changes_since(record_of(*lines), {"raft": "a"}) == {}
     assert "settings" in builds.changes_since(record_of(*lines), {"raft": "b"})["raft"]
+    assert builds.changes_since(record_of(*lines), {"raft": "a"}, "process") == {"raft": "the cluster has changed"}
     program.write_text("new")
     changes = builds.changes_since(record_of(*lines), {"raft": "a"})
     assert changes == {"raft": "store.py has changed"}

@@ -67,7 +67,7 @@ class Scripted(Pool):
         self.plans.append(plan)
         effects = Effects(tuple(AppliedFault(f"{family}-1", family, (Place(),)) for family in plan.families))
         result = JudgedRun(plan.seed, judged, "", "", 1, 1, 1, tuple(plan.families), effects, cpu_s=10)
-        if (limit_s := args[-1]) < result.cpu_s:
+        if (limit_s := args[-2]) < result.cpu_s:
             result = replace(result, cpu_s=limit_s, is_abandoned=True)
         self.cpu_s += result.cpu_s
         self._done.append(Done(tag, result))

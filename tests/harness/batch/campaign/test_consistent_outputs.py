@@ -1,0 +1,135 @@
+"""No two statements of the summary of `splitbrain test`, its table and its page contradict each other."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+from html import escape
+from pathlib import Path
+from random import Random
+
+import pytest
+
+from splitbrain.harness.batch.campaign._essentials.essential import Essential
+from splitbrain.harness.batch.campaign._overview.fault_names import in_words
+from splitbrain.harness.batch.campaign._recording.builds import of_build
+from splitbrain.harness.batch.campaign._recording.record import Call, NamedFault, Record, Run
+from splitbrain.harness.batch.campaign._results.findings import document
+from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Place
+from splitbrain.harness.batch.campaign._situations.catalogue import ROWS
+from splitbrain.harness.batch.campaign._situations.survey import SCHEDULE
+from splitbrain.harness.cli._campaign.brief import show_brief
+from splitbrain.reports._campaign.page import write_campaign
+from tests.harness.batch.campaign.accounts import run_with, scope
+from tests.harness.batch.campaign.runs import FAIL, PASS, UNSURE
+from tests.situations.test_situation_table import CALL, measured
+from tests.tiers import examples
+
+CLAIMS = ("held", "ordered", "unique")
+FAMILIES = ("kill", "partition", "pause", "clock")
+SITUATIONS = [situation for situation in ROWS if situation.family in FAMILIES]
+
+
+def fault(family: str) -> Disturbance:
+    return Disturbance(family, "at random" if family else "contention", Place())
+
+
+def generated_run(random: Random, seed: int, call: int, has_table: bool) -> Run:
+    """Returns a run of the search, a first run, or that of a situation. Only an earlier invocation has violations."""
+    claims = random.sample(CLAIMS, random.randint(1, 2))
+    verdict = random.choice([PASS, PASS, PASS, UNSURE])
+    verdicts = {claim: verdict if claim == claims[0] else PASS for claim in claims}
+    if has_table and random.random() < 0.4:
+        situation = random.choice(SITUATIONS)
+        fields = {"nemeses": (situation.family,), "applied": (situation.family,), "workload": "register"}
+        run = replace(measured(seed, situation.name), schedule=SCHEDULE, call=call, **fields)
+        is_claimed = random.random() < 0.7
+        return replace(run, verdict=verdict, claims=verdicts) if is_claimed else replace(run, verdict=UNSURE, claims={})
+    families = random.sample(FAMILIES, random.randint(0, 2))
+    fields = {"seed": seed, "call": call, "nemeses": tuple(families), "applied": tuple(families), "schedule": "swarm"}
+    faults = list(map(fault, families or [""]))
+    if call == 0 and "held" in claims and random.random() < 0.1:
+        return run_with(faults, claims, verdict=FAIL, **fields)
+    run = run_with(faults, claims, is_measuring=random.random() < 0.5, **fields)
+    return replace(run, verdict=verdict, claims=verdicts, doubt="too few requests" * (verdict is UNSURE))
+
+
+def generated_record(random: Random) -> Record:
+    has_table = random.random() < 0.6
+    essentials = [Essential("fault", f"one {family}", family) for family in random.sample(FAMILIES, 2)]
+    call = Call(
+        0,
+        ("raft",),
+        1,
+        claims=tuple(("raft", "register", claim) for claim in CLAIMS[: random.randint(1, 2)]),
+        faults=tuple(NamedFault("raft", family, "") for family in random.sample(FAMILIES, random.randint(0, 1))),
+        tours=CALL.tours if has_table else {},
+        needs_fault=True,
+        is_test=True,
+        essentials=tuple(essentials[: random.randint(0, 2)]),
+    )
+    calls = [replace(call, changes={"raft": "it has changed"}) if random.random() < 0.2 else call for _ in range(3)]
+    numbers = sorted(random.randrange(len(calls)) for _ in range(random.randint(1, 12)))
+    runs = [generated_run(random, seed, number, has_table) for seed, number in enumerate(numbers)]
+    return Record(tuple(calls), tuple(runs), scopes={"raft": scope(map(fault, FAMILIES), claims=CLAIMS)})
+
+
+def rows_of(screen: str) -> dict[str, str]:
+    """Returns the text of each label. The table follows the rows after an empty line."""
+    rows: dict[str, str] = {}
+    label = ""
+    for line in screen.split("\n\n")[1].splitlines():
+        label = line[:10].strip() or label
+        rows[label] = f"{rows.get(label, '')} {line[11:]}"
+    return rows
+
+
+def faults_in(text: str) -> set[str]:
+    return {family for family in FAMILIES if in_words(family) in text or f"one {family}" in text}
+
+
+def claims_in(text: str) -> set[str]:
+    return {claim for claim in CLAIMS if re.search(rf"\b{claim}\b", text)}
+
+
+def section(page: str, heading: str) -> str:
+    return page.partition(f"<h2>{heading}</h2>")[2].partition("</section>")[0]
+
+
+def test_the_summary_the_table_and_the_page_agree(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    for seed in range(examples(20, 1000)):
+        check_outputs(seed, tmp_path, capsys)
+
+
+def check_outputs(seed: int, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    record = generated_record(Random(seed))
+    found = document("raft", record, len(record.calls) - 1, 1.0)
+    show_brief(found, tmp_path, "raft")
+    screen = capsys.readouterr().out
+    page = write_campaign(tmp_path / "page.html", found, tmp_path).read_text()
+    rows = dict.fromkeys(("held", "tried", "untried", "missing", "because"), "") | rows_of(screen)
+    held, tried, missing = claims_in(rows["held"]), faults_in(rows["tried"]), faults_in(rows["missing"])
+    runs, gaps = of_build(record).runs, found["experiments"]["raft"]["gaps"]
+
+    assert tried <= {family for run in runs if run.claims for family in run.applied}
+    assert tried >= {family for run in runs if run.verdict is PASS for family in run.applied}
+    assert held <= {claim for run in runs if run.applied for claim in run.claims if run.claims[claim] is PASS}
+    assert held.isdisjoint(failure.claim for run in runs for failure in run.failures)
+
+    assert faults_in(rows["untried"]).isdisjoint(tried | missing)
+    assert held.isdisjoint(claims_in(rows["untried"]) | claims_in(rows["because"]))
+    assert not any(f"not injected: raft: {family}" in rows["because"] for family in tried)
+    assert not any(f"some {in_words(family)}" not in rows["tried"] for family in tried & missing)
+    assert not (screen.startswith("✓ pass") and (missing or rows["because"]))
+
+    assert faults_in(rows["untried"]).isdisjoint(family for row in found["situations"] for family in row["faults"])
+
+    assert all(
+        escape(row.strip()) in re.sub(r"</bdi></li><li><bdi>", " ", page) for row in map(rows.get, ("held", "tried"))
+    )
+    assert tried == set(FAMILIES).difference(*(gap["faults"] for gap in gaps if gap["kind"] == "fault"))
+    assert not any(f"<bdi>{family}: " in section(page, "Faults that never took effect") for family in tried)
+    judged = {one["claim"] for one in found["experiments"]["raft"]["each"] if one["family"] and one["passed"]}
+    assert judged.isdisjoint(claims_in(rows["untried"]) | claims_in(section(page, "Claims that no run has checked")))
+    assert not (tried and section(page, "Targets without a fault"))
+    assert ("a pass still needs" in page) <= bool(missing)

@@ -1,0 +1,174 @@
+"""The essentials follow from what a system was seen to do, and a pass of `splitbrain test` needs evidence of each."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import cache
+from pathlib import Path
+from random import Random
+from tempfile import TemporaryDirectory
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from splitbrain.harness.batch._workers.budget import Budget
+from splitbrain.harness.batch.campaign._essentials import evidence, plans
+from splitbrain.harness.batch.campaign._essentials.checklist import checklist
+from splitbrain.harness.batch.campaign._essentials.essential import FIRST_RUNS, Essential
+from splitbrain.harness.batch.campaign._essentials.work import do_essentials
+from splitbrain.harness.batch.campaign._overview.coverage import one_line
+from splitbrain.harness.batch.campaign._profiling.profile import Profile
+from splitbrain.harness.batch.campaign._recording.record import Call, Record, Recorder, Run
+from splitbrain.harness.batch.campaign._results.findings import verdict_of
+from splitbrain.harness.batch.campaign._schedules.subject import Subject
+from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Place, PlaceKind
+from splitbrain.harness.batch.campaign._search.search_space import Bounds, SearchSpace, menu
+from splitbrain.harness.batch.campaign._search.stored import Attempt, FaultCount
+from splitbrain.harness.cli._campaign.progress import CampaignProgress
+from splitbrain.harness.contracts._cost import Cost
+from splitbrain.harness.running.planning.plan import PluginSpec
+from tests.harness.batch.campaign.accounts import STEPS, kill, lost, run_with
+from tests.harness.batch.campaign.planning import described
+from tests.harness.batch.campaign.runs import FAIL, PASS, UNSURE, ran
+
+SERVER = {"command": "true", "port": 8080}
+CLIENT = {
+    "http": {
+        "set": {"add": {"request": "POST /{key}/{value}"}, "read": {"request": "GET /{key}", "done": {200: "body"}}}
+    }
+}
+SHOP = {"roles": {"api": SERVER, "db": {"command": "true"}, "mail": {"command": "true"}}, "client": CLIENT}
+SEEN = {
+    "services": [{"role": role, "nodes": 1, "is_entry": role == "api"} for role in SHOP["roles"]],
+    "dependencies": [{"caller": "api", "callee": "db"}],
+    "groups": [],
+    "syncing": ["db"],
+}
+GROUP = Profile.model_validate({"services": [{"role": "", "nodes": 3}]})
+KILL = Essential("fault", "a kill", "kill", "db")
+
+
+@cache
+def shop(**bounds: Any) -> SearchSpace:
+    with TemporaryDirectory() as folder:
+        target = described(Path(folder), **SHOP).target
+    return menu(target, Bounds(**bounds))
+
+
+def line(space: SearchSpace, profile: Profile, *runs: Run) -> str:
+    return one_line((essential.text, essential.role) for essential in checklist(space, profile, runs))
+
+
+def seen(**fields: Any) -> Profile:
+    return Profile.model_validate(SEEN | fields)
+
+
+def test_the_list_follows_from_what_an_application_does() -> None:
+    stops = "concurrent writes; a kill and a SIGTERM of api and db"
+    assert line(shop(), seen()) == f"{stops}; power losses during writes; lost replies"
+    quiet = [{"caller": "api", "callee": "db", "is_quiet": True}]
+    assert line(shop(), seen(syncing=[], dependencies=quiet)) == f"{stops}; a power loss of db"
+
+
+def test_the_list_of_a_group_has_a_failover_only_if_one_can_occur() -> None:
+    raft = menu(PluginSpec(name="raft"), Bounds(workloads=("set",)))
+    assert line(raft, GROUP) == "concurrent writes, a kill, a SIGTERM, a power loss, a partition until a failover"
+    assert line(raft, Profile.model_validate(GROUP.model_dump() | {"failover_ending": "served"})).endswith(
+        "a partition"
+    )
+
+
+def test_the_list_respects_the_named_faults() -> None:
+    assert line(shop(families=("kill", "pause")), seen()) == "a kill of api and db; pauses"
+    assert line(shop(families=()), seen()) == "concurrent writes"
+
+
+def test_the_list_is_open_until_the_first_runs_have_ended() -> None:
+    assert FIRST_RUNS in checklist(shop(), seen(pending=["sweep"]), ())
+    assert not evidence.is_done(FIRST_RUNS, [run_with([STEPS])])
+
+
+def test_each_item_has_a_plan_with_its_fault_and_the_stops_share_one() -> None:
+    essentials = checklist(shop(), seen(), ())
+    planned = plans.for_missing(Subject(shop(), seen(), 0, Random(1)), essentials, ())
+    assert [first.plan.families for first in planned] == [[], ["power"], ["sweep"], ["kill", "restart"]]
+    assert planned[-1].plan.extend > 20, "both roles may ignore their SIGTERM for ten seconds"
+
+
+def at_point(name: str, times: int) -> FaultCount:
+    place = Place(PlaceKind.CRASH_POINT, "db", name=name)
+    return FaultCount.of(Disturbance.at_point("power", "everything", place), times=times)
+
+
+def swept(*counts: FaultCount) -> Run:
+    return ran(schedule="crash-points", attempt=Attempt(claims=("held",), faults=counts))
+
+
+def test_power_losses_count_only_during_writes_and_until_enough_or_all_points_are_hit() -> None:
+    during_writes = Essential("crash-points", "", "power", times=3)
+    in_start = at_point("after-sync log, in the first start", 9)
+    assert not evidence.is_done(during_writes, [swept(in_start, at_point("after-sync log", 0))])
+    assert not evidence.is_done(during_writes, [swept(at_point("before-sync log", 2), at_point("after-sync log", 0))])
+    assert evidence.is_done(during_writes, [swept(at_point("before-sync log", 3), at_point("after-sync log", 0))])
+    assert evidence.is_done(during_writes, [swept(at_point("before-sync log", 1))])
+    assert "a power loss of db" in line(shop(), seen(), swept(in_start)), "it only syncs while it starts"
+
+
+def test_a_fault_counts_only_at_its_place_and_in_a_run_that_passed() -> None:
+    without_effect = Attempt(claims=("held",), faults=(FaultCount.of(kill("db"), is_aimed=True),))
+    others = [run_with([kill("api")]), run_with([kill("db")], verdict=UNSURE), ran(attempt=without_effect)]
+    assert not evidence.is_done(KILL, [*others, run_with([kill("db")], ["held"], excused=("held",))])
+    assert evidence.is_done(KILL, [run_with([kill("db")])])
+    replies = Essential("lost-replies", "", "sweep", variant="lose-reply")
+    assert [evidence.is_done(replies, [run_with([lost(caller, "db", "PUT")])]) for caller in ("clients", "api")] == [
+        False,
+        True,
+    ]
+
+
+@pytest.mark.parametrize(
+    ("earlier", "later", "verdict"),
+    [
+        ({}, {}, PASS),
+        ({}, {"changes": {"raft": "it has changed"}}, UNSURE),
+        ({"bounds": {"workloads": ["set"]}}, {}, UNSURE),
+        ({"bounds": {"cluster": "process"}}, {"bounds": {"cluster": "process"}}, UNSURE),
+        ({"bounds": {"cluster": "process"}, "essentials": (FIRST_RUNS,)}, {"bounds": {"cluster": "process"}}, PASS),
+    ],
+    ids=["same build", "other build", "other options", "real, after a pass", "real, unfinished"],
+)
+def test_an_earlier_invocation_counts_only_if_the_system_is_the_same(earlier: dict, later: dict, verdict: Any) -> None:
+    call = Call(0, ("raft",), 1, is_test=True, essentials=(KILL,))
+    runs = run_with([kill("db")]), run_with([STEPS], call=1)
+    assert verdict_of(Record((replace(call, **earlier), replace(call, **later)), runs), 1) is verdict
+
+
+@pytest.mark.parametrize(
+    ("verdict", "runs_max", "rounds"), [(UNSURE, 9, 3), (FAIL, 0, 1)], ids=["no effect", "no room"]
+)
+def test_the_work_ends_without_progress(verdict: Any, runs_max: int, rounds: int, tmp_path: Path) -> None:
+    seeds, ended = [], []
+
+    def measure(planned: list, *_: Any) -> None:
+        seeds.extend(plan.seed for plan in planned)
+        run = ran(verdict=verdict, schedule="one-family", nemeses=("pause",), doubt="it met no request")
+        ended.extend([run][:runs_max])
+
+    with Recorder(tmp_path, "shop") as recorder:
+        recorder.append({"call": {"at_s": 0, "targets": ["shop"], "from_seed": 1}})
+        runner = SimpleNamespace(ended=ended, measure=measure)
+        may_search = do_essentials(shop(families=("pause",)), seen(), (), runner, recorder, lambda _: None)
+        [essential] = recorder.read().calls[0].essentials
+    assert (may_search, len(set(seeds))) == (bool(runs_max), rounds)
+    assert essential.obstacle == ("it met no request" if runs_max else "")
+
+
+def test_overtime_outlasts_a_budget_and_is_explained() -> None:
+    budget = Budget(wall_s=1e-9, may_include_start=False)
+    assert budget.is_spent
+    budget.overtime = Cost(wall_s=600)
+    progress = CampaignProgress("shop", float("inf"), 0, is_test=True)
+    progress.follow(SimpleNamespace(budget=budget), 0)
+    progress.announce([KILL])
+    assert not budget.is_spent and "of at most 10 min · going on, because a pass needs a kill of db" in progress.line()
