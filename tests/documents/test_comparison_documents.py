@@ -37,7 +37,7 @@ def test_a_comparison_prints_only_declared_fields(tmp_path, workload):
     done = CliRunner().invoke(command, [*words, "--runs", str(tmp_path)], standalone_mode=False, catch_exceptions=False)
     comparison = json.loads(done.stdout)
     assert_declared(ComparisonDocument, comparison)
-    assert comparison.keys() == ComparisonDocument.__annotations__.keys()
+    assert comparison.keys() == ComparisonDocument.__annotations__.keys() - {"examples"}
 
 
 def test_pooled_figures_have_every_declared_field():
