@@ -161,7 +161,6 @@ def _show_answer(out: Console, measured: Targets) -> None:
     for label, column in measured.items():
         if column["problem"] and column["models"] is not None:  # otherwise, the advice quotes it
             out.print(f"{show.plain(label)}: {show.plain(column['problem'])}")
-    out.print("All figures are on the page, and in the output of --verbose.", style="dim")
 
 
 def _show_everything(out: Console, measured: Targets) -> None:
