@@ -75,8 +75,9 @@ def across(targets: Targets, footnotes: cells.Footnotes | None = None) -> list[l
     if len(set(models)) > 1 and len(workloads) == 1 and not any(map(cells.may_keep_stronger_model, targets.values())):
         table.append(["strongest model", *models])
     table += isolation_rows(targets)
-    # The latencies and the loads of different workloads are not comparable, and their advice needs the room.
-    shown = [row for row in _separating(targets) if len(workloads) == 1 or row.field != _CALM]
+    shown = _separating(targets)
+    if len(workloads) > 1:  # each adds its own advice, which leaves room only for the main costs of the faults
+        shown = [row for row in shown if row.head and row.field != _CALM]
     for conditions, rows in _by_conditions(shown, targets).items():
         table += [[line, *("" for _ in targets)] for line in _heading(conditions)]
         table += [[f"  {row.words}", *row.texts(targets, footnotes)] for row in rows]
