@@ -163,10 +163,12 @@ def test_results_are_stored_and_logs_are_escaped(
     latest = tmp_path / "store" / "latest"
     results = (latest / "results.edn").read_text()
     assert results.endswith("\n :valid? true}\n")
-    invoked = (latest / "history.txt").read_text().count("\t:invoke\t") - 6  # the phases, and `new-clients`
+    invoked = (latest / "history.txt").read_text().count(
+        "\t:invoke\t"
+    ) - 7  # the phases, `new-clients` and `close-clients`
     assert f":stats {{:valid? true,\n         :count {invoked},\n" in results
     assert re.search(r":servers \{:send-count 0,\s+:msg-count 0,\s+:msgs-per-op 0.0\}", results)
-    assert len(History.read(latest / "history.edn")) == 2 * (invoked + 6)
+    assert len(History.read(latest / "history.edn")) == 2 * (invoked + 7)
     assert "started" in (latest / "node-logs" / "n1.log").read_text()
 
 

@@ -138,7 +138,9 @@ def test_a_hang_of_one_key_fails_unless_the_operation_may_block(
 
 
 def test_a_key_that_recovers_within_the_bound_passes(tmp_path: Path) -> None:
-    outcome = run(tmp_path, "hangs on 3", 45, workload={"name": "set", "rate": 200, "keys": 8}, time=4)
+    outcome = run(
+        tmp_path, "hangs on 3", 45, workload={"name": "set", "rate": 200, "keys": 8}, time=4, expect=["works-again"]
+    )
     assert claim(outcome, "works-again").verdict is Verdict.PASS
     assert outcome.history
     assert [(one.subject, one.has_ended) for one in shortfalls(outcome.history).values()] == [("add of key 3", True)]
