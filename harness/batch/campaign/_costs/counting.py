@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from splitbrain.harness.batch.campaign._costs.model import Costs
+from splitbrain.harness.batch.campaign._costs.timing import steady_load_ns
 from splitbrain.harness.contracts._load.traits import traits_of
 from splitbrain.harness.contracts.faults import Effect, phases, spans
 from splitbrain.harness.contracts.history import History
@@ -89,7 +90,7 @@ def spent_by(plan: Plan, nodes: int, history: History, activity: Activity) -> Sp
     idle_ns = min(marks["settle"] + _DRAINING_NS, settled_ns)
     answers = client_answers(history)
     operations = len(answers.between(marks["load"], marks["heal"]))
-    return Spent(
+    spent = Spent(
         nodes=nodes,
         prices=activity.prices,
         start=activity.prices.starting * activity.cost_before(marks["load"]),
@@ -101,6 +102,14 @@ def spent_by(plan: Plan, nodes: int, history: History, activity: Activity) -> Sp
         idle_s=(settled_ns - idle_ns) / 1e9,
         end=activity.total - activity.cost_before(settled_ns),
     )
+    return _of_rehearsal(spent, history, activity) if plan.rehearse and plan.script else spent
+
+
+def _of_rehearsal(spent: Spent, history: History, activity: Activity) -> Spent:
+    """Keeps only the steady part of the load. The warm-up and the restart would outweigh its few operations."""
+    since_ns, until_ns = steady_load_ns(history)
+    operations, load_s = len(client_answers(history).between(since_ns, until_ns)), (until_ns - since_ns) / 1e9
+    return replace(spent, load=activity.cost(since_ns, until_ns), load_s=load_s, operations=operations, restarts=0)
 
 
 def costs_of(runs: Sequence[Spent]) -> Costs | None:

@@ -19,8 +19,11 @@ from splitbrain.harness.judging.answers import client_answers
 _FACTOR_MIN = 4
 """The factor by which CPU time must exceed a counted cost. An old or busy processor explains up to three."""
 
-_CPU_S_MIN = 0.5
+_CPU_S_MIN = 0.3
 """The least CPU time from which a cost is derived. The simulator reports it ten times a second."""
+
+_WARM_UP_SHARE = 1 / 3
+"""The share of a load's operations that is not timed. A JVM spends seconds on loading classes for the first ones."""
 
 Samples = Sequence[tuple[int, float]]
 """Pairs of a time of the history, in nanoseconds, and the CPU seconds that the run had used by then."""
@@ -40,10 +43,18 @@ class Period:
 
 @dataclass(frozen=True, slots=True)
 class Timing:
-    """The load of a run before its first fault, and the idle time before its final reads."""
+    """The load of a run from its warm-up to its first fault, and the idle time before its final reads."""
 
     loaded: Period = Period()
     idle: Period = Period()
+
+
+def steady_load_ns(history: History) -> tuple[int, int]:
+    """Returns the times at which a finished load has warmed up, and at which its first fault or its end comes."""
+    marks, answers = phases(history), client_answers(history)
+    until_ns = min([marks["heal"].time, *(fault.injected_at_ns for fault in spans(history))])
+    rows = answers.between(marks["load"].time, until_ns)
+    return answers.invoked_ns[rows[int(_WARM_UP_SHARE * len(rows))]] if rows else until_ns, until_ns
 
 
 def timing_of(history: History, samples: Samples) -> Timing:
@@ -60,10 +71,9 @@ def timing_of(history: History, samples: Samples) -> Timing:
         (first_ns, first_s), (last_ns, last_s) = within[0], within[-1]
         return Period(last_s - first_s, (last_ns - first_ns) / 1e9, len(answers.between(first_ns, last_ns)))
 
-    undisturbed_ns = min([marks["heal"], *(fault.injected_at_ns for fault in spans(history))])
     requests_ns = [answers.invoked_ns[row] for row in answers.between(marks["settle"], marks["final"])[:1]]
     idle_ns = min([marks["final"], *requests_ns])
-    return Timing(period(marks["load"], undisturbed_ns), period(marks["settle"], idle_ns))
+    return Timing(period(*steady_load_ns(history)), period(marks["settle"], idle_ns))
 
 
 def corrected(counted: Costs, timings: Sequence[Timing]) -> Costs:

@@ -70,7 +70,7 @@ def test_a_costly_server_fails_its_rehearsal_and_gets_a_short_contention(tmp_pat
         pytest.param(Period(2, 2, 40), Period(), (0.062, 0.01), id="costly requests"),
         pytest.param(Period(2, 2, 40), Period(2, 2), (0.002, 1), id="a busy loop"),
         pytest.param(Period(3.6, 2, 600), Period(0.1, 2), (0.002, 0.01), id="a slow machine"),
-        pytest.param(Period(0.3, 2, 10), Period(), (0.002, 0.01), id="too little to time"),
+        pytest.param(Period(0.2, 2, 10), Period(), (0.002, 0.01), id="too little to time"),
     ],
 )
 def test_cpu_time_replaces_only_a_count_that_is_far_too_low(loaded: Period, idle: Period, expected: object) -> None:
