@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from typing import NamedTuple
 
 from splitbrain.harness._explaining.story.call_steps import call_step
@@ -37,8 +38,8 @@ def race_steps(case: Case) -> Iterator[Step]:
         others = [] if case.subject.write else [call for call in _contenders(case)[1] if call is not race.read]
         rivals_read = _read_before(case, others, race.rival)
         yield from (call_step(case, call) for call in (race.rival, race.read, rivals_read) if call)
-    elif read:
-        yield call_step(case, read, is_at_reply=True)
+    elif read:  # its reply is not known to be the wrong answer, so it gets no mark
+        yield replace(call_step(case, read, is_at_reply=True), is_trouble=False)
     elif case.subject.write:
         yield from (call_step(case, call) for call in _older_arrivals(case))
     elif not case.has_faults:
