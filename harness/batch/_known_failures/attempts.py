@@ -64,6 +64,8 @@ class Attempt:
     """What the verdicts on the claims rest on, such as a check that the plan has turned off."""
     times: RunTimes = field(default_factory=RunTimes)
     """When the load ran, and when the known failure became visible."""
+    anomalies: frozenset[str] = frozenset()
+    """The types of anomaly by which the known failure has shown."""
     files: Mapping[str, str] = field(default_factory=dict)
     """The hashes of the files that simulated programs have read, if the run may count towards a fix."""
     calls_hash: str = ""
@@ -131,8 +133,9 @@ def _with_evidence(attempt: Attempt, outcome: Outcome, failure: KnownFailure, ot
     attempt = replace(attempt, failed=any(evidence(failure, run, judged).shown is Shown.RECURRED for judged in own))
     if outcome.history:
         claims = (claim for claim in outcome.claims if failure.is_about(Judged.of(claim)))
-        violations = (anomaly for claim in claims for anomaly in claim.anomalies if failure.matches(anomaly))
-        attempt = replace(attempt, times=RunTimes.of(outcome.history, violations))
+        violations = [anomaly for claim in claims for anomaly in claim.anomalies if failure.matches(anomaly)]
+        types = frozenset(anomaly.type for anomaly in violations)
+        attempt = replace(attempt, times=RunTimes.of(outcome.history, violations), anomalies=types)
     if not attempt.failed:
         attempt = replace(attempt, doubt=doubts.about_absence(failure, outcome))
     elif doubts.has_other_text(failure, outcome):

@@ -307,9 +307,17 @@ class Reduction:
             trial["doubt"] = attempt.doubt
         self.trials.append(trial)
         run = FailingRun.of(attempt.plan, attempt.faults, attempt.times)
-        if trial["failed"] and set(run.ids) <= set(self.recorded.ids) and run.size < self.smallest.size:
+        is_smaller = set(run.ids) <= set(self.recorded.ids) and run.size < self.smallest.size
+        if trial["failed"] and is_smaller and not self._hides_symptom(attempt):
             self.smallest = run
         self.save()
+
+    def _hides_symptom(self, attempt: Attempt) -> bool:
+        """Returns whether fewer clients or keys have changed the type of the anomaly.
+
+        With one key, for example, a reply that goes to the wrong request looks like any stale read.
+        """
+        return self._stage == "load" and bool(attempt.anomalies) and self.failure.anomaly not in attempt.anomalies
 
 
 def _digest(plan: Plan) -> str:

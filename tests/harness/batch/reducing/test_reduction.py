@@ -103,6 +103,18 @@ def test_the_smallest_run_has_a_short_load_and_few_clients_on_one_key() -> None:
     assert (plan.time, plan.concurrency, plan.workload.options["keys"]) == (2, 2, 1)
 
 
+def test_the_keys_stay_if_one_key_would_show_another_anomaly() -> None:
+    class WithMixedUpReplies(System):
+        def of(self, plans: Iterable[Plan]) -> Iterator[Attempt]:
+            for attempt in super().of(plans):
+                has_one_key = attempt.plan.workload.options.get("keys") == 1
+                yield replace(attempt, anomalies=frozenset(["stale-read" if has_one_key else "unwritten-value"]))
+
+    system = WithMixedUpReplies(lambda _, ids: "pause-4" in ids)
+    plan = reduced(system, reduction_of(failure=replace(FAILURE, anomaly="unwritten-value"))).smallest.plan
+    assert (plan.concurrency, plan.workload.options.get("keys")) == (2, None)
+
+
 @pytest.mark.parametrize("guilty", [["kill-1", "clock-8"], ["pause-2", "clock-2", "kill-5"]])
 def test_each_of_several_faults_is_compared_with_its_absence(guilty: list[str]) -> None:
     cause = reduced(needing(*guilty)).cause
