@@ -78,7 +78,11 @@ def _headline(found: CampaignDocument, failures: Sequence[CampaignFailure], targ
 
 
 def _effort(found: CampaignDocument) -> str:
-    return f"{wording.runs(found['runs'] + found['measuring']['runs'])} ({found['seconds']:.0f} s)"
+    return f"{_runs(found)} ({found['seconds']:.0f} s)"
+
+
+def _runs(found: CampaignDocument) -> str:
+    return wording.runs(found["runs"] + found["measuring"]["runs"])
 
 
 def _of_failures(found: CampaignDocument, failures: Sequence[CampaignFailure], runs_root: Path) -> Iterator[_Row]:
@@ -88,7 +92,7 @@ def _of_failures(found: CampaignDocument, failures: Sequence[CampaignFailure], r
     again = "again " if failure["times"] > failure["here"] else ""
     if "finding" not in failure:
         yield "claim", wording.in_words(failure)
-    yield "found", f"{again}with the workload {failure['workload']}, {under}, in {_effort(found)}"
+    yield "found", f"{again}with the workload {failure['workload']}, {under}, in {_runs(found)}"
     symptoms = (f"{printed(other['claim'])}: {other['anomaly']}" for other in (*failure.get("also", ()), *others))
     if also := list(dict.fromkeys(symptoms)):
         yield "also", coverage.listed(also, "; ")
