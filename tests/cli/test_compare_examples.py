@@ -11,7 +11,9 @@ from typing import Any
 import pytest
 from cli.conftest import Splitbrain
 
+from splitbrain.harness.contracts._documents.comparison import ComparisonDocument
 from tests.docs import pages
+from tests.documents.declared import assert_declared
 from tests.situations.recount import Event, figures_of, loss_duration_s, operations, refusal_s
 
 README = pages.read(Path(__file__).parents[2] / "README.md")
@@ -54,6 +56,7 @@ def oversold_and_turned_away(history: list[Event]) -> tuple[int, int]:
 def test_each_example_says_what_to_choose_and_what_that_costs(splitbrain: Splitbrain) -> None:
     words = ("compare", "raft", "multi-leader", "--workload", "checkout", "--workload", "dns", "--time", "9s")
     compared: Any = splitbrain.json(*words, "--seed", "1", "--markdown", "examples.md", "--csv", "examples.csv")
+    assert_declared(ComparisonDocument, compared)
     checkout, dns = compared["examples"]
     assert (checkout["chosen"], dns["chosen"]) == (["raft"], ["multi-leader"])
     assert compared["headline"] == [

@@ -42,6 +42,8 @@ def commands_of(file: Path) -> Iterator[Any]:
     """Returns the commands of a page as test parameters. The wheel's check also runs the README's."""
     commands = [command for command in pages.read(file).commands if command.run]
     for number, command in enumerate(commands, 1):
+        if file == README and command.script.startswith("splitbrain compare"):
+            continue  # tests/cli/test_compare_examples.py runs it, and the wheel's check compares its screen
         marks = []
         if command.needs in CLUSTERS:
             marks.append(getattr(pytest.mark, command.needs))

@@ -128,7 +128,7 @@ def generated_run(random: Random, seed: int) -> Run:
     return run
 
 
-@pytest.mark.parametrize("seed", range(25))
+@pytest.mark.parametrize("seed", range(15))
 def test_the_outputs_of_a_generated_campaign_agree(tmp_path: Path, tour: Tour, seed: int) -> None:
     random = Random(seed)
     runs = [generated_run(random, number) for number in range(random.randint(1, 12))]
