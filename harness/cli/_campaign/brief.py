@@ -15,7 +15,7 @@ from splitbrain.harness.batch.campaign._overview.sentences import caveats, chang
 from splitbrain.harness.batch.campaign._results.uninjected import is_impossible
 from splitbrain.harness.cli import show
 from splitbrain.harness.cli._campaign import fixes, summary, tables, wording
-from splitbrain.harness.cli._campaign.next_step import USUAL_LARGER_LIMIT, next_step
+from splitbrain.harness.cli._campaign.next_step import Continuation, next_step
 from splitbrain.harness.cli._failed_runs import print_rows
 from splitbrain.harness.cli._wrapping import print_row
 from splitbrain.harness.contracts._checker_names import printed
@@ -31,11 +31,11 @@ def show_brief(
     runs_root: Path,
     target: str,
     fix_rows: Iterable[_Row] = (),
-    larger_limit: str = USUAL_LARGER_LIMIT,
+    continuation: Continuation | None = None,
 ) -> None:
     """Prints the answer of a campaign that stops at its first failure.
 
-    `fix_rows` tell of its earlier failures, and `larger_limit` has the options with which it would have gone further.
+    `fix_rows` tell of its earlier failures.
     """
     out = show.console()
     failures = [failure for failure in found["failures"] if failure["here"]]
@@ -46,7 +46,8 @@ def show_brief(
     elif obstacle := found.get("mistake") or next(iter(found["problems"]), None):
         for line in obstacle["why"].splitlines():
             print_row(out, "  ", show.plain(line))
-    rows = _of_failures(found, failures, runs_root) if failures else _of_search(found, runs_root, larger_limit)
+    continuation = continuation or Continuation()
+    rows = _of_failures(found, failures, runs_root) if failures else _of_search(found, runs_root, continuation)
     out.print()
     _print_rows([*fix_rows, *rows])
     if not (failures or "mistake" in found) and (table := list(tables.table_lines(found, runs_root))):
@@ -107,9 +108,9 @@ def _of_failures(found: CampaignDocument, failures: Sequence[CampaignFailure], r
         yield "next", finding["next"]
 
 
-def _of_search(found: CampaignDocument, runs_root: Path, larger_limit: str) -> Iterator[_Row]:
+def _of_search(found: CampaignDocument, runs_root: Path, continuation: Continuation) -> Iterator[_Row]:
     if "mistake" in found:
-        yield "next", next_step(found, runs_root, larger_limit)
+        yield "next", next_step(found, runs_root, continuation)
         return
     if not found["problems"]:
         yield from (("because", obstacle) for obstacle in _obstacles(found))
@@ -121,7 +122,7 @@ def _of_search(found: CampaignDocument, runs_root: Path, larger_limit: str) -> I
             yield "earlier", f"{printed(failure['claim'])} was violated before{advice}"
     if found.get("page"):
         yield "page", str(found["page"])
-    yield "next", next_step(found, runs_root, larger_limit)
+    yield "next", next_step(found, runs_root, continuation)
 
 
 def _obstacles(found: CampaignDocument) -> Iterator[str]:

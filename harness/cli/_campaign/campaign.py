@@ -43,7 +43,7 @@ from splitbrain.harness.cli._campaign import fixes
 from splitbrain.harness.cli._campaign import table as campaign_table
 from splitbrain.harness.cli._campaign.brief import show_brief
 from splitbrain.harness.cli._campaign.known_rows import KnownRows
-from splitbrain.harness.cli._campaign.next_step import larger_limit
+from splitbrain.harness.cli._campaign.next_step import Continuation, larger_limit
 from splitbrain.harness.cli._campaign.page import with_page
 from splitbrain.harness.cli._campaign.progress import CampaignProgress
 from splitbrain.harness.cli._campaign.summary import show_summary
@@ -229,9 +229,10 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
     if as_json:
         echo(json.dumps(found))
     elif is_brief:
+        continuation = Continuation(larger_limit(given_limits, found["runs"]), bounds.cluster != "sim")
         with saving():
             fix_rows = fixes.rows(found, earlier.verifications, targets[0])
-            show_brief(found, runs_root, specs[0].name, fix_rows, larger_limit(given_limits, found["runs"]))
+            show_brief(found, runs_root, specs[0].name, fix_rows, continuation)
     else:
         show = campaign_table.show_answer if given.get("verbose", True) else show_summary
         with saving():

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import math
 from pathlib import Path
+from typing import NamedTuple
 
 from splitbrain.harness.batch.campaign._results.own_evidence import UNREPEATABLE
 from splitbrain.harness.batch.campaign._results.uninjected import is_impossible
@@ -17,7 +18,16 @@ _LONGER, _LONG_S = 10, 600
 """A suggested limit is this many times the present one, and a suggested budget is at least this long."""
 
 
-USUAL_LARGER_LIMIT = "--budget 10m"
+class Continuation(NamedTuple):
+    """How the search can go further.
+
+    Attributes:
+        larger_limit: The options with which it would have done so.
+        redoes_essentials: Whether a repetition after a pass begins the list anew, as on a real cluster.
+    """
+
+    larger_limit: str = "--budget 10m"
+    redoes_essentials: bool = False
 
 
 def larger_limit(settings: Settings, seeded_runs: int) -> str:
@@ -25,7 +35,7 @@ def larger_limit(settings: Settings, seeded_runs: int) -> str:
     budgets_s = {"--budget": settings.budget_s, "--cpu-budget": settings.cpu_budget_s}
     given = {option: limit_s for option, limit_s in budgets_s.items() if math.isfinite(limit_s)}
     if not given:
-        return USUAL_LARGER_LIMIT
+        return Continuation().larger_limit
     if seeded_runs >= settings.runs_max:
         return f"--seeds {_LONGER * int(settings.runs_max)}"
     return " ".join(f"{option} {_longer_minutes(limit_s)}m" for option, limit_s in given.items())
@@ -35,8 +45,8 @@ def _longer_minutes(limit_s: float) -> int:
     return math.ceil(max(_LONG_S, _LONGER * limit_s) / 60)
 
 
-def next_step(found: CampaignDocument, runs_root: Path, larger: str) -> str:
-    """Returns the advice. `larger` are the options with which the search would have gone further."""
+def next_step(found: CampaignDocument, runs_root: Path, continuation: Continuation) -> str:
+    larger = continuation.larger_limit
     undecided = found["problems"] or found["unproven"]
     if "mistake" in found or any(run["run"] for run in undecided):
         return summary.next_step(found, (), runs_root)
@@ -49,6 +59,8 @@ def next_step(found: CampaignDocument, runs_root: Path, larger: str) -> str:
         return "`splitbrain campaign` with this target and --keep all saves every run, and their reports say more"
     if missing:
         return f"repeat the command, which begins with what is missing and finishes at least one run; or give {larger}"
+    if continuation.redoes_essentials:
+        return f"{larger} leaves time for the untried; a repetition on a real cluster begins with the essentials again"
     accounts = found["experiments"].values()
     is_all_tried = bool(accounts) and not any(account["untried"] for account in accounts)
     rest = "other seeds" if is_all_tried else "the untried"

@@ -18,7 +18,7 @@ from splitbrain.harness.batch.campaign._results.findings import document
 from splitbrain.harness.batch.campaign._search import caveats
 from splitbrain.harness.batch.campaign.runner import Settings
 from splitbrain.harness.cli._campaign.brief import show_brief
-from splitbrain.harness.cli._campaign.next_step import larger_limit
+from splitbrain.harness.cli._campaign.next_step import Continuation, larger_limit, next_step
 from splitbrain.harness.cli._campaign.summary import show_summary
 from splitbrain.harness.running.planning.file_records import sha256
 from splitbrain.reports._campaign.page import context
@@ -111,6 +111,11 @@ def test_the_suggested_limit_is_larger_than_the_one_that_ended_the_search() -> N
     assert suggested(budget_s=60) == "--budget 10m"
     assert suggested(cpu_budget_s=1800) == "--cpu-budget 300m"
     assert suggested(budget_s=60, runs_max=3) == "--seeds 30"
+
+
+def test_a_repetition_is_not_said_to_go_on_if_it_redoes_the_essentials() -> None:
+    advice = next_step(latest(run_with([STEPS])), Path("runs"), Continuation(redoes_essentials=True))
+    assert advice.startswith("--budget 10m leaves time") and "goes on" not in advice
 
 
 def test_the_runs_of_an_earlier_build_are_no_evidence_but_its_failures_stay(capsys: Capture) -> None:
