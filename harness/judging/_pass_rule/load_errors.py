@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from fractions import Fraction
 from math import exp, log
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from splitbrain.harness.judging._pass_rule import contention
 from splitbrain.harness.judging._pass_rule.attempts import PATIENCE_NS, Attempt, Reply, function_of
 from splitbrain.harness.judging._pass_rule.recovery import Shortfall
-from splitbrain.harness.judging._pass_rule.refusals import wording
+from splitbrain.harness.judging.common_errors import error_text
 
 _GAPS = 15
 """An error has ended once it is absent for this many of its mean gaps. By chance, that happens once in 3 million."""
@@ -30,9 +31,12 @@ _NEIGHBOURS = 20
 
 _KEYS_NAMED_MAX = 3
 
+_VARYING = re.compile(r"[\w-]*\d[\w-]*")
+"""Matches a word with a digit, such as a key, a node or the ID of a request."""
+
 
 class Request(NamedTuple):
-    """An attempt of the load. `error` is its wording, or "" if it was served."""
+    """An attempt of the load. `error` identifies its error, or "" if it was served."""
 
     attempt: Attempt
     error: str
@@ -45,9 +49,15 @@ def requests_of(attempts: Iterable[Attempt], unconditional: Collection[str]) -> 
     def request_of(attempt: Attempt) -> Request:
         has_condition = function_of(attempt.kind) not in unconditional
         is_served = attempt.reply is Reply.SERVED or (attempt.reply is Reply.DECLINED and has_condition)
-        return Request(attempt, "" if is_served else wording(attempt.error), has_condition)
+        return Request(attempt, "" if is_served else _identity(attempt.error), has_condition)
 
     return list(map(request_of, attempts))
+
+
+def _identity(error: Any) -> str:
+    """Returns the code and the words of an error, without what differs from one request to the next."""
+    code = error.get("status", error.get("code")) if isinstance(error, Mapping) else None
+    return f"{code} {_VARYING.sub('', error_text(error))}"
 
 
 class OpenError(NamedTuple):
