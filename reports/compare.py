@@ -61,7 +61,8 @@ QUESTIONS = (
     ("model", "Strongest model not refuted", "Strongest model"),
     ("violation", "Violation found", ""),
     ("failovers", "Failovers", "Failovers"),
-    ("outage", "Longest outage of writes", "Outage"),
+    ("refused", "Writes refused", "Writes refused"),
+    ("outage", "Longest time in which no client's write was kept", ""),
     ("majority", "Answered on the majority side, during partitions", "Answered, majority"),
     ("minority", "Answered on the minority side, during partitions", "Answered, minority"),
     ("calm", "Latency without faults, median and p99", "Latency, no faults"),
@@ -83,6 +84,7 @@ _FIELDS = {
     "minority": "sides",
     "faults": "latency_ms",
     "failovers": "failovers",
+    "refused": "refused_clients",
     "outage": "outage_s",
     "stalest": "staleness_ms",
     "stale": "stale_reads",
@@ -152,8 +154,18 @@ class ComparisonRow:
     @classmethod
     def of(cls, target: str, column: TargetFigures, folder: Path) -> ComparisonRow:
         """Builds a row from a target's entry in `compare --json`. `folder` is the directory of the page."""
+        return cls._of_figures(target, column, *_run(Path(str(column.get("run"))), folder))
+
+    @classmethod
+    def _of_figures(
+        cls,
+        target: str,
+        column: TargetFigures,
+        run: RunData | None = None,
+        report: str | None = None,
+        problem: str = "",
+    ) -> ComparisonRow:
         violation, available = column.get("violation"), column.get("availability") or {}
-        run, report, problem = _run(Path(str(column.get("run"))), folder)
         latency = column.get("latency_ms") or {}
         return cls(
             target,
@@ -257,6 +269,11 @@ def write_comparison(measured: Targets, folder: Path) -> Path:
     return write(folder / f"{name}{min(seeds, default='')}.html", comparison(rows))
 
 
+def _headline_of(measured: Targets) -> list[str]:
+    """Returns the clauses of the page's headline, for the terminal. It needs none of the stored runs."""
+    return headline([ComparisonRow._of_figures(target, column) for target, column in measured.items()])
+
+
 def comparison(rows: Sequence[ComparisonRow]) -> str:
     """Renders the comparison page. The charts of all targets share their scales."""
     runs = [row.run for row in rows if row.run]
@@ -265,6 +282,7 @@ def comparison(rows: Sequence[ComparisonRow]) -> str:
     is_known = {
         **dict.fromkeys(("stance", "majority", "minority"), not are_single),
         "stale": any("stale_reads" in row.measured for row in rows),
+        "refused": all("refused_clients" in row.measured for row in rows),
         "consistent": all(row.has_findings for row in rows),
         **dict.fromkeys(("failovers", "outage", "agreed"), all("outage_s" in row.measured for row in rows)),
     }

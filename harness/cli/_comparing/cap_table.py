@@ -66,6 +66,8 @@ _OF_FAILOVERS = (
     Question("replicas agreed again", "replicas agreed", "consistency", cells.agreement, field="converged"),
 )
 
+_REFUSED_CLIENTS = Question("writes refused", "writes refused", "availability", cells.refused_clients)
+
 QUESTIONS = (
     Question("strongest model not refuted", "strongest model", "consistency", lambda column: _model(column)),
     Question("violation found", "violation", None, lambda column: _violation(column)),
@@ -182,6 +184,7 @@ def _questions(columns: Mapping[str, Column]) -> list[Question]:
     known = [
         *findings,
         *of_failovers,
+        *[_REFUSED_CLIENTS] * all("refused_clients" in column for column in columns.values()),
         *(question for question in QUESTIONS if has_share or question is not _STALE_READS),
     ]
     are_single = cells.are_single_servers(columns.values())
@@ -218,7 +221,10 @@ def markdown(columns: Mapping[str, Column], caption: str) -> str:
     others = filter(None, [_by_region(columns), tipping.table(columns), cells.extra_runs(columns)])
     blocks = [caption, main, _markdown_list(footnotes.lines()), *map(_markdown_table, others)]
     for choice in advise(columns):
-        blocks += [f"**{_cell(choice['need'])}:** {_cell(choice['answer'])}", _markdown_list(choice["costs"])]
+        blocks += [
+            f"**{_cell(choice['need'])}:** {_cell(choice['answer'])}",
+            _markdown_list(choice["costs"]),
+        ]
     if notes := _markdown_list(cells.notes(columns)):
         blocks += ["**Notes:**", notes]
     return "\n\n".join(filter(None, blocks)) + "\n"
@@ -234,11 +240,16 @@ def _markdown_table(table: list[list[str]]) -> str:
 
 
 def write_markdown(file: Path, columns: Mapping[str, Column], caption: str) -> None:
-    """Writes the table between the `BEGIN` and `END` markers in `file`. Creates the file if it does not exist.
+    """Writes the table between the `BEGIN` and `END` markers in `file` (see `_write_between_markers`)."""
+    _write_between_markers(file, markdown(columns, caption))
+
+
+def _write_between_markers(file: Path, content: str) -> None:
+    """Writes Markdown between the `BEGIN` and `END` markers in `file`. Creates the file if it does not exist.
 
     Raises `UsageError` if an existing file lacks the markers, so that hand-written text is never overwritten.
     """
-    text = f"{BEGIN}\n{markdown(columns, caption)}{END}\n"
+    text = f"{BEGIN}\n{content}{END}\n"
     try:
         if file.exists():
             before, found, rest = file.read_text(encoding="utf-8").partition(f"{BEGIN}\n")
@@ -281,7 +292,7 @@ def _none(column: Column) -> str:
 
 
 def _lost(column: Column) -> str:
-    return cells.beside(cells.losses(column), cells.per_run(column, "lost_writes"))
+    return cells.beside(cells.timed_losses(column), cells.per_run(column, "lost_writes"))
 
 
 def _stalest(column: Column) -> str:

@@ -24,6 +24,7 @@ from splitbrain.harness.contracts._documents.situation_table import (
     FailoverCell,
     LossCell,
     OutageCell,
+    RefusalCell,
     Remark,
     SituationRow,
     StrongestModelCell,
@@ -63,7 +64,7 @@ class Sample(NamedTuple):
 
     @property
     def lacks_failover(self) -> bool:
-        """Whether the run belongs to a row about a failover, and had none. Only its damage then means something."""
+        """Whether the run belongs to a row about a failover, and had none. It then says nothing about one."""
         return BY_NAME[self.run.situation] in FAILOVERS and (self.has_waited_in_vain or self.impact.failovers == 0)
 
 
@@ -102,7 +103,7 @@ def _row(target: str, tour: TourEntry, situation: Situation, runs: Sequence[Run]
     # A failover loses only the writes that it happens to meet, so one that lost none says little after one that did.
     lossy = [sample for sample in samples_of(runs, *FAILOVERS) if sample.impact.lost_writes]
     related = [sample for sample in lossy if sample.may_have_failed_over and has_failover(samples)]
-    losses = losses_of([sample for sample in samples if sample.shows_loss] or failed_over)
+    losses = losses_of([sample for sample in samples if sample.shows_loss] or failed_over or samples)
     is_lucky = bool(related and losses and not losses["count"]) and situation is not OTHER
     return {
         "target": target,
@@ -116,6 +117,7 @@ def _row(target: str, tour: TourEntry, situation: Situation, runs: Sequence[Run]
         "faults": sorted({family for run in own for family in run.applied}),
         "failovers": _failovers(samples),
         "outage": outage_of(situation, samples),
+        "refused_clients": refusals_of(samples),
         "lost_writes": losses,
         # A model that holds under a fault must also hold before it.
         "model": model_of(tour["workload"], samples, refuting=[*related, *samples_of(runs, situation, NO_FAULT)]),
@@ -153,6 +155,7 @@ def _notes(situation: Situation, samples: Sequence[Sample]) -> Iterator[str]:
         yield f"the fault hit one node of a system with {primaries} primaries"
     if any(circumstances.is_promoted for circumstances in done):
         yield "the operator's command promoted a standby, and the outage includes no time for a person to react"
+    yield from [sample.run.circumstances.stayed_down for sample in samples if sample.run.circumstances.stayed_down][-1:]
     if vain := [sample.run.circumstances for sample in controlled if sample.has_waited_in_vain]:
         within = f" within {vain[-1].vain_wait_s:.0f} s" if vain[-1].vain_wait_s else ""
         share = f" in {len(vain)} of {len(controlled)} runs that waited" if len(vain) < len(controlled) else ""
@@ -194,6 +197,20 @@ def outage_of(situation: Situation, samples: Sequence[Sample]) -> OutageCell | N
     return cell
 
 
+def refusals_of(samples: Sequence[Sample]) -> RefusalCell | None:
+    """Leaves out the runs of the search, as `outage_of` does."""
+    measured = [sample for sample in samples if sample.run.is_controlled and sample.impact.refused_clients is not None]
+    if not measured:
+        return None
+    worst = _worst(measured, weight_of_refusals)
+    return {"sides": worst.impact.refused_clients_json() or [], **_address(worst)}
+
+
+def weight_of_refusals(impact: Impact) -> float:
+    """Orders runs by the sum of the times for which their sides were refused."""
+    return sum(refused.seconds for refused in impact.refused_clients or ())
+
+
 def losses_of(samples: Sequence[Sample]) -> LossCell | None:
     """Prefers the loss of a single fault. That of a search's run grows with the number of its faults, and its load."""
     measured = [sample for sample in samples if sample.impact.lost_writes is not None]
@@ -205,13 +222,17 @@ def losses_of(samples: Sequence[Sample]) -> LossCell | None:
     is_violation = any(sample.run.failures for sample in samples if sample.shows_loss)
     measured = [sample for sample in measured if sample.run.is_controlled and sample.impact.lost_writes] or measured
     worst = _worst(sorted(measured, key=lambda sample: sample.impact.acknowledged_writes or 0), weight_of_loss)
-    return {
+    cell: LossCell = {
         "count": worst.impact.lost_writes or 0,
         "acknowledged": worst.impact.acknowledged_writes or 0,
         "is_lower_bound": not worst.impact.is_loss_exact,
         "is_violation": is_violation,
-        **_address(worst),
+        "seed": worst.run.seed,
+        "run": worst.run.folder,
     }
+    if worst.impact.loss_duration_s is not None:
+        cell["duration_s"] = worst.impact.loss_duration_s
+    return cell
 
 
 def weight_of_loss(impact: Impact) -> float:
