@@ -10,7 +10,7 @@ from typing import NamedTuple
 from splitbrain.harness.batch.campaign._costs.sizing import as_burst
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._schedules import failover_probes, probe
-from splitbrain.harness.batch.campaign._schedules.probe import rehearsal_of
+from splitbrain.harness.batch.campaign._schedules.probe import early_power_loss, rehearsal_of
 from splitbrain.harness.batch.campaign._schedules.subject import USUAL_NODES
 from splitbrain.harness.batch.campaign._search import scripts
 from splitbrain.harness.batch.campaign._search.aims import Aims, aims_of
@@ -152,6 +152,12 @@ def of_schedule(space: SearchSpace, profile: Profile, schedule: Schedule) -> Fir
 def crashes(space: SearchSpace, profile: Profile, budget: float) -> FirstPlan | None:
     """Returns the run with stalls and restarts, unless no claim covers them or the user has chosen their timing."""
     first = of_schedule(space, profile, probe(space, profile, budget))
+    return first if first and first.plan.script else None
+
+
+def first_start(space: SearchSpace, profile: Profile) -> FirstPlan | None:
+    """Returns the run that loses the unsynced files of the first start, if the system was seen to sync any others."""
+    first = of_schedule(space, profile, early_power_loss(space, profile)) if profile.syncing else None
     return first if first and first.plan.script else None
 
 

@@ -46,6 +46,7 @@ class Step(StrEnum):
     SWEEP = "sweep"
     FAILOVER = "failover"
     WRONG_CLOCK = "wrong clock"
+    FIRST_START = "first start"
     LARGE_VALUES = "large values"
 
 
@@ -148,6 +149,8 @@ class _FirstRuns:
         yield from self._take(early)
         if not is_left_to_search:
             yield from self._take(self._affordable([(Step.WRONG_CLOCK, self._of_schedule(WRONG_CLOCK))]))
+            # This comes last, because many programs have that defect, and it would hide their others.
+            yield from self._take(self._affordable([(Step.FIRST_START, first_plans.first_start(space, self._profile))]))
 
     def _with_large_values(self) -> _Runs:
         space = self._space

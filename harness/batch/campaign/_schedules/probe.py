@@ -71,6 +71,20 @@ def probe(space: SearchSpace, profile: Profile, budget: float = MEASURING_MAX / 
     )
 
 
+def early_power_loss(space: SearchSpace, profile: Profile) -> ScriptedSchedule:
+    """Returns a power loss soon after the first start, which takes whatever that start has left unsynced."""
+    system = space.system_with(USUAL_NODES)
+    syncing = [node for role in profile.syncing or () for node in system.roles.get(role, ())]
+    power_loss = fault("power", targets=syncing if len(system.roles) > 1 else "all", loses="all")
+    return ScriptedSchedule(
+        "probe",
+        in_turn([Step(power_loss, _DOWNTIME_S, _OUTAGE)]),
+        about="power",
+        load=Load(rates=(_RATE,), crowds=0),
+        conditions=Conditions(nodes=(USUAL_NODES,), variants=0, is_harsh=True, synced_setups=0),
+    )
+
+
 def _stalls(subject: Subject) -> list[Step]:
     """Returns a stall of each dependency. Those whose timeout is still unknown come first."""
     unknown_first = sorted(subject.dependencies, key=lambda link: bool(link.timeout_s) and not link.is_guess)

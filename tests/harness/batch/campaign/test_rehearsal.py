@@ -14,7 +14,7 @@ from splitbrain.harness.batch.campaign._costs.model import Costs
 from splitbrain.harness.batch.campaign._costs.sizing import RUN_MAX, cost_s, overrun_s
 from splitbrain.harness.batch.campaign._costs.timing import Period, Timing, corrected
 from splitbrain.harness.batch.campaign._profiling.admitted_clients import admitted_per_node
-from splitbrain.harness.batch.campaign._profiling.first_plans import contended, rehearsal
+from splitbrain.harness.batch.campaign._profiling.first_plans import contended, first_start, rehearsal
 from splitbrain.harness.batch.campaign._profiling.measuring import first_runs
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._profiling.readings import Instruments, profile_of
@@ -119,3 +119,11 @@ def test_a_run_that_overruns_is_judged_on_what_it_recorded(tmp_path: Path, bug: 
     [claim] = run.judged
     assert (claim.verdict, run.problem, run.is_abandoned) == (verdict, "", False)
     assert verdict is Verdict.FAIL or (claim.is_outage and "--quota cpu=2s" in claim.why)
+
+
+@needs_supervisor
+def test_a_system_that_syncs_loses_the_unsynced_files_of_its_first_start(tmp_path: Path) -> None:
+    space = server(tmp_path, claims=["linearizable"])
+    [power_loss] = first_start(space, Profile(syncing=("",))).plan.script
+    assert (power_loss.family, power_loss.options["loses"]) == ("power", "all")
+    assert "sync_setup" not in power_loss.options and first_start(space, Profile(syncing=())) is None
