@@ -13,6 +13,7 @@ from splitbrain.harness.batch.campaign._results.findings import document
 from splitbrain.harness.batch.campaign._situations import text
 from splitbrain.harness.batch.campaign._situations.catalogue import situation_of
 from splitbrain.harness.batch.campaign._situations.table import table
+from splitbrain.harness.cli._campaign.brief import show_brief
 from splitbrain.harness.cli._campaign.summary import show_summary
 from splitbrain.harness.judging._impact.impact import Impact, RefusedClients
 from splitbrain.reports._campaign.page import write_campaign
@@ -121,6 +122,12 @@ def test_a_loss_is_a_measurement_unless_a_claim_forbids_it(capsys: pytest.Captur
     assert f"primary cut off: {sentence}" in capsys.readouterr().out
     assert answer["exit_code"] == 0
     assert not shown(replace(lossy, verdict=FAIL, failures=ran(1, FAIL).failures)).damage
+
+
+def test_a_failure_does_not_hide_the_rows_that_are_known(capsys: pytest.CaptureFixture[str]) -> None:
+    show_brief(document("nightly", Record((CALL,), (measured(), ran(2, FAIL))), 0, 1.0), Path("runs"), "raft")
+    printed = capsys.readouterr().out
+    assert "primary cut off" in printed and "0 of 646" in printed and "primary killed" not in printed
 
 
 @pytest.mark.parametrize(

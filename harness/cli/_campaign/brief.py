@@ -49,7 +49,8 @@ def show_brief(
     rows = _of_failures(found, failures, runs_root) if failures else _of_search(found, runs_root, larger_limit)
     out.print()
     _print_rows([*fix_rows, *rows])
-    if not (failures or "mistake" in found) and (table := list(tables.table_lines(found, runs_root))):
+    lines = tables.known_failover_lines(found) if failures else tables.table_lines(found, runs_root)
+    if "mistake" not in found and (table := list(lines)):
         out.print()
         for line in table:
             out.print(line)

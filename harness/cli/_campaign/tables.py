@@ -16,6 +16,7 @@ from splitbrain.harness.batch.campaign._isolation import (
 )
 from splitbrain.harness.batch.campaign._results.cells import NOT_TESTED, Cell, Proof, Rows, proofs
 from splitbrain.harness.batch.campaign._situations import text as situation_text
+from splitbrain.harness.batch.campaign._situations.catalogue import FAILOVERS
 from splitbrain.harness.cli import show
 from splitbrain.harness.contracts._documents.campaign import CampaignDocument
 
@@ -42,6 +43,16 @@ def table_lines(found: CampaignDocument, runs_root: Path) -> Iterator[str]:
         yield f"[bold]what each fault costs {show.plain(target)}[/]"
         yield from _situations(table, runs_root)
         yield ""
+
+
+def known_failover_lines(found: CampaignDocument) -> Iterator[str]:
+    """Yields only the rows about the primary that have had their own runs, so that a failure stays on the screen."""
+    names = {situation.name for situation in FAILOVERS}
+    known = [row for row in found.get("situations", ()) if row["situation"] in names and row["outage"]]
+    for target, table in situation_text.by_target(known).items():
+        yield f"[bold]what each fault costs {show.plain(target)}[/], as far as it was measured"
+        yield from _aligned(situation_text.HEADINGS, table.rows, range(len(situation_text.HEADINGS)))
+        yield from (f"  {show.plain(note)}" for note in table.notes)
 
 
 def proof_lines(found: CampaignDocument, runs_root: Path) -> Iterator[str]:
