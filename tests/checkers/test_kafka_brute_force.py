@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from splitbrain.checkers._stream.checker import Stream
+from splitbrain.checkers._stream import Stream
 from splitbrain.checkers.log import Log
 from splitbrain.harness.contracts.checker import Budget, Result
 from splitbrain.harness.contracts.verdict import Verdict

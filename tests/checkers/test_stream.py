@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from splitbrain.checkers._stream.checker import Stream
+from splitbrain.checkers._stream import Stream
 from splitbrain.harness.contracts.checker import Budget, Result
 from splitbrain.harness.contracts.errors import HistoryError
 from splitbrain.harness.contracts.operation import Type

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from splitbrain.checkers._stream.checker import Stream
+from splitbrain.checkers._stream import Stream
 from splitbrain.checkers.log import Log
 from splitbrain.harness.contracts.checker import Budget, Result
 from splitbrain.harness.contracts.verdict import Verdict

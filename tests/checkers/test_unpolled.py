@@ -9,7 +9,7 @@ import pytest
 
 from splitbrain import Budget, History, Type, Verdict
 from splitbrain.checkers._losses import consumers
-from splitbrain.checkers._stream.checker import Stream
+from splitbrain.checkers._stream import Stream
 from splitbrain.checkers.log import Log
 from splitbrain.harness._core import Recorder
 from splitbrain.harness.contracts._load.new_clients import NEW_CLIENTS

@@ -6,7 +6,7 @@ import pytest
 from kio.schema.errors import ErrorCode
 
 from splitbrain import Verdict
-from splitbrain.checkers._stream.checker import Stream
+from splitbrain.checkers._stream import Stream
 from splitbrain.harness.contracts.faults import phases
 from splitbrain.harness.contracts.operation import Type
 from tests.saboteurs.saboteur import Scope

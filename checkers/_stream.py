@@ -1,4 +1,4 @@
-"""The checker `stream`."""
+"""The checker of the `stream` workload. It is the checker `log`, with that workload's options."""
 
 from __future__ import annotations
 
