@@ -20,7 +20,7 @@ from starlette.routing import Route
 from splitbrain.harness.contracts._documents.failures import SMALLEST_RUN
 from splitbrain.harness.contracts.errors import SplitbrainError
 from splitbrain.reports._campaign.page import context as campaign_context
-from splitbrain.reports._gate.page import context as gate_context
+from splitbrain.reports._gate import gate_context
 from splitbrain.reports.serve import campaign_chart, download, gates, links, pair, trends
 from splitbrain.reports.serve._commands import PAGE_GROUPS
 from splitbrain.reports.serve._stored_runs import current_report

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from splitbrain.harness.contracts._documents import reading
 from splitbrain.harness.contracts._documents.gate import GateDocument
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.reports._gate.cases import CaseFacts, cases_of
+from splitbrain.reports._gate import CaseFacts, cases_of
 from splitbrain.reports.serve.store import Missing, Store, entries, named, whole
 from splitbrain.reports.text import show
 

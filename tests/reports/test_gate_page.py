@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from splitbrain.reports._gate.page import gate_page
+from splitbrain.reports._gate import gate_page
 from tests.reports.answers import HOSTILE, answer, case, hostile, shown
 from tests.reports.chromium import Chromium
 from tests.reports.first_screen import check_first_screen, on_each_screen

@@ -193,9 +193,9 @@ RENAMED: dict[str, dict[str, str]] = {
     "reports.compare": {"STANCES": "_compat.constants:STANCES"},
     "reports.markdown": {"CHARS_MAX": "_compat.constants:CHARS_MAX"},
     "reports.serve.gates": {
-        "CASES_MAX": "reports._gate.cases:CASES_MAX",
-        "Shown": "reports._gate.cases:Shown",
-        "WITNESS_MAX": "reports._gate.cases:WITNESS_MAX",
+        "CASES_MAX": "reports._gate:CASES_MAX",
+        "Shown": "reports._gate:Shown",
+        "WITNESS_MAX": "reports._gate:WITNESS_MAX",
     },
     "reports.serve.pair": {"HISTORY_BYTES_MAX": "reports.serve._stored_runs:HISTORY_BYTES_MAX"},
     "reports.serve.respond": {"told": "reports.serve.respond:problem_page"},

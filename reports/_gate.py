@@ -1,0 +1,162 @@
+"""Prepares a gate's JSON document for the templates in `templates/gate/`."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from urllib.parse import quote
+
+from splitbrain.harness._explaining.headline import plain
+from splitbrain.harness.batch._gate import wording
+from splitbrain.harness.contracts._checker_names import printed_expectation
+from splitbrain.harness.contracts._documents.gate import CaseDocument, GateDocument, ViolationDocument
+from splitbrain.reports._headlines import few, under_faults
+from splitbrain.reports.data import installed_version
+from splitbrain.reports.page import STYLES, Shell, render
+from splitbrain.reports.serve.query import WORST
+from splitbrain.reports.serve.store import Missing, RunName, Store
+from splitbrain.reports.text import brief, count, show
+
+_SHELL = Shell(styles=(*STYLES, "findings/findings.css", "gate/gate.css"))
+
+
+def gate_page(document: GateDocument, runs_root: Path) -> str:
+    """Returns the page for a file in `runs_root`. Its links are relative, so that the directory can be moved."""
+    store = Store(runs_root)
+
+    def report_address(run: RunName) -> str:
+        return f"./{quote(str(run))}/report.html" if store.has(*run, "report.html") else ""
+
+    return render(
+        "gate/file.html.j2",
+        footer=f"splitbrain {installed_version()} - gate {document['file']}",
+        shell=_SHELL,
+        version=installed_version(),
+        **gate_context(document, store, report_address),
+    )
+
+
+def gate_context(document: GateDocument, store: Store, run_address: Callable[[RunName], str]) -> dict[str, object]:
+    """Returns the variables of `gate/body.html.j2`."""
+
+    def address_of(path: str) -> str:
+        run = saved_run(store, path)
+        return run_address(run) if run else ""
+
+    return {
+        "document": document,
+        "headline": _headline(document),
+        "cases": cases_of(document, store),
+        "verdicts": Counter(case["verdict"] for case in document["cases"]),
+        "address_of": address_of,
+        "wording": wording,
+    }
+
+
+def _headline(document: GateDocument) -> str:
+    verdict = document["verdict"]
+    deciding = [case for case in document["cases"] if case["verdict"] == verdict and not case.get("tolerated")]
+    if not deciding:
+        reasons = (objection["why"] for objection in document.get("objections", ()) if objection["verdict"] == verdict)
+        return f"The gate did not pass: {brief(next(reasons, 'it decided no claim'), 160)}"
+    targets = few((case["target"] for case in deciding), "target")
+    claims = f"the claim {brief(deciding[0]['claim'], 60)}" if len(deciding) == 1 else count(len(deciding), "claim")
+    if verdict == "fail":
+        return f"{targets} violated {claims}"
+    if verdict == "error":
+        return f"An error prevented the test of {claims} about {targets}"
+    if verdict == "inconclusive":
+        return f"The runs did not decide {claims} about {targets}"
+    if with_known := [case["target"] for case in deciding if case["known"]]:
+        return f"{few(with_known, 'target')} showed only known violations"
+    faults = {frozenset((*case["nemeses"], *case.get("test_faults", ()))) for case in deciding}
+    conditions = under_faults(faults.pop()) if len(faults) == 1 else "under the faults that each names"
+    return f"{targets} kept {claims} {conditions}"
+
+
+# What the gate page shows of each case. A stored document is untrusted, so its paths are looked up in a `Store`.
+
+CASES_MAX = 2000
+WITNESS_MAX = 40
+
+
+@dataclass(frozen=True, slots=True)
+class Shown:
+    """The violation reported for a claim. `run` names the run that found the violation, if that run still exists."""
+
+    seed: str
+    anomaly: str
+    message: str
+    witness: tuple[str, ...]
+    command: str
+    run: RunName | None
+
+
+@dataclass(frozen=True, slots=True)
+class CaseFacts:
+    """The result of testing one claim against one target."""
+
+    name: str
+    target: str
+    workload: str
+    nemeses: str
+    verdict: str
+    why: str
+    runs: int
+    shown: Shown | None
+    known: int
+    faults: str = ""
+    """The `nemeses`, and the faults that the tests have injected."""
+    expect: str = ""
+    document: CaseDocument | None = None
+
+
+def cases_of(gate: GateDocument, store: Store) -> tuple[CaseFacts, ...]:
+    """Returns the cases, the worst first."""
+    ordered = sorted(gate["cases"], key=lambda case: WORST.index(case["verdict"]))
+    return tuple(_case(case, store) for case in ordered[:CASES_MAX])
+
+
+def saved_run(store: Store, path: str) -> RunName | None:
+    """Finds a run by the path that it had during the gate. The runs directory may have been moved since."""
+    with suppress(Missing, ValueError):
+        name = RunName.of("/".join(path.replace("\\", "/").rstrip("/").rsplit("/", 2)[-2:]))
+        with store.folder(name.target, name.run):
+            return name
+    return None
+
+
+def _case(case: CaseDocument, store: Store) -> CaseFacts:
+    return CaseFacts(
+        name=_name(case["name"]),
+        target=_name(case["target"]),
+        workload=_name(case["workload"]),
+        nemeses=", ".join(map(_name, case["nemeses"][:16])),
+        verdict=case["verdict"],
+        why=plain(show(case["why"], 2000)),
+        runs=case["runs"],
+        shown=_shown(case["shown"], store) if case["shown"] else None,
+        known=len(case["known"]),
+        faults=_name(wording.faults(case)),
+        expect=show(printed_expectation(case["expect"])).replace('"', ""),
+        document=case,
+    )
+
+
+def _shown(violation: ViolationDocument, store: Store) -> Shown:
+    headline, *_ = wording.explanation(violation)
+    return Shown(
+        seed=str(violation["seed"]),
+        anomaly=_name(violation["anomaly"]),
+        message=plain(show(headline, 2000)),
+        witness=tuple(show(line, 400) for line in violation["witness"][:WITNESS_MAX]),
+        command=show(violation["command"], 1000),
+        run=saved_run(store, violation["run"]),
+    )
+
+
+def _name(text: str) -> str:
+    return show(text, 120)
