@@ -14,6 +14,7 @@ from splitbrain.harness.batch.campaign._schedules import any_system, crash_point
 from splitbrain.harness.batch.campaign._schedules.groups import UNSYNCED
 from splitbrain.harness.batch.campaign._schedules.scripts import Step, in_turn, within
 from splitbrain.harness.batch.campaign._schedules.subject import USUAL_NODES, Subject
+from splitbrain.harness.batch.campaign._search import sweeping
 from splitbrain.harness.batch.campaign._search.candidates import Candidates
 from splitbrain.harness.batch.campaign._search.crash_sweeps import CrashSweeps
 from splitbrain.harness.batch.campaign._search.drafting import drafts
@@ -30,6 +31,7 @@ from splitbrain.harness.batch.campaign._search.schedule import (
     fault,
 )
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace, nodes_min
+from splitbrain.harness.contracts._draws.points import TRIGGER
 from splitbrain.harness.contracts.faults.description import covers
 from splitbrain.harness.contracts.workload import LOST_WRITES
 from splitbrain.harness.judging._impact.failovers import Ending
@@ -163,13 +165,23 @@ def _stopping_fault(subject: Subject, essential: Essential, is_group: bool) -> P
 
 
 def _sweep_of_points(subject: Subject, earlier: Sequence[Run]) -> FirstPlan:
-    """Returns the next run of the search's sweep of power losses, which the search then continues."""
+    """Returns the next run of the search's sweep of power losses, which the search then continues.
+
+    Each has the short form of a first run. Later ones add operator commands, and cost several times as much.
+    """
     space, profile = _covering(subject.space, "power"), subject.profile
     own = [run for run in earlier if run.attempt and run.attempt.part == 0]
     sweep = CrashSweeps(profile)
     for run in own:
         sweep.learn(run, None)
-    candidates = Candidates(space, profile).of((crash_points.CRASH_POINTS, 0), len(own))
+    candidates = Candidates(space, profile).of((crash_points.CRASH_POINTS, 0), depth=0)
     best = max(candidates, key=lambda candidate: (candidate.likelihood, len(candidate.claims)))
     fresh = plan_of(space, profile, sweep.draft_of(best), profile.first_seed + len(own), best.depth)
-    return FirstPlan(sweep.plan(best, fresh), Intent(crash_points.CRASH_POINTS, best.claims, best.aims))
+    plan = sweep.plan(best, fresh if crash_points.is_store(space, profile) else _after_first_start(fresh))
+    return FirstPlan(plan, Intent(crash_points.CRASH_POINTS, best.claims, best.aims))
+
+
+def _after_first_start(plan: Plan) -> Plan:
+    """Spares the first start. With several nodes it would use up the hits, and few clusters promise to survive that."""
+    [power] = plan.nemeses
+    return sweeping.with_options(plan, power.name, trigger=power.options[TRIGGER] | {"first_start": False})

@@ -93,6 +93,7 @@ def test_each_item_has_a_plan_with_its_fault_and_the_stops_share_one() -> None:
     essentials = checklist(shop(), seen(), ())
     planned = plans.for_missing(Subject(shop(), seen(), 0, Random(1)), essentials, ())
     assert [first.plan.families for first in planned] == [[], ["power"], ["sweep"], ["kill", "restart"]]
+    assert planned[1].plan.nemeses[0].options["trigger"]["first_start"] is False
     assert planned[-1].plan.extend > 20, "both roles may ignore their SIGTERM for ten seconds"
 
 
