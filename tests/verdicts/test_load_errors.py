@@ -53,8 +53,22 @@ def test_an_error_must_be_absent_for_the_window_and_for_many_gaps(gap: int, abse
 
 @pytest.mark.parametrize(("earlier", "is_outage"), [(24, False), (25, True)])
 def test_a_short_load_before_the_faults_may_have_missed_an_error(earlier: int, is_outage: bool) -> None:
-    [error] = open_errors(load("." * earlier), load("...x" * 20), WINDOW)
+    [error] = open_errors(load("." * earlier), load("...x" * 500), WINDOW)
     assert error.is_outage is is_outage
+
+
+@pytest.mark.parametrize(("before", "failures"), [(".x" * 3, 2), ("..", 2), (".x" * 50, 9)])
+def test_a_few_failures_prolong_the_load_but_are_no_outage_yet(before: str, failures: int) -> None:
+    [error] = open_errors(load(before), load("x" * failures), WINDOW)
+    assert error.may_be_outage
+    assert not error.is_outage
+    assert outages(load(before), load("x" * 60))
+
+
+@pytest.mark.parametrize(("earlier", "absent", "is_outage"), [(200, 179, True), (200, 180, False), (60, 50, False)])
+def test_an_error_that_has_returned_must_outlast_its_quiet_spells(earlier: int, absent: int, is_outage: bool) -> None:
+    now = load("x" * 100 + "." * 60 + "x" * 100 + "." * absent)
+    assert bool(outages(load("." * earlier), now)) is is_outage
 
 
 def test_errors_of_the_start_excuse_nothing() -> None:
@@ -98,6 +112,13 @@ def test_a_node_that_serves_nothing_is_a_standby_only_if_the_system_had_one() ->
     assert outages(CLEAN, now)
     assert not outages(load(".x" * 100, "standby", node="n3"), now)
     assert outages(load(".x" * 100, "standby", node="n3"), load("x" * 60, "deposed", node="n2"))
+
+
+def test_a_standby_that_refuses_as_before_is_no_outage_even_if_it_gets_all_requests() -> None:
+    before = load(".x" * 100, "standby", node="n2")
+    assert not outages(before, load("x" * 60, "standby", node="n2"))
+    assert outages(before, load("x" * 60, "standby", node="n1"))
+    assert outages(before, load("x" * 60, "broken", node="n2"))
 
 
 def test_random_errors_that_do_not_change_are_hardly_ever_an_outage() -> None:

@@ -6,7 +6,8 @@ import re
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from fractions import Fraction
-from math import exp, log
+from itertools import pairwise
+from math import exp, lgamma, log
 from typing import Any, NamedTuple
 
 from splitbrain.harness.judging._pass_rule import contention
@@ -20,8 +21,11 @@ _GAPS = 15
 _OCCURRENCES = 10
 """The latest occurrences of an error, whose gaps are averaged. Earlier ones may belong to a burst."""
 
+_SPELLS = 3
+"""It must also be absent for this many of its longest quiet spells. Two may adjoin across a pause of the load."""
+
 _CHANCE_MAX = 0.001
-"""A difference counts only if the load before the faults would have been so much better once in a thousand runs."""
+"""A difference counts only if an unchanged system would show it once in a thousand runs."""
 
 _MARGIN = 0.1
 """An error that occurred before the faults may have twice its share, plus this. Contention varies that much."""
@@ -66,16 +70,28 @@ class OpenError(NamedTuple):
     failures: Sequence[Attempt]
     before: Sequence[Request]
     now: Sequence[Request]
-    is_significant: bool
-    """Whether the load before the faults was long enough to show that the error was rarer then."""
+    usual: float
+    """The share of the requests `before` that had the error."""
+    quiet: int
+    """The requests of any kind that must be free of the error, because it has returned after quiet spells."""
 
     @property
     def is_rate_limit(self) -> bool:
         return contention.is_rate_limit(self.failures[-1].error)
 
     @property
+    def may_be_outage(self) -> bool:
+        """Whether the error would be an outage if it kept its share. The load then goes on to find out."""
+        chance = _chance(self.usual, len(self.before), len(self.failures) / len(self.now))
+        return chance < _CHANCE_MAX and not self.is_rate_limit
+
+    @property
     def is_outage(self) -> bool:
-        return self.is_significant and not self.is_rate_limit
+        """Whether there are enough requests, both before and now, to show that the error has become more frequent."""
+        earlier = round(self.usual * len(self.before))
+        return (
+            self.may_be_outage and _fisher(earlier, len(self.before), len(self.failures), len(self.now)) < _CHANCE_MAX
+        )
 
     def shortfall(self) -> Shortfall:
         first, last = self.failures[0], self.failures[-1]
@@ -99,10 +115,11 @@ class OpenError(NamedTuple):
         return f", with errors only on key {' and '.join(sorted(failing))}"
 
 
-def open_errors(before: Sequence[Request], now: Sequence[Request], window: int) -> Iterator[OpenError]:
+def open_errors(before: Sequence[Request], now: Sequence[Request], window: int, quiet: int = 0) -> Iterator[OpenError]:
     """Yields the errors that are more frequent `now` than `before`. The requests are in the order of their ends.
 
-    An error that did not occur in the second half of `before` must be absent from at least the last `window` requests.
+    An error that did not occur in the second half of `before` must be absent from at least the last `window` requests
+    of its kinds, and from the last `quiet` requests of any kind.
     """
     if not any(request.error for request in now):
         return
@@ -115,10 +132,14 @@ def open_errors(before: Sequence[Request], now: Sequence[Request], window: int) 
         earlier = _since_start([request for request in before if request.attempt.kind in its_kinds], error)
         later = [request for request in now if request.attempt.kind in its_kinds]
         usual = _share(earlier, error)
-        if _is_more_frequent(later[-window:], error, usual) if usual else not _has_ended(later, error, window):
+        its_quiet = 0 if usual else max(quiet, _SPELLS * _longest_spell(before, now, error))
+        if usual:
+            is_open = _is_more_frequent(later[-window:], error, usual)
+        else:
+            is_open = not _has_ended(later, error, window) or _places(now, error)[-1] >= len(now) - its_quiet
+        if is_open:
             failures = [request.attempt for request in later if request.error == error]
-            chance = _chance(usual, len(earlier), _share(later, error))
-            yield OpenError(failures, earlier, later, is_significant=chance < _CHANCE_MAX)
+            yield OpenError(failures, earlier, later, usual, its_quiet)
 
 
 def _judged(before: Sequence[Request], now: Sequence[Request]) -> list[Request]:
@@ -129,10 +150,14 @@ def _judged(before: Sequence[Request], now: Sequence[Request]) -> list[Request]:
     """
     errors_before = {request.error for request in before}
     refused_before = {request.attempt.kind for request in before if request.error}
-    serving: defaultdict[str, set[str]] = defaultdict(set)
-    for request in now[len(now) // 2 :]:
-        if not request.error:
-            serving[request.attempt.kind].add(request.attempt.node)
+    node_errors_before = {(request.attempt.node, request.error) for request in before}
+    served_before, serving = _serving_nodes(before), _serving_nodes(now[len(now) // 2 :])
+
+    def is_standby(request: Request) -> bool:
+        kind, node = request.attempt.kind, request.attempt.node
+        was_standby = node not in served_before[kind] and (node, request.error) in node_errors_before
+        is_replaced = kind in refused_before and bool(serving[kind])
+        return node not in serving[kind] and (was_standby or is_replaced)
 
     def is_explained(place: int, request: Request) -> bool:
         failure = request.attempt
@@ -140,11 +165,18 @@ def _judged(before: Sequence[Request], now: Sequence[Request]) -> list[Request]:
             return failure.completed_ns - failure.invoked_ns < PATIENCE_NS
         if request.has_condition and request.error in errors_before:
             return True
-        if failure.kind in refused_before and serving[failure.kind] and failure.node not in serving[failure.kind]:
-            return True
-        return _is_concurrent(now, place) and contention.is_conflict(failure.error)
+        return is_standby(request) or (_is_concurrent(now, place) and contention.is_conflict(failure.error))
 
     return [one for place, one in enumerate(now) if not (one.error and is_explained(place, one))]
+
+
+def _serving_nodes(requests: Iterable[Request]) -> defaultdict[str, set[str]]:
+    """Returns the nodes that have served each kind of operation."""
+    nodes: defaultdict[str, set[str]] = defaultdict(set)
+    for request in requests:
+        if not request.error:
+            nodes[request.attempt.kind].add(request.attempt.node)
+    return nodes
 
 
 def _is_concurrent(requests: Sequence[Request], place: int) -> bool:
@@ -155,12 +187,25 @@ def _is_concurrent(requests: Sequence[Request], place: int) -> bool:
 
 def _since_start(before: Sequence[Request], error: str) -> Sequence[Request]:
     """Leaves out the start of the load, up to the last occurrence of an error or else to the middle."""
-    last = max((place for place, request in enumerate(before) if request.error == error), default=-1)
+    last = max(_places(before, error), default=-1)
     return before[min(last + 1, len(before) // 2) :]
 
 
+def _places(requests: Sequence[Request], error: str) -> list[int]:
+    return [place for place, request in enumerate(requests) if request.error == error]
+
+
+def _longest_spell(before: Sequence[Request], now: Sequence[Request], error: str) -> int:
+    """Returns the most requests between two occurrences of an error.
+
+    Returns 0 if the load `before` would fit between them, because the error may then always have come and gone.
+    """
+    longest = max((later - earlier - 1 for earlier, later in pairwise(_places(now, error))), default=0)
+    return longest if longest < len(_since_start(before, error)) else 0
+
+
 def _has_ended(requests: Sequence[Request], error: str, window: int) -> bool:
-    places = [place for place, request in enumerate(requests) if request.error == error][-_OCCURRENCES:]
+    places = _places(requests, error)[-_OCCURRENCES:]
     mean_gap = (places[-1] - places[0]) / max(len(places) - 1, 1)
     return len(requests) - 1 - places[-1] >= max(window, _GAPS * mean_gap)
 
@@ -182,6 +227,18 @@ def _chance(seen: float, requests: int, share: float) -> float:
         share = 1 - 1 / (requests + 100)  # the samples cannot show that an error is certain
     pairs = ((seen, share), (1 - seen, 1 - share))
     return exp(-requests * sum(observed * log(observed / expected) for observed, expected in pairs if observed))
+
+
+def _fisher(errors_before: int, before: int, errors_now: int, now: int) -> float:
+    """Returns the chance that so few of all errors are among the requests `before`, by Fisher's exact test."""
+    errors = errors_before + errors_now
+    splits = range(max(errors - now, 0), errors_before + 1)
+    all_ways = _log_choose(before + now, errors)
+    return sum(exp(_log_choose(before, few) + _log_choose(now, errors - few) - all_ways) for few in splits)
+
+
+def _log_choose(items: int, chosen: int) -> float:
+    return lgamma(items + 1) - lgamma(chosen + 1) - lgamma(items - chosen + 1)
 
 
 def _share_served(requests: Sequence[Request]) -> str:

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from itertools import compress, groupby
 from typing import TYPE_CHECKING, Any
 
-from splitbrain.harness.contracts.faults import load_end_ns, spans
+from splitbrain.harness.contracts.faults import Status, load_end_ns, spans
 from splitbrain.harness.judging._pass_rule import attempts, calm
 from splitbrain.harness.judging._pass_rule.attempts import TXN, Attempt
 from splitbrain.harness.judging._pass_rule.rule import TRIED
@@ -40,7 +40,10 @@ def description(history: History, known: Sequence[Attempt] = ()) -> str:
     failures = attempts.of_rows(history, (row for row in load if not answers.served[row]))
     refused = [attempt for attempt in failures if wording(attempt.error) == usual]
     words = error_text(refused[0].error)[:CHARS_MAX]
-    return f"the system refused {len(refused):,} of {len(load):,} requests, also without a fault ({words})"
+    applied = (fault for fault in spans(history) if fault.status is not Status.SKIPPED)
+    began_with_faults = any(fault.injected_at_ns <= refused[0].completed_ns for fault in applied)
+    when = "none before the first fault, but some after a heal" if began_with_faults else "also without a fault"
+    return f"the system refused {len(refused):,} of {len(load):,} requests, {when} ({words})"
 
 
 def _conspicuous_failures(answers: Answers, periods: Sequence[range]) -> list[int]:

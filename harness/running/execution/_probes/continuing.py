@@ -87,7 +87,12 @@ class LoadSoFar:
             return []
         requests = self._requests(rows)
         errors = open_errors(self.before, requests, self.window)
-        return requests if any(error.is_outage and _is_stuck(error) for error in errors) else []
+        return requests if any(error.may_be_outage and _is_stuck(error) for error in errors) else []
+
+    def quiet_needed(self, healed_ns: int, end_ns: int) -> int:
+        """Returns the requests that must be free of errors, if one has returned after quiet spells since the heal."""
+        errors = open_errors(self.before, self.since(healed_ns, end_ns), self.window) if self.window else ()
+        return max((error.quiet for error in errors if error.may_be_outage), default=0)
 
     def request_of(self, attempt: Attempt) -> list[Request]:
         """Returns a later attempt as a request, or nothing if its node is no longer a member."""
@@ -110,11 +115,15 @@ def _is_stuck(error: OpenError) -> bool:
     return places[-1] - places[0] >= _STUCK_SHARE * (len(error.now) - 1)
 
 
+def _latest(errors: Iterable[OpenError]) -> OpenError | None:
+    return max(errors, key=lambda error: error.failures[-1].invoked_ns, default=None)
+
+
 class Continuation:
     """Follows a load that goes on, and says when it may end.
 
-    It may end once no error is an outage and each of the `awaited` functions was served, or when `wait` is over.
-    `requests` are those that it starts from, and it takes at least `fewest`.
+    It may end once no error may be an outage and each of the `awaited` functions was served, or when `wait` is over.
+    `requests` are those that it starts from. It takes at least `fewest`, and as many after a new error.
     """
 
     def __init__(
@@ -128,31 +137,28 @@ class Continuation:
         self._fewest = fewest
         self._untried = dict.fromkeys(awaited, 0)
         self._unchecked = self._last_failure_ns = 0
+        self._suspect: OpenError | None = None
+        self._outage: OpenError | None = None
         self._latest_outage: OpenError | None = None
         self._first_failure_ns: int | None = None
         self.check()
 
     @property
     def is_over(self) -> bool:
-        is_waiting = self.taken < self._fewest or self._untried or self._outage
+        is_waiting = self.taken < self._fewest or self._untried or self._suspect
         if not is_waiting:
             return True
         end_ns = self.wait.end_ns
-        if self._outage and self._last_failure_ns < end_ns:  # the error may have just ended, which takes time to see
+        if self._suspect and self._last_failure_ns < end_ns:  # the error may have just ended, which takes time to see
             end_ns += round(_GRACE_S * 1e9)
         return self.wait.journal.now() >= end_ns
-
-    @property
-    def _outage(self) -> OpenError | None:
-        outages = (error for error in self.errors if error.is_outage)
-        return max(outages, key=lambda error: error.failures[-1].invoked_ns, default=None)
 
     def take(self, attempt: Attempt, is_served: bool) -> None:
         f = function_of(attempt.kind)
         self._await_functions(f, is_served=is_served)
         self.taken += 1
         self._requests += self._load.request_of(attempt)
-        if not is_served and (f in self._untried or self._is_outage(attempt)):
+        if not is_served and (f in self._untried or self._is_suspected(attempt)):
             self._last_failure_ns = attempt.invoked_ns
             self.resumes_ns = attempt.completed_ns + (0 if attempt.has_hung else _PAUSE_NS)
         self._unchecked += 1
@@ -163,7 +169,10 @@ class Continuation:
         del self._requests[:-_SAMPLE_MAX]
         self._unchecked = 0
         is_compared = self._load.window and any(request.error for request in self._requests)
-        self.errors = list(open_errors(self._load.before, self._requests, self._load.window)) if is_compared else []
+        errors = open_errors(self._load.before, self._requests, self._load.window, self._fewest) if is_compared else ()
+        self.errors = list(errors)
+        self._suspect = _latest(error for error in self.errors if error.may_be_outage)
+        self._outage = _latest(error for error in self.errors if error.is_outage)
         if outage := self._outage:
             self._latest_outage = outage
             self._first_failure_ns = self._first_failure_ns or outage.failures[0].invoked_ns
@@ -173,10 +182,12 @@ class Continuation:
         if self._latest_outage is None:
             return None
         found = self._latest_outage.shortfall()
-        return found._replace(since_ns=self._first_failure_ns or found.since_ns, has_ended=not self._outage)
+        is_past_grace = self.wait.left_s <= -_GRACE_S
+        has_ended = not self._outage or (is_past_grace and found.at_ns < self.wait.end_ns)
+        return found._replace(since_ns=self._first_failure_ns or found.since_ns, has_ended=has_ended)
 
-    def _is_outage(self, failure: Attempt) -> bool:
-        last = self._outage.failures if self._outage else ()
+    def _is_suspected(self, failure: Attempt) -> bool:
+        last = self._suspect.failures if self._suspect else ()
         return any((other.kind, other.node) == (failure.kind, failure.node) for other in last[-_CHECK_EVERY:])
 
     def _await_functions(self, f: str, *, is_served: bool) -> None:

@@ -271,7 +271,8 @@ class Probes:
         since_heal = load.since(healed_ns, phases(history)["settle"].time)
         is_shown = len(since_heal) >= load.window and not Continuation(load, wait, since_heal, fewest=0).errors
         awaited = _not_served_since(history, healed_ns if self._bound_s or spans(history) else 0)
-        continuation = Continuation(load, wait, (), 0 if is_shown else load.window, awaited)
+        fewest = max(0 if is_shown else load.window, load.quiet_needed(healed_ns, self._journal.now()))
+        continuation = Continuation(load, wait, (), fewest, awaited)
         log.on_attempt = continuation.take
         plan, nodes = self._experiment.plan, self._experiment.system.serving
         while not continuation.is_over:  # the requests that were in flight at the end may have failed since
