@@ -1,6 +1,7 @@
 """Infers the register writes that a store has discarded, for the option `discarded` of `lost-writes`.
 
 This is no proof: a stale cache or a periodic snapshot can produce the same reads. No figure of a run uses it.
+Without the option, only the third observation below is used, and only to withhold a pass.
 
 A read *overlooks* a write if it begins after the acknowledgement and returns an older value. A lagging replica does
 that too, so one such read proves nothing. Three observations tell a discarded write from a late one:
@@ -70,23 +71,38 @@ class Overlooked:
 
 def discarded(operations: Sequence[Request], initial: str, faults: Sequence[FaultSpan]) -> list[Overlooked]:
     """Returns the discarded writes of a register history. `initial` is the `repr` of the initial value."""
-    by_key: dict[str | None, list[Request]] = defaultdict(list)
-    for operation in operations:
-        by_key[operation.key].append(operation)
-    registers = [_Register(of_key, initial) for of_key in by_key.values()]
+    registers = _registers(operations, initial)
     overlooked = [write for register in registers for write in register.overlooked()]
     if not overlooked:
         return []
     nodes = {operation.node for operation in operations}
     writes = sum(len(register.acknowledged) for register in registers)
     unread_share = sum(register.unread for register in registers) / writes
-    restarts = [fault for fault in faults if fault.applied and fault.has(Effect.RESTARTS)]
-    dropped = list(_dropped_by_restarts(overlooked, restarts, operations, nodes))
+    dropped = list(_dropped_by_restarts(overlooked, restarts_among(faults), operations, nodes))
     suspects = [*_missing_everywhere(overlooked, len(nodes)), *_never_read(overlooked, unread_share)]
     if _lag_explains(suspects, overlooked, nodes):
         suspects = []
     by_row = {missed.write.start: missed for missed in (*suspects, *dropped)}
     return [by_row[row] for row in sorted(by_row)]
+
+
+def gone_after_restarts(operations: Sequence[Request], initial: str, restarts: Sequence[FaultSpan]) -> list[Overlooked]:
+    """Returns the writes that seem discarded by the third observation alone."""
+    overlooked = [write for register in _registers(operations, initial) for write in register.overlooked()]
+    nodes = {operation.node for operation in operations}
+    by_row = {missed.write.start: missed for missed in _dropped_by_restarts(overlooked, restarts, operations, nodes)}
+    return [by_row[row] for row in sorted(by_row)]
+
+
+def restarts_among(faults: Sequence[FaultSpan]) -> list[FaultSpan]:
+    return [fault for fault in faults if fault.applied and fault.has(Effect.RESTARTS)]
+
+
+def _registers(operations: Sequence[Request], initial: str) -> list[_Register]:
+    by_key: dict[str | None, list[Request]] = defaultdict(list)
+    for operation in operations:
+        by_key[operation.key].append(operation)
+    return [_Register(of_key, initial) for of_key in by_key.values()]
 
 
 def _lag_explains(suspects: Sequence[Overlooked], overlooked: Sequence[Overlooked], nodes: set[str | None]) -> bool:

@@ -118,7 +118,14 @@ class LostWrites(JudgesEveryNode):
         if acknowledged and lost <= self.max and registers.doubt:
             why = f"{registers.doubt}; {lost:,} of {acknowledged:,} acknowledged writes were certainly lost"
             return Result(Verdict.INCONCLUSIVE, "lost_writes", anomalies, stats, why)
-        return self._result(anomalies, stats, registers.unread)
+        result = self._result(anomalies, stats, registers.unread)
+        if result.verdict is Verdict.PASS and lost + len(gone := registers.gone_without_proof()) > self.max:
+            why = (
+                f"{count(len(gone), 'acknowledged write')} may have been lost: after a restart, reads returned older "
+                "values until the keys were overwritten; to prove a loss, omit the workload's `keys`, or use `set`"
+            )
+            return Result(Verdict.INCONCLUSIVE, "lost_writes", anomalies, stats, why)
+        return result
 
     def _of_lists(self, history: History) -> Result:
         found = Elements(history, LISTS)

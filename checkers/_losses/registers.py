@@ -8,7 +8,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from splitbrain.checkers._discarded import discarded
+from splitbrain.checkers._discarded import Overlooked, discarded, gone_after_restarts, restarts_among
 from splitbrain.checkers.core_results import refusal
 from splitbrain.checkers.findings import at
 from splitbrain.checkers.requests import NEVER_NS, Request, requests
@@ -77,6 +77,15 @@ class Registers:
         events = frozenset(write.event for write in self.lost if write.event is not None)
         may_be_late = self._may_be_late(events)
         return Loss(len(self.lost), OVERWRITTEN, events, self.lost[0].proof, may_be_late, self.partly_seen)
+
+    def gone_without_proof(self) -> list[Overlooked]:
+        """Returns the writes that no read returned after a restart, and whose loss a later write would have hidden."""
+        if not (restarts := restarts_among(spans(self._history))):
+            return []
+        operations = requests(self._history, "read", "write", "cas")
+        gone = gone_after_restarts(operations, repr(json.loads(self._initial)), restarts)
+        proven = {event for write in self.lost for event in write.proof.ops}
+        return [missed for missed in gone if missed.write.ops[0] not in proven]
 
     def _findings(self, history: History) -> Sequence[Any]:
         try:

@@ -43,6 +43,13 @@ class Dropping(Snapshots):
         return {"type": "write_ok"} if 90 < body["value"] <= 110 else await super().on_write(source, body)
 
 
+class Forgetful(Snapshots):
+    """Answers reads with the latest value, but keeps nothing on its disk."""
+
+    async def on_read(self, source: str, body: dict[str, Any]) -> dict[str, Any]:
+        return {"type": "read_ok", "value": self.values.get(str(body["key"]))}
+
+
 def planned(expect: str, **options: Any) -> Plan:
     workload = {"name": "read-write", "rate": 100, **options}
     fields = {"target": "raft", "nodes": 1, "concurrency": 2, "time": 4, "patience": 8, "seed": 1}
@@ -78,3 +85,12 @@ def test_a_loss_is_told_from_a_stale_snapshot(
     experiment = replace(resolve(planned("lost-writes", **options)), target=target)
     claim = execute(experiment, tmp_path, with_replay=False).claims[0]
     assert claim.verdict is verdict and words in claim.why
+
+
+def test_writes_that_vanish_in_a_restart_and_are_then_overwritten_are_no_pass(tmp_path: Path) -> None:
+    target = Toy("store", NodeService(f"{__name__}:Forgetful", packages=()), (), ["read-write"])
+    fields = {"target": "raft", "nodes": 1, "concurrency": 2, "time": 4, "seed": 1, "expect": ["lost-writes"]}
+    script = [{"at": "1s", "lasts": "100ms", "kill": {"targets": ["n1"]}}]
+    plan = Plan.build({**fields, "workload": {"name": "read-write", "rate": 50, "keys": 4}, "script": script})
+    claim = execute(replace(resolve(plan), target=target), tmp_path, with_replay=False).claims[0]
+    assert claim.verdict is Verdict.INCONCLUSIVE and "may have been lost: after a restart" in claim.why
