@@ -57,7 +57,7 @@ def test_a_short_load_before_the_faults_may_have_missed_an_error(earlier: int, i
     assert error.is_outage is is_outage
 
 
-@pytest.mark.parametrize(("before", "failures"), [(".x" * 3, 2), ("..", 2), (".x" * 50, 9)])
+@pytest.mark.parametrize(("before", "failures"), [(".x" * 6, 2), ("..", 2), (".x" * 50, 9)])
 def test_a_few_failures_prolong_the_load_but_are_no_outage_yet(before: str, failures: int) -> None:
     [error] = open_errors(load(before), load("x" * failures), WINDOW)
     assert error.may_be_outage
