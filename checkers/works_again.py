@@ -106,16 +106,16 @@ class WorksAgain(CountsTrueRefusals):
         shortfalls = recovery.shortfalls(history)
         anomalies = list(self._outages(since_heal, kinds))
         anomalies = anomalies or list(self._overdue(shortfalls, since_heal, healed_ns))
-        doubts = [*self._long(shortfalls.values()), *self._late(kinds, works_after_s)]
-        if (anomalies or doubts) and (excuse := excusing_fault(faults, self._faults)):
-            found = anomalies[0].message if anomalies else doubts[0]
+        delays = [*self._long(shortfalls.values()), *self._late(kinds, works_after_s)]
+        if (anomalies or delays) and (excuse := excusing_fault(faults, self._faults)):
+            found = anomalies[0].message if anomalies else delays[0]
             verdict, why = excused(f"{found}, as allowed after {excuse.id}", faults, self._faults)
             return Result(verdict, WORKS_AGAIN, (), stats, why)
         unproven = _unproven(history, faults, answers) + _rate_limits(history, anomalies)
         if anomalies and not unproven:
             return Result(Verdict.FAIL, WORKS_AGAIN, anomalies, stats, anomalies[0].message)
-        if anomalies or doubts:
-            return Result(Verdict.INCONCLUSIVE, WORKS_AGAIN, (), stats, [*unproven, *doubts][0])
+        if anomalies or delays:
+            return Result(Verdict.INCONCLUSIVE, WORKS_AGAIN, (), stats, [*unproven, *delays][0])
         if never := sorted(set(answers.fs) - set(kinds)):
             why = f"{' and '.join(never)} never worked: raise `time`, or check that the client matches the system"
             return Result(Verdict.INCONCLUSIVE, WORKS_AGAIN, (), stats, why)

@@ -96,7 +96,7 @@ class Counting:
         self.probed_keys = 0
 
     async def has_recovered(self, ask: Ask) -> bool:
-        """Begins with one key alone, so that a system that is still down is not sent the others in vain."""
+        """Begins with one key alone, so that a system that is still down is not sent the others."""
         if not self._nodes:
             return True
         first, *others = self._first_nodes().items()
