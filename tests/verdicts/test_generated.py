@@ -121,7 +121,8 @@ def test_a_broken_store_never_passes(
     tmp_path: Path, effect: str, extent: str, beginning: str, workload: str, arrivals: str, has_bound: bool
 ) -> None:
     store = {"effect": effect, "extent": extent, "beginning": beginning}
-    expect = expectations(workload, has_bound and effect != "diverges")
+    may_be_held = (effect, workload) == ("declines", "lock") and "key" in extent  # the history justifies the refusals
+    expect = expectations(workload, has_bound and effect != "diverges" and not may_be_held)
     is_rare = beginning == "cut-off" or extent == "node-key"  # few requests meet the defect
     busier = {"concurrency": 9 if beginning == "cut-off" else 3, "options": {"rate": 100}} if is_rare else {}
     for claim in judged(tmp_path, workload, store, arrivals=arrivals, expect=expect, **busier):
