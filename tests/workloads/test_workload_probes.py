@@ -60,7 +60,7 @@ def test_a_lock_that_may_be_held_is_released() -> None:
 
 
 def test_the_richest_other_account_pays() -> None:
-    [_, (_, transfer)] = asked(Bank(accounts=3), 1, lambda op: op.ok({"0": 0, "1": 25, "2": 5}))
+    [_, (_, transfer), _] = asked(Bank(accounts=3), 1, lambda op: op.ok({"0": 0, "1": 25, "2": 5}))
     assert transfer == {"from": 2, "to": 1, "amount": 1}
 
 

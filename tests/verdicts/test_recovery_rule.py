@@ -98,7 +98,9 @@ def test_an_outage_quotes_the_error_that_remains(tmp_path: Path) -> None:
 def test_a_node_must_serve_what_the_load_never_asked_it(
     tmp_path: Path, ailment: str, workload: Any, words: str, seed: int
 ) -> None:
-    assert_outage(run(tmp_path, ailment, workload, script=[kill(0.05, 3)], time=3, seed=seed), words)
+    data, works_again = run(tmp_path, ailment, workload, script=[kill(0.05, 3)], time=3, seed=seed).claims
+    assert works_again.verdict is Verdict.FAIL and words in works_again.why
+    assert data.is_outage or "was refused" in data.why, "a false refusal in the load also violates the claim on data"
 
 
 def test_a_node_that_starts_slowly_is_no_standby(tmp_path: Path) -> None:
