@@ -3,7 +3,7 @@
 Stores that sync or replicate in the background make this promise. The writes within the window of a fault are treated
 as indeterminate, and the workload's own checker of lost writes then judges the history. A fault does not excuse the
 writes that outlived it (`checkers._liveness.excused_writes`). A run with faults passes only if one of them met a write
-that it does not excuse.
+that it does not excuse. Without faults, no write may be lost, and a pass says that the window was not tested.
 
     {ok, add, 7} at 1 s   {ok, add, 8} at 4.5 s   a power loss at 5 s   {ok, read, []}    with 1 s, only 7 is lost
 """
@@ -70,15 +70,17 @@ class LossWindow:
     def check(self, history: History, *, budget: Budget) -> Result:
         """Checks the writes outside the windows. `stats` has `inside_window`, and those of the checker `of`.
 
-        In a pass with faults, `tested` counts the writes that a fault could have taken, although it was not allowed to.
+        In a pass, `tested` counts the writes that a fault could have taken, although it was not allowed to.
         """
         faults = [fault for fault in spans(history) if fault.status is not Status.SKIPPED]
         writes = AcknowledgedWrites(history, is_traceable=self._is_traceable, are_registers=self._are_registers)
         window_ns = round(self._window_s * 1e9)
         inside = writes.excused(faults, window_ns)
         result = self._check(history, inside, budget)
-        if result.verdict is Verdict.FAIL or not faults:
+        if result.verdict is Verdict.FAIL or "missed" in result.stats:
             return result
+        if not faults:
+            return _without_faults(result)
         severe = [fault for fault in faults if not is_mild(fault)]
         if not (tested := writes.count_tested(severe or faults, inside)):
             return replace(result, verdict=Verdict.INCONCLUSIVE, why=self._why_untested())
@@ -105,7 +107,15 @@ class LossWindow:
         anomalies = [replace(one, ops=tuple(indices[row] for row in one.ops)) for one in result.anomalies]
         allowed = f"{count(len(inside), 'write')} within {format_duration(self._window_s)} of a fault may be lost"
         stats = {**result.stats, "inside_window": len(inside)}
-        return Result(result.verdict, LOSS_WINDOW, anomalies, stats, f"{allowed}; of the others: {result.why}")
+        why = f"{allowed}; of the others: {result.why}" if inside else result.why
+        return Result(result.verdict, LOSS_WINDOW, anomalies, stats, why)
+
+
+def _without_faults(result: Result) -> Result:
+    if result.verdict is not Verdict.PASS:
+        return result
+    why = f"the window was not tested, because the run had no fault; {result.why}"
+    return replace(result, stats={**result.stats, "tested": 0}, why=why)
 
 
 def _with_indeterminate(history: History, invocations: Collection[int]) -> History:

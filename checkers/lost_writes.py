@@ -1,13 +1,16 @@
 """Lost writes: no acknowledged write to a register, or append to a list, disappears.
 
 A loss needs proof: the final reads of the surviving system lack the write, or a compare-and-set has passed over it. A
-stale read during the load is no proof, because a replica or a cache may only lag.
+stale read during the load is no proof, because a replica or a cache may only lag. If the write that it missed is then
+overwritten, nothing shows whether it was lost, and the claim cannot pass.
 """
 
 from __future__ import annotations
 
+import json
 from collections import Counter
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from splitbrain.checkers._losses.bound import PARTLY_SEEN, LossBound, may_yet_be_lost
@@ -16,6 +19,7 @@ from splitbrain.checkers._losses.lag import JudgesEveryNode
 from splitbrain.checkers._losses.registers import Registers
 from splitbrain.checkers._losses.vanished import VanishedElements
 from splitbrain.checkers.collection import count
+from splitbrain.checkers.findings import at
 from splitbrain.checkers.values import json_text
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Checker, Result
 from splitbrain.harness.contracts.option_signatures import ANY, COUNT, FLAG, Kind, Takes, declared
@@ -26,6 +30,7 @@ from splitbrain.harness.judging._impact.survivors import of_survivors
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
     from splitbrain.harness.contracts.workload import Workload
+    from splitbrain.harness.judging._impact.missed_writes import MissedWrite
 
 WITNESSES_MAX = 20
 """Maximum number of lost writes listed per key. The statistics also count unlisted writes."""
@@ -78,7 +83,8 @@ class LostWrites(JudgesEveryNode):
 
         A key is undecided if a compare-and-set or a final read saw a value that was written to the key twice, or never.
         In that case, `lost` is only a lower bound. The result is inconclusive, unless this lower bound already exceeds
-        `max`. So it is if all final reads of a key have failed.
+        `max`. So it is if all final reads of a key have failed, or if the writes that reads have missed, and that
+        nothing has returned since, would exceed `max`. `stats` then counts them as `missed`.
 
         The check takes near-linear time and ignores the budget. Raises `HistoryError` if the history is not a register
         history.
@@ -118,7 +124,11 @@ class LostWrites(JudgesEveryNode):
         if acknowledged and lost <= self.max and registers.doubt:
             why = f"{registers.doubt}; {lost:,} of {acknowledged:,} acknowledged writes were certainly lost"
             return Result(Verdict.INCONCLUSIVE, "lost_writes", anomalies, stats, why)
-        return self._result(anomalies, stats, registers.unread)
+        result = self._result(anomalies, stats, registers.unread)
+        if result.verdict is Verdict.PASS and lost + len(missed := registers.undecided()) > self.max:
+            stats["missed"] = len(missed)
+            return replace(result, verdict=Verdict.INCONCLUSIVE, stats=stats, why=_stale_or_lost(missed, lost))
+        return result
 
     def _of_lists(self, history: History) -> Result:
         found = Elements(history, LISTS)
@@ -158,3 +168,16 @@ class LostWrites(JudgesEveryNode):
         else:
             why = f"none of {acknowledged:,} acknowledged writes was lost"
         return Result(Verdict.PASS, "lost_writes", anomalies, stats, why)
+
+
+def _stale_or_lost(missed: Sequence[MissedWrite], lost: int) -> str:
+    write, read = missed[0]
+    of_key = "" if write.key is None else f" of key {write.key}"
+    example = f"a read{of_key} returned the older value {json.dumps(read.value)} at {at(read.time)}"
+    proven = f", besides the {lost:,} proven lost" if lost else ""
+    return (
+        f"reads missed {count(len(missed), 'acknowledged write')}{proven} ({example}), and the history does not show "
+        "whether the reads were stale or the writes lost, because no final read came before the next write; "
+        "for a load that leaves such keys alone, put this claim in the plan's `expect` and remove `keys` from its "
+        "workload, or use the workload `set`"
+    )

@@ -18,6 +18,7 @@ from splitbrain.harness.contracts.faults import phases, spans
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging._impact.final_reads import Read, final_reads, may_be_cached, reads_after
 from splitbrain.harness.judging._impact.losses import OVERWRITTEN, Loss, first_completed
+from splitbrain.harness.judging._impact.missed_writes import MissedWrite, MissedWrites
 from splitbrain.harness.judging._impact.writes import writes_of
 
 if TYPE_CHECKING:
@@ -48,6 +49,7 @@ class Registers:
     def __init__(self, history: History, initial: str, *, infers: bool) -> None:
         self._initial = initial
         newest, stale = _newest_and_stale(history)
+        self._newest = newest
         self._history = _without(history, stale)
         self.keys = self._findings(self._history)
         self.acknowledged: int = sum(key["acknowledged"] for key in self.keys)
@@ -69,6 +71,16 @@ class Registers:
     def doubt(self) -> str:
         """Why the values of a key do not show which writes they stem from, or "" if they all do."""
         return self._unwritten or _first(self.keys, "unsure")
+
+    def undecided(self) -> list[MissedWrite]:
+        """Returns the writes that a read has missed, and that are neither proven lost nor shown to have been late."""
+        missed = MissedWrites(json.loads(self._initial))
+        for event in filter(_is_of_client, self._history):
+            missed.observe(event)
+        for _, read in self._newest.values():
+            missed.observe_final(read)
+        lost = {write.event for write in self.lost}
+        return [one for one in missed.undecided() if one.write.index not in lost]
 
     def loss(self) -> Loss:
         """Returns a lower bound, because a write can vanish and be overwritten without any read in between."""

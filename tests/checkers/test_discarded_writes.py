@@ -37,7 +37,7 @@ def overwritten(script: Script) -> Script:
 
 def test_only_the_option_counts_a_write_that_every_node_dropped_before_it_was_overwritten() -> None:
     script = overwritten(overlooked_by(*NODES))
-    assert checked(script, discarded=False).verdict is Verdict.PASS
+    assert checked(script, discarded=False).verdict is Verdict.INCONCLUSIVE
     result = checked(script)
     assert result.stats["lost"] == 1
     assert "the write of 2 on n2 was acknowledged" in result.anomalies[0].message
@@ -229,4 +229,4 @@ def test_the_unread_writes_of_a_node_that_was_cut_off_are_not_lost() -> None:
     for step in range(100, 110):
         script.op(step / 10, "n3", f="write", value=step).op(step / 10 + 0.05, "n1", value=99)
     script.op(12, "n3", f="write", value=110).phase("final", 13).op(14, "n1", value=110)
-    assert checked(script).verdict is Verdict.PASS
+    assert checked(script).stats["lost"] == 0

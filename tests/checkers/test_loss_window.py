@@ -39,6 +39,18 @@ def test_a_run_whose_writes_may_all_be_lost_proves_nothing() -> None:
     assert result.verdict is Verdict.INCONCLUSIVE and "older than the window of 1s" in result.why
 
 
+def test_a_run_without_faults_says_that_it_has_not_tested_the_window() -> None:
+    result = check(Script().op(1, f="add", value=1).phase("final", 3).op(4, value=[1]))
+    assert (result.verdict, result.stats["tested"]) == (Verdict.PASS, 0) and "was not tested" in result.why
+
+
+@pytest.mark.parametrize(("written_s", "verdict"), [(1, Verdict.INCONCLUSIVE), (4.5, Verdict.PASS)])
+def test_only_a_write_in_the_window_may_be_missed_and_overwritten(written_s: float, verdict: Verdict) -> None:
+    script = Script().op(0, f="write", key="y", value=1).op(written_s, f="write", value=2).fault("kill-1", 5, 6, ["n1"])
+    script.op(7).op(8, f="write", value=3).phase("final", 9).op(10, value=3).op(11, key="y", value=1)
+    assert check(script, of="lost_writes").verdict is verdict
+
+
 def test_a_mild_fault_does_not_test_what_a_kill_may_lose() -> None:
     script = Script().op(1, f="add", value=1).fault("kill-1", 1.5, 2, ["n1"]).op(3, f="add", value=2)
     script.fault("clock-1", 8, 9, ["n1"]).phase("final", 12).op(13, value=[2])

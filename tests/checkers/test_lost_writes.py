@@ -35,6 +35,31 @@ def test_an_early_stale_read_shows_nothing() -> None:
     assert result.why == "no loss among 2 acknowledged writes is proven; final reads show only the last write"
 
 
+@pytest.mark.parametrize(
+    ("between", "allowed", "verdict"),
+    [
+        ([Op("read", 2, 40, 45)], 0, Verdict.PASS),
+        ([Op("read", None, 40, 45)], 1, Verdict.INCONCLUSIVE),
+        ([Op("read", None, 40, 45)], 2, Verdict.PASS),
+        ([Op("read", 2, 35, 38), Op("read", 1, 40, 45)], 0, Verdict.INCONCLUSIVE),
+        ([Op("read", 1, 40, 45), Op("read", 2, 50, 55)], 0, Verdict.PASS),
+        ([Op("read", 1, 40, 45), Op("cas", [2, 3], 50, 55)], 0, Verdict.PASS),
+        ([Op("read", 1, 40, 45), Op("cas", [1, 3], 50, 55)], 0, Verdict.FAIL),
+        ([Op("read", 1, 40, 45), Op("cas", [1, 3], 50, 55)], 1, Verdict.PASS),
+        ([Op("read", 1, 58, 65)], 0, Verdict.INCONCLUSIVE),
+        ([Op("read", 1, 40, 45), Op("read", 2, 50, 55), Op("read", 1, 58, 65)], 0, Verdict.PASS),
+        ([Op("read", 1, 35, 38), Op("read", 2, 40, 45), Op("read", 1, 50, 55)], 0, Verdict.INCONCLUSIVE),
+    ],
+)
+def test_a_missed_write_that_is_overwritten_may_have_been_lost(
+    between: list[Op], allowed: int, verdict: Verdict
+) -> None:
+    history = recorded([*WRITES, *between, Op("write", 9, 60, 70), Op("read", 9, 90, 95)], marks=[(80, "final")])
+    result = LostWrites(max=allowed).check(history, budget=BUDGET)
+    assert result.verdict is verdict
+    assert ("stale or the writes lost" in result.why) == (verdict is Verdict.INCONCLUSIVE)
+
+
 def test_a_cas_that_overlooked_a_write_shows_it() -> None:
     result = LostWrites().check(recorded([*WRITES, Op("cas", [1, 3], 40, 50)]), budget=BUDGET)
     assert result.stats["lost"] == 1

@@ -11,6 +11,7 @@ outage.py      finds the outages of writes
 refused_clients.py finds whose writes were refused, and for how long
 key_groups/    finds the groups of keys, such as shards, that failed while others were served
 losses.py      finds the acknowledged writes that were lost
+missed_writes.py finds the writes to registers that reads have missed, and that may have been lost
 agreement.py   decides whether the copies were equal in the end
 ladder.py      decides which models a history refutes
 trials.py      decides whether it could have refuted them

@@ -43,6 +43,15 @@ class Dropping(Snapshots):
         return {"type": "write_ok"} if 90 < body["value"] <= 110 else await super().on_write(source, body)
 
 
+class Erasing(Snapshots):
+    """Serves no stale reads, but forgets everything once."""
+
+    async def renew(self) -> None:
+        self.visible = self.values
+        await asyncio.sleep(2)
+        self.values.clear()
+
+
 def planned(expect: str, **options: Any) -> Plan:
     workload = {"name": "read-write", "rate": 100, **options}
     fields = {"target": "raft", "nodes": 1, "concurrency": 2, "time": 4, "patience": 8, "seed": 1}
@@ -68,6 +77,7 @@ def test_only_a_claim_about_losses_changes_the_keys(
     ("store", "options", "verdict", "words"),
     [
         ("Snapshots", {"keys": 2}, Verdict.PASS, "final reads show only the last write to each of 2 keys"),
+        ("Erasing", {"keys": 8}, Verdict.FAIL, "acknowledged writes were lost"),
         ("Dropping", {}, Verdict.FAIL, "acknowledged writes were lost"),
     ],
 )

@@ -33,6 +33,7 @@ from splitbrain.harness.running.execution._faults.timing import timing_of
 from splitbrain.harness.running.execution._faults.triggering import TriggerInjector, has_triggers
 from splitbrain.harness.running.execution._loads.arrivals import fixed_arrivals
 from splitbrain.harness.running.execution._loads.extension import extended, has_coverage
+from splitbrain.harness.running.execution._loads.holding import holding
 from splitbrain.harness.running.execution._loads.plan_clock import HeldFaults, OnPlanClock, PlanClock, Requests
 from splitbrain.harness.running.execution._loads.racing import Racing
 from splitbrain.harness.running.execution._loads.rereading import rereading
@@ -40,9 +41,12 @@ from splitbrain.harness.running.execution._loads.standing_in import StandingIn
 from splitbrain.harness.running.execution._observing.traffic import InferredLeaders
 from splitbrain.harness.running.execution.live_checks import Recorded
 from splitbrain.harness.running.planning._loads.fixed_load import fixed_rate
-from splitbrain.harness.running.planning._loads.resting_keys import REGISTERS
+from splitbrain.harness.running.planning._loads.resting_keys import REGISTERS, checks_losses
 from splitbrain.harness.running.planning._nemeses.aiming import Aimed
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
+
+_OVERWRITING = (*REGISTERS, "dns", "catalog")
+"""The workloads in which a write can hide the loss of an earlier one."""
 
 
 def injectors_of(
@@ -118,6 +122,8 @@ def _requests(
 ) -> Generator:
     """Returns the clients' operations. The timing of a fault may pause them, unless their arrivals are fixed."""
     plan = experiment.plan
+    if plan.workload.name in _OVERWRITING and checks_losses(experiment.claims):
+        workload = holding(workload)
     if rate := fixed_rate(plan, experiment.workload):
         demand.nodes, streams = experiment.system.serving, experiment.load_streams
         return fixed_arrivals(workload, rate=rate, concurrency=plan.concurrency, streams=streams, demand=demand)

@@ -22,11 +22,15 @@ _KEYS_MAX = 200
 """Every client reads every key in each round of final reads. A load of 30 s then leaves a key every 0.15 s."""
 
 
+def checks_losses(claims: Sequence[Claim]) -> bool:
+    return any(claim.expect.name in (LOST_WRITES, LOSS_WINDOW) for claim in claims)
+
+
 def for_claims(plan: Plan, workload: Any, claims: Sequence[Claim]) -> Plan:
     """Returns the plan with resting keys, if it checks lost writes of registers and does not choose its own keys."""
     if plan.workload.name not in REGISTERS or not plan.workload.options.keys().isdisjoint(("keys", "writes_per_key")):
         return plan
-    if not any(claim.expect.name in (LOST_WRITES, LOSS_WINDOW) for claim in claims):
+    if not checks_losses(claims):
         return plan
     # With this many keys, a round of final reads has as many requests as the load has writes.
     affordable = int(_planned_writes(plan, workload) / plan.concurrency)
