@@ -4,7 +4,7 @@ A read *misses* a write if it begins after the acknowledgement and returns an ol
 later operation returns a write that it missed. If the key is overwritten first, the write may as well have been lost.
 
 The load and the checker of lost writes follow the same events with this module, so the load can leave a key alone for
-as long as the checker needs.
+as long as the checker needs. The probes before the first fault overwrite their own writes, so those do not count.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ from math import inf
 from operator import attrgetter
 from typing import Any, NamedTuple
 
+from splitbrain.harness.contracts._load.arrivals import PROBING
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging.answers import refused
 
@@ -80,6 +81,8 @@ class MissedWrites:
         if request is None or event.type is Type.INFO:
             return
         request.end = self._position
+        if event.type is Type.OK and (event.process or 0) in PROBING:
+            return
         if event.f != "read":
             register.complete_write(request, event)
         elif event.type is Type.OK:
@@ -132,8 +135,7 @@ class _Register:
 
     def read(self, read: _Request, completion: Operation) -> None:
         self.see(completion.value, read.start)
-        value = repr(completion.value)
-        written_by = max(map(_END, self.writers[value]), default=-inf if value == self._initial else inf)
+        written_by = self._written_by(repr(completion.value))
         first, last = (bisect_left(self._acknowledged, position, key=_END) for position in (written_by, read.start))
         if known := self.open.get((written_by, last)):
             known.start = max(known.start, read.start)
@@ -142,7 +144,7 @@ class _Register:
 
     def see(self, value: Any, start: float) -> None:
         """Notes that an operation which began at `start` saw a value. Its last writer is taken for the source."""
-        if not (writers := self.writers[repr(value)]):
+        if not (writers := self.writers.get(repr(value))):
             return
         write = writers[-1]
         write.last_seen = max(write.last_seen, start)
@@ -150,6 +152,13 @@ class _Register:
             if start > miss.start and write.end > miss.writes[0].start:
                 miss.was_too_late = write.start < miss.end
                 self.closed.append(self.open.pop(place))
+
+    def _written_by(self, value: str) -> float:
+        """Returns when a value was last written. One that nobody tried to write was there before the load."""
+        if writers := self.writers.get(value):
+            return max(map(_END, writers))
+        is_from_failed_write = value in self.writers and value != self._initial
+        return inf if is_from_failed_write else -inf
 
 
 def _written(write: Operation) -> str:

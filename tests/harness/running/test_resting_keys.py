@@ -77,8 +77,8 @@ def test_only_a_claim_about_losses_changes_the_keys(
     ("store", "options", "verdict", "words"),
     [
         ("Snapshots", {"keys": 2}, Verdict.PASS, "final reads show only the last write to each of 2 keys"),
-        ("Erasing", {"keys": 8}, Verdict.FAIL, "acknowledged writes were lost"),
         ("Dropping", {}, Verdict.FAIL, "acknowledged writes were lost"),
+        ("Erasing", {"keys": 8}, Verdict.FAIL, "acknowledged writes were lost"),
     ],
 )
 def test_a_loss_is_told_from_a_stale_snapshot(
