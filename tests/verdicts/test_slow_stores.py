@@ -45,7 +45,9 @@ def twin(target: dict[str, Any]) -> dict[str, Any]:
 
 
 def short_plan(target: dict[str, Any]) -> dict[str, Any]:
-    return _SHORT | {"workload": {"name": target["workload"], "keys": 3, "rate": 30}, "script": _CUT}
+    """Registers get their keys from the claim. Behind a cache, three would soon all wait for a missed write."""
+    keys = {} if target["workload"] == "read-write" else {"keys": 3}
+    return _SHORT | {"workload": {"name": target["workload"], "rate": 30, **keys}, "script": _CUT}
 
 
 def run(folder: Path, target: dict[str, Any], seed: int) -> Outcome:

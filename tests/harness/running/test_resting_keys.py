@@ -43,13 +43,11 @@ class Dropping(Snapshots):
         return {"type": "write_ok"} if 90 < body["value"] <= 110 else await super().on_write(source, body)
 
 
-class Erasing(Snapshots):
-    """Serves no stale reads, but forgets everything once."""
+class Forgetful(Snapshots):
+    """Answers reads with the latest value, but keeps nothing on its disk."""
 
-    async def renew(self) -> None:
-        self.visible = self.values
-        await asyncio.sleep(2)
-        self.values.clear()
+    async def on_read(self, source: str, body: dict[str, Any]) -> dict[str, Any]:
+        return {"type": "read_ok", "value": self.values.get(str(body["key"]))}
 
 
 def planned(expect: str, **options: Any) -> Plan:
@@ -78,7 +76,6 @@ def test_only_a_claim_about_losses_changes_the_keys(
     [
         ("Snapshots", {"keys": 2}, Verdict.PASS, "final reads show only the last write to each of 2 keys"),
         ("Dropping", {}, Verdict.FAIL, "acknowledged writes were lost"),
-        ("Erasing", {"keys": 8}, Verdict.FAIL, "acknowledged writes were lost"),
     ],
 )
 def test_a_loss_is_told_from_a_stale_snapshot(
@@ -88,3 +85,12 @@ def test_a_loss_is_told_from_a_stale_snapshot(
     experiment = replace(resolve(planned("lost-writes", **options)), target=target)
     claim = execute(experiment, tmp_path, with_replay=False).claims[0]
     assert claim.verdict is verdict and words in claim.why
+
+
+def test_writes_that_vanish_in_a_restart_are_not_overwritten(tmp_path: Path) -> None:
+    target = Toy("store", NodeService(f"{__name__}:Forgetful", packages=()), (), ["read-write"])
+    fields = {"target": "raft", "nodes": 1, "concurrency": 2, "time": 4, "seed": 1, "expect": ["lost-writes"]}
+    script = [{"at": "1s", "lasts": "100ms", "kill": {"targets": ["n1"]}}]
+    plan = Plan.build({**fields, "workload": {"name": "read-write", "rate": 50, "keys": 4}, "script": script})
+    claim = execute(replace(resolve(plan), target=target), tmp_path, with_replay=False).claims[0]
+    assert claim.verdict is Verdict.FAIL and "acknowledged writes were lost" in claim.why
