@@ -156,7 +156,7 @@ class _Register:
     def _written_by(self, value: str) -> float:
         """Returns when a value was last written. One that nobody tried to write was there before the load."""
         if writers := self.writers.get(value):
-            return max(map(_END, writers))
+            return max(write.end for write in writers)
         is_from_failed_write = value in self.writers and value != self._initial
         return inf if is_from_failed_write else -inf
 
