@@ -59,9 +59,13 @@ def requests_of(attempts: Iterable[Attempt], unconditional: Collection[str]) -> 
 
 
 def _identity(error: Any) -> str:
-    """Returns the code and the words of an error, without what differs from one request to the next."""
-    code = error.get("status", error.get("code")) if isinstance(error, Mapping) else None
-    return f"{code} {_VARYING.sub('', error_text(error))}"
+    """Returns the code and the words of an error, without what differs from one request to the next.
+
+    Its other fields say how the client met it, such as in its first connection or in a later one.
+    """
+    fields = error if isinstance(error, Mapping) else {}
+    words = str(fields.get("text") or fields.get("message") or error_text(error))
+    return f"{fields.get('status', fields.get('code'))} {_VARYING.sub('', words)}"
 
 
 class OpenError(NamedTuple):
