@@ -8,7 +8,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from splitbrain.checkers._discarded import Overlooked, discarded, gone_after_restarts, restarts_among
+from splitbrain.checkers._discarded import discarded
 from splitbrain.checkers.core_results import refusal
 from splitbrain.checkers.findings import at
 from splitbrain.checkers.requests import NEVER_NS, Request, requests
@@ -18,6 +18,7 @@ from splitbrain.harness.contracts.faults import phases, spans
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging._impact.final_reads import Read, final_reads, may_be_cached, reads_after
 from splitbrain.harness.judging._impact.losses import OVERWRITTEN, Loss, first_completed
+from splitbrain.harness.judging._impact.missed_writes import MissedWrite, MissedWrites
 from splitbrain.harness.judging._impact.writes import writes_of
 
 if TYPE_CHECKING:
@@ -48,6 +49,7 @@ class Registers:
     def __init__(self, history: History, initial: str, *, infers: bool) -> None:
         self._initial = initial
         newest, stale = _newest_and_stale(history)
+        self._newest = newest
         self._history = _without(history, stale)
         self.keys = self._findings(self._history)
         self.acknowledged: int = sum(key["acknowledged"] for key in self.keys)
@@ -70,6 +72,16 @@ class Registers:
         """Why the values of a key do not show which writes they stem from, or "" if they all do."""
         return self._unwritten or _first(self.keys, "unsure")
 
+    def undecided(self) -> list[MissedWrite]:
+        """Returns the writes that a read has missed, and that are neither proven lost nor shown to have been late."""
+        missed = MissedWrites(json.loads(self._initial))
+        for event in filter(_is_of_client, self._history):
+            missed.observe(event)
+        for _, read in self._newest.values():
+            missed.observe_final(read)
+        lost = {write.event for write in self.lost}
+        return [one for one in missed.undecided() if one.write.index not in lost]
+
     def loss(self) -> Loss:
         """Returns a lower bound, because a write can vanish and be overwritten without any read in between."""
         if not self.lost:
@@ -77,15 +89,6 @@ class Registers:
         events = frozenset(write.event for write in self.lost if write.event is not None)
         may_be_late = self._may_be_late(events)
         return Loss(len(self.lost), OVERWRITTEN, events, self.lost[0].proof, may_be_late, self.partly_seen)
-
-    def gone_without_proof(self) -> list[Overlooked]:
-        """Returns the writes that no read returned after a restart, and whose loss a later write would have hidden."""
-        if not (restarts := restarts_among(spans(self._history))):
-            return []
-        operations = requests(self._history, "read", "write", "cas")
-        gone = gone_after_restarts(operations, repr(json.loads(self._initial)), restarts)
-        proven = {event for write in self.lost for event in write.proof.ops}
-        return [missed for missed in gone if missed.write.ops[0] not in proven]
 
     def _findings(self, history: History) -> Sequence[Any]:
         try:

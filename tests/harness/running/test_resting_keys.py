@@ -87,10 +87,10 @@ def test_a_loss_is_told_from_a_stale_snapshot(
     assert claim.verdict is verdict and words in claim.why
 
 
-def test_writes_that_vanish_in_a_restart_and_are_then_overwritten_are_no_pass(tmp_path: Path) -> None:
+def test_writes_that_vanish_in_a_restart_are_not_overwritten(tmp_path: Path) -> None:
     target = Toy("store", NodeService(f"{__name__}:Forgetful", packages=()), (), ["read-write"])
     fields = {"target": "raft", "nodes": 1, "concurrency": 2, "time": 4, "seed": 1, "expect": ["lost-writes"]}
     script = [{"at": "1s", "lasts": "100ms", "kill": {"targets": ["n1"]}}]
     plan = Plan.build({**fields, "workload": {"name": "read-write", "rate": 50, "keys": 4}, "script": script})
     claim = execute(replace(resolve(plan), target=target), tmp_path, with_replay=False).claims[0]
-    assert claim.verdict is Verdict.INCONCLUSIVE and "may have been lost: after a restart" in claim.why
+    assert claim.verdict is Verdict.FAIL and "acknowledged writes were lost" in claim.why
