@@ -1,0 +1,3 @@
+module ticket-shop
+
+go 1.22
