@@ -29,7 +29,7 @@ from splitbrain.harness.contracts._documents.cause import Cause
 from splitbrain.harness.contracts._documents.finding import Finding, StoryStep
 from splitbrain.harness.contracts._documents.run import RunDocument
 from splitbrain.harness.contracts.checker import Anomaly
-from splitbrain.harness.contracts.faults import FaultSpan, Status, spans
+from splitbrain.harness.contracts.faults import FaultSpan, Status
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._failures.causes import causes_of, subject_in
@@ -225,7 +225,7 @@ class Findings:
 
     @cached_property
     def _faults(self) -> dict[str, FaultSpan]:
-        return {fault.id: fault for fault in spans(self._history) if fault.status is not Status.SKIPPED}
+        return {fault.id: fault for fault in self._stories.faults if fault.status is not Status.SKIPPED}
 
 
 def update(

@@ -45,7 +45,7 @@ def _told(case: Case, call: Call, *, is_at_reply: bool) -> tuple[int, str]:
     node = ("the test" if case.subject.is_test else "a client") if call.node == CLIENT else call.node
     opening = capitalized(node) if call.node == CLIENT else node
     request = quoted(call.text, _REQUEST_CHARS_MAX, case.wanted)
-    reply = quoted(call.reply, _REPLY_CHARS_MAX, case.wanted)
+    reply = quoted(call.reply, _REPLY_CHARS_MAX, case.wanted) + _sharing(call)
     sending, sent = f"{opening} sends {peer} {request}", seconds(call.time_ns)
     if call.text == CONNECT:
         return call.time_ns, f"{opening} {'fails' if entry.is_error else 'is slow'} to connect to {peer}"
@@ -70,6 +70,14 @@ def _told(case: Case, call: Call, *, is_at_reply: bool) -> tuple[int, str]:
     if entry.answered_ns and (is_at_reply or is_long_poll or (call.is_delayed and (call.hit or not call.is_change))):
         return entry.answered_ns, f"{opening} gets {reply} from {peer}, in reply to {request} of {sent}"
     return call.time_ns, sending + result
+
+
+def _sharing(call: Call) -> str:
+    """Says that a reply cannot be attributed to its call alone."""
+    if not (call.reply and call.unanswered):
+        return ""
+    requests = "an earlier request" if call.unanswered == 1 else f"{call.unanswered} earlier requests"
+    return f" (which may also answer {requests} on that connection)"
 
 
 def _fate(call: Call, end_ns: int) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from bisect import bisect_left, bisect_right
+from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
@@ -53,7 +54,10 @@ _TIME = attrgetter("time_ns")
 
 @dataclass(eq=False)
 class Call:
-    """An exchange. `hit` is the fault that was aimed at it, and `pause` one that kept its receiver from handling it."""
+    """An exchange. `hit` is the fault that was aimed at it, and `pause` one that kept its receiver from handling it.
+
+    `unanswered` counts the requests just before it on its connection that got no reply. Its reply may be theirs too.
+    """
 
     time_ns: int
     entry: Entry
@@ -61,6 +65,7 @@ class Call:
     reply: str
     hit: FaultSpan | None = None
     pause: FaultSpan | None = None
+    unanswered: int = 0
 
     @property
     def node(self) -> str:
@@ -167,12 +172,21 @@ def calls_of(entries: Iterable[Entry], faults: Iterable[FaultSpan], load_start_n
     ]
     calls = [call for call in calls if (call.node, call.text) != (CLIENT, CONNECT)]  # mostly probes of readiness
     calls.sort(key=_TIME)
+    _count_unanswered(calls)
     for fault in faults:
         if call := _hit_by(fault, calls, load_start_ns):
             call.hit = fault
         elif fault.has(Effect.PAUSES) and "request" not in fault.resolved:
             _hold(between(calls, fault.start_ns - LATE_NS, fault.end_ns), fault)
     return calls
+
+
+def _count_unanswered(calls: Iterable[Call]) -> None:
+    waiting = Counter[tuple[str, str, str]]()
+    for call in calls:
+        if call.entry.source and call.text != CONNECT:
+            call.unanswered = waiting[call.connection]
+            waiting[call.connection] = 0 if call.entry.reply else call.unanswered + 1
 
 
 def _text(plain: str, raw: str) -> str:

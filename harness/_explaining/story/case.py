@@ -9,7 +9,7 @@ from splitbrain.harness._explaining.story.calls import Call, between, with_key
 from splitbrain.harness._explaining.story.records import Records
 from splitbrain.harness._explaining.story.subject import Cited, Subject
 from splitbrain.harness._explaining.story.trail import trail_of
-from splitbrain.harness.contracts.faults import FaultSpan, spans
+from splitbrain.harness.contracts.faults import FaultSpan
 from splitbrain.harness.running._timeline.packets import CLIENT
 
 _FEW_FAULTS = 3
@@ -30,7 +30,7 @@ class Case:
     def faults(self) -> list[FaultSpan]:
         """The faults that get a step: the needed ones, or else all, or else those closest to the subject."""
         if self.needed:
-            return [fault for fault in spans(self.records.history) if fault.id in self.needed]
+            return [fault for fault in self.records.all_faults if fault.id in self.needed]
         since_ns = min(self.subject.start_ns, self.begun_ns) if self.subject.is_test else 0
         begun = [fault for fault in self.records.faults if fault.injected_at_ns <= self.subject.end_ns]
         recent = [fault for fault in begun if fault.end_ns >= since_ns]

@@ -64,6 +64,7 @@ def _sequel(case: Case, call: Call, model: Call) -> Call | None:
 def _step(call: Call, sequel: Call, model: Call) -> Step:
     own = sorted(sorted(values_in(call.text) - values_in(model.text)), key=len, reverse=True)
     first, second = quoted(call.text, _SHORT_CHARS_MAX, own), quoted(sequel.text, _SEQUEL_CHARS_MAX, own)
-    result = "" if sequel.is_change else f", and gets {quoted(sequel.reply, _SHORT_CHARS_MAX, own)}"
+    has_own_result = not (sequel.is_change or sequel.unanswered)
+    result = f", and gets {quoted(sequel.reply, _SHORT_CHARS_MAX, own)}" if has_own_result else ""
     sentence = f"For comparison: after {first}, {sequel.node} sends {sequel.peer} {second}{result}."
     return Step(sequel.time_ns, sentence, sequel.node, sequel.peer)

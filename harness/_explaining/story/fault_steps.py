@@ -34,14 +34,17 @@ def fault_step(case: Case, fault: FaultSpan) -> Step:
 
 
 def other_faults_step(case: Case, told: Collection[str]) -> Iterator[Step]:
-    """Yields one step for the faults that were active meanwhile, and whose IDs are not among the `told`."""
+    """Yields one step for the faults that were active meanwhile, and whose IDs are not among the `told`.
+
+    Faults that missed the subject may fall into the same period, so the step claims neither a total nor a full list.
+    """
     if not (others := [fault for fault in case.active_faults if fault.id not in told]):
         return
-    listed = faults_in_words(others)
-    if len(listed) > _LISTED_CHARS_MAX:
-        listed = f"{len(others)} other faults, which the report lists"
-    until_ns = max(fault.end_ns for fault in others)
-    yield Step(others[0].injected_at_ns, f"Also active between now and {seconds(until_ns)}: {listed}.")
+    period = f"between now and {seconds(max(fault.end_ns for fault in others))}"
+    if len(listed := faults_in_words(others)) > _LISTED_CHARS_MAX:
+        yield Step(others[0].injected_at_ns, f"Other faults are active {period}; the report lists them.")
+    else:
+        yield Step(others[0].injected_at_ns, f"The other faults {period} include {listed}.")
 
 
 def _ending(fault: FaultSpan) -> str:

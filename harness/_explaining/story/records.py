@@ -26,6 +26,9 @@ from splitbrain.harness.running.run_directory import RunFolder
 _LOG_BYTES_MAX = 8 << 20
 _TIME = attrgetter("time_ns")
 
+_POINTS_AT_NAMES = ("after-create", "before-rename", "after-rename", "after-remove")
+"""The crash points at calls that name their file. The other calls use a file that is already open."""
+
 
 class Records:
     """The faults, losses, exchanges, disk calls and log lines of one run. A period includes both of its ends."""
@@ -36,8 +39,29 @@ class Records:
         self._stops: dict[str, list[FaultSpan]] = {}
 
     @cached_property
+    def all_faults(self) -> list[FaultSpan]:
+        """The faults of the history, including those that were not applied."""
+        return [self._with_current_file_name(fault) for fault in spans(self.history)]
+
+    @cached_property
     def faults(self) -> list[FaultSpan]:
-        return sorted((fault for fault in spans(self.history) if fault.applied), key=attrgetter("start_ns"))
+        return sorted((fault for fault in self.all_faults if fault.applied), key=attrgetter("start_ns"))
+
+    def _with_current_file_name(self, fault: FaultSpan) -> FaultSpan:
+        """Follows the renames of the open file at which a fault was aimed. Its record has the name at the opening."""
+        opened, point = str(fault.resolved.get("file", "")), str(fault.resolved.get("point", ""))
+        if not opened or point.startswith(_POINTS_AT_NAMES):
+            return fault
+        name = opened
+        for call in self._calls_by_node[fault.draw.get("trigger_node") or next(iter(nodes_of(fault)), "")]:
+            if call.time_ns > fault.injected_at_ns:
+                break
+            if call.action == "rename" and call.file == name:
+                name = call.new_name
+            elif opened in (call.file, call.new_name):  # another file has taken the name
+                name = opened
+        moment = str(fault.resolved.get("moment", "")).replace(f"`{opened}`", f"`{name}`", 1)
+        return fault if name == opened else replace(fault, resolved={**fault.resolved, "moment": moment})
 
     @cached_property
     def value_size(self) -> int:

@@ -19,6 +19,7 @@ from splitbrain.harness._explaining.story.storage import storage_of
 from splitbrain.harness._explaining.story.subject import subject_of
 from splitbrain.harness._explaining.story.trail import similar_writes, trail_of
 from splitbrain.harness.contracts.checker import Anomaly
+from splitbrain.harness.contracts.faults import FaultSpan
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.running._launch.headline import ANOMALIES_MAX
 from splitbrain.harness.running._timeline.missed import IS_LOST
@@ -40,6 +41,11 @@ class Stories:
         self._records = Records(run, history)
         self._unconnected = Unconnected.read(run)
         self._told: dict[tuple[object, ...], Story | None] = {}
+
+    @property
+    def faults(self) -> list[FaultSpan]:
+        """All faults of the run, as the stories name them."""
+        return self._records.all_faults
 
     def of(self, anomaly: Anomaly, needed: Collection[str] = ()) -> Story | None:
         """Returns the story of a violation, or None if the run has recorded nothing that adds to its proof.

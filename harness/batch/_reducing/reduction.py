@@ -122,9 +122,14 @@ class Reduction:
             "injected": len(self.recorded.faults),
             "without": {family: share for family, share in self.without.items() if family in self.smallest.families},
         }
-        if self.rate:
+        if self.rate and self._is_rate_of_smallest:
             cause["rate"] = {"failed": self.rate.failed, "runs": self.rate.tried}
         return cause
+
+    @property
+    def _is_rate_of_smallest(self) -> bool:
+        """Whether the reliable plan has the smallest run's types of fault. Another plan's rate can only test a fix."""
+        return self.rate is not None and set(self._reliable_plan().families) == set(self.smallest.families)
 
     def _standing(self) -> Standing:
         """No replay can leave out a test's own faults, and a real cluster repeats no run."""
@@ -203,7 +208,7 @@ class Reduction:
         return False
 
     def _measure_rate(self) -> None:
-        if self.rate is None or set(self._reliable_plan().families) != set(self.smallest.families):
+        if not self._is_rate_of_smallest:
             self._choose_reliable_plan()
         while (rate := self.rate) and rate.failed < FAILURES_WANTED and rate.tried < _VARIATIONS_MAX:
             if not self._vary(rate, FAILURES_WANTED - rate.failed):

@@ -253,6 +253,23 @@ def test_a_failed_restart_tells_how_its_file_was_made(tmp_path: Path, disk: Disk
     assert expected in text(crash(tmp_path, power(Script(), 1, 3), disk, "cannot parse 'log'"))
 
 
+@pytest.mark.parametrize(
+    ("event", "is_created_again", "name"),
+    [("after-append", False, "log"), ("after-append", True, "new"), ("before-rename", False, "new")],
+)
+def test_a_fault_names_an_open_file_as_it_is_called_now(
+    tmp_path: Path, event: str, is_created_again: bool, name: str
+) -> None:
+    disk = Disk().at(1).write(OLD, "new").rename("new", "log")
+    if is_created_again:
+        disk.write(OLD, "new")
+    hit = {"nodes": ["n1"], "file": "new", "point": f"{event} new", "moment": "at `new`"}
+    record = {"fault": "kill-1", "draw": {}, "resolved": hit, "nodes": {"n1": applied()}}
+    script = stale()
+    script.nemesis(6, "start-kill", record, done=6.01, result=record)
+    assert f"kills n1 at `{name}`" in text(told(tmp_path, script, disk.at(5.001).write(NEW), needed=["kill-1"]))
+
+
 def test_a_short_write_is_told_although_many_kills_follow(tmp_path: Path) -> None:
     """The simulator logs the error of a short write before its first part."""
     disk = begun().at(1).call("write", offset=12, size=6, error=errno.ENOSPC).write(b"put")
@@ -263,7 +280,7 @@ def test_a_short_write_is_told_although_many_kills_follow(tmp_path: Path) -> Non
     story = told(tmp_path, script, disk)
     assert "n1 writes only a part of a record to `log` (ENOSPC).\nn1 writes on behind the torn write" in text(story)
     assert "opens `log` (which has 57) and cuts it to 9 bytes" in text(story)
-    assert faults(story) == ["kill-1"] and "Also active between now and 13.100 s: 7 kills of n1." in text(story)
+    assert faults(story) == ["kill-1"] and "faults between now and 13.100 s include 7 kills of n1." in text(story)
 
 
 def test_a_truncation_in_the_second_recovery_is_told_and_the_interrupted_first_is_not(tmp_path: Path) -> None:

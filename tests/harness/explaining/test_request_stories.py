@@ -86,6 +86,14 @@ def test_a_late_request_stands_out_among_many_and_arrives_in_its_turn(tmp_path: 
     ]
 
 
+@pytest.mark.parametrize(("source", "is_shared"), [("#1", True), ("#2", False)])
+def test_a_reply_after_an_unanswered_request_may_be_that_ones(tmp_path: Path, source: str, is_shared: bool) -> None:
+    earlier = message(1, "web cache", "GET news", "", source=source, answered_ns=None)
+    read = late(2, "web cache", "GET user:u1", 9, reply="3 4", source="#1")
+    remark = "replies `3 4` (which may also answer an earlier request on that connection)"
+    assert any(remark in step for step in steps(tmp_path, "u1 is stale", [earlier, read])) == is_shared
+
+
 def test_a_long_poll_follows_the_message_that_it_returns(tmp_path: Path) -> None:
     poll = message(1, "job queue", "BLPOP jobs", "order-17", answered_ns=ns(1.06))
     assert steps(tmp_path, "lost order-17", [poll, message(1.05, "web queue", "RPUSH jobs order-17")]) == [

@@ -66,7 +66,15 @@ def test_a_sighting_on_another_node_does_not_clear_a_restart(tmp_path: Path) -> 
 def test_each_needed_fault_has_a_step_and_the_others_are_only_listed(tmp_path: Path) -> None:
     script = stale("n2").fault("clock-1", 1, 2, ["n3"]).fault("pause-1", 6, 7, ["n3"])
     story = told(tmp_path, script, needed=["clock-1"])
-    assert faults(story) == ["clock-1"] and "Also active between now and 7.000 s: a pause of n3." in text(story)
+    assert faults(story) == ["clock-1"] and "faults between now and 7.000 s include a pause of n3." in text(story)
+
+
+def test_faults_that_are_too_many_to_name_are_not_counted(tmp_path: Path) -> None:
+    script = stale("n2").fault("clock-1", 1, 2, ["n3"])
+    for at_s in range(6, 16):
+        script.fault(f"pause-{at_s}", at_s, at_s + 0.5, [f"n{3 + at_s % 2}"])
+    story = told(tmp_path, script, needed=["clock-1"])
+    assert "Other faults are active between now and 15.500 s; the report lists them." in text(story)
 
 
 def test_a_register_is_followed_to_its_latest_value(tmp_path: Path) -> None:

@@ -158,6 +158,13 @@ def test_one_passing_replay_without_faults_convicts_no_fault() -> None:
     assert (cause["standing"], cause["faults"]) == ("no-fault", [])
 
 
+def test_the_rate_of_a_plan_with_other_faults_is_kept_but_not_presented() -> None:
+    system, reduction = System(lambda plan, ids: bool(ids) or plan.load_seed is not None), reduction_of(plan_with(1))
+    reduction.run(system, lambda _share: reduction.cause["standing"] != "no-fault")
+    assert reduction.rate.failed == 6 and not reduction.smallest.faults
+    assert replays_in_words(reduction.cause).endswith("replays removed the only fault")
+
+
 def test_a_fault_that_only_shifts_the_timing_is_not_blamed() -> None:
     reduction = reduced(System(lambda plan, ids: "pause-4" in ids and plan.load_seed is None))
     assert (reduction.cause["standing"], reduction.cause["faults"], reduction.cause["fewest"]) == (
