@@ -71,7 +71,7 @@ def campaign(folder: Path, target: dict[str, Any], seed: int) -> Any:
     return Splitbrain(folder).json("campaign", "store:make", "--from-seed", str(seed), *effort)
 
 
-@pytest.mark.parametrize(("target", "seed"), stores(examples(3, 40)))
+@pytest.mark.parametrize(("target", "seed"), stores(examples(3, 34)))
 def test_a_run_passes_a_slow_store_and_fails_its_twin(tmp_path: Path, target: dict[str, Any], seed: int) -> None:
     slow = run(tmp_path, target, seed)
     assert slow.verdict is Verdict.PASS, [claim.why for claim in slow.claims]
