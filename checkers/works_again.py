@@ -16,6 +16,7 @@ load consists of test commands, each command is a kind of operation (`checkers._
 from __future__ import annotations
 
 from bisect import bisect_left
+from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import compress, takewhile
 from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
@@ -44,6 +45,7 @@ from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule import contention, recovery
 from splitbrain.harness.judging._pass_rule.attempts import PATIENCE_NS
+from splitbrain.harness.judging._pass_rule.members import removed_nodes
 from splitbrain.harness.judging._pass_rule.recovery import Shortfall
 from splitbrain.harness.judging._true_refusals import CountsTrueRefusals, true_refusals
 from splitbrain.harness.judging.answers import Answers, client_answers
@@ -107,6 +109,7 @@ class WorksAgain(CountsTrueRefusals):
         anomalies = list(self._outages(since_heal, kinds))
         anomalies = anomalies or list(self._overdue(shortfalls, since_heal, healed_ns))
         delays = [*self._long(shortfalls.values()), *self._late(kinds, works_after_s)]
+        delays += _unjudged_refusals(history, answers, faults, since_heal)
         if (anomalies or delays) and (excuse := excusing_fault(faults, self._faults)):
             found = anomalies[0].message if anomalies else delays[0]
             verdict, why = excused(f"{found}, as allowed after {excuse.id}", faults, self._faults)
@@ -219,6 +222,32 @@ def _with_true_refusals(attempts: Sequence[_Attempt], history: History, refusals
         (failing.discard if attempt.is_served else failing.add)(attempt.f)
         counted.append(attempt)
     return counted[::-1]
+
+
+def _unjudged_refusals(
+    history: History, answers: Answers, faults: Sequence[FaultSpan], since_heal: Sequence[_Attempt]
+) -> Iterator[str]:
+    """Describes each operation that never failed before the faults, and that a node has refused ever since the heal.
+
+    Only a probe could tell whether the data justify such a refusal, so this applies to a run that has sent none.
+    """
+    if not faults or any(markers(history, PROBE)):
+        return
+    before = answers.between(0, min(fault.injected_at_ns for fault in faults))
+    failed_before = {answers.f[row] for row in before if not answers.served[row]}
+    reliable = {answers.fs[f] for f in {answers.f[row] for row in before} - failed_before}
+    removed = removed_nodes(history)
+    by_node: defaultdict[tuple[str, str], list[_Attempt]] = defaultdict(list)
+    for attempt in since_heal:
+        if attempt.node not in removed:
+            by_node[attempt.node, attempt.f].append(attempt)
+    for (node, f), own in by_node.items():
+        if f in reliable and len(own) >= PROBES_MIN and not any(attempt.is_served for attempt in own):
+            error = error_text(own[-1].error)[:CHARS_MAX]
+            yield (
+                f"{node} has refused every {f} since the last heal ({error}), and it is unknown whether the data "
+                "justify that: give the workload a probe, or the method `effect_of`"
+            )
 
 
 def _first_successes_s(attempts: Sequence[_Attempt]) -> dict[str, float]:
