@@ -1,0 +1,8 @@
+target: target.yaml
+workload: {name: set, rate: 10, keys: 2}
+script:
+  - {at: 15s, lasts: 40s, kill: {targets: [server1]}}
+time: 75s
+concurrency: 4
+recovery: 90s
+seed: 1
