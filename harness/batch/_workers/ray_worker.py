@@ -53,6 +53,7 @@ def run(
     study: Study | None = None,
     subjects: Sequence[KnownFailure | str] | None = None,
     cpu_limit_s: float = math.inf,
+    overrun_s: float = math.inf,
 ) -> Done:
     """Executes a run, and returns the run's result and an archive of the run directory.
 
@@ -64,7 +65,8 @@ def run(
     # Each run has its own directory. Ray kills idle workers without notice, which would leak a longer-lived one.
     with tempfile.TemporaryDirectory(prefix="splitbrain-ray-", ignore_cleanup_errors=True) as home:
         try:
-            workers.begin(None, _run_in, home, plan, expects, keeping, observe, study, subjects, cpu_limit_s)
+            limits = cpu_limit_s, overrun_s
+            workers.begin(None, _run_in, home, plan, expects, keeping, observe, study, subjects, *limits)
             [done] = workers.done()
         except BaseException:
             workers.__exit__(None, None, None)
@@ -97,11 +99,12 @@ def run_and_pack(
     study: Study | None = None,
     subjects: Sequence[KnownFailure | str] | None = None,
     cpu_limit_s: float = math.inf,
+    overrun_s: float = math.inf,
 ) -> tuple[JudgedRun, bytes]:
     """Calls `run_and_judge`, and returns its result with an archive of the run directory.
 
     The archive is empty if the run was not saved.
     """
     with tempfile.TemporaryDirectory(prefix="splitbrain-runs-", ignore_cleanup_errors=True) as runs:
-        found = run_and_judge(plan, expects, Path(runs), keeping, observe, study, subjects, cpu_limit_s)
+        found = run_and_judge(plan, expects, Path(runs), keeping, observe, study, subjects, cpu_limit_s, overrun_s)
         return found, run_archive.pack(Path(found.folder)) if found.folder else b""
