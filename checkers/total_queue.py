@@ -20,13 +20,12 @@ from splitbrain.checkers._losses import consumed
 from splitbrain.checkers._losses.lag import JudgesEveryNode
 from splitbrain.checkers.collection import CollectionChecker, count
 from splitbrain.harness import _core
-from splitbrain.harness.contracts._replies import UNACKNOWLEDGED
+from splitbrain.harness.contracts._replies import UNACKNOWLEDGED, rows_with_error
 from splitbrain.harness.contracts.checker import Budget
 from splitbrain.harness.contracts.faults import phases
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.option_signatures import FLAG, Takes, declared
 from splitbrain.harness.judging._impact.losses import Loss
-from splitbrain.harness.judging._replies.errors import rows_with_error
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History

@@ -10,8 +10,8 @@ from collections import Counter
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
+from splitbrain.harness.contracts._replies import rows_with_error
 from splitbrain.harness.judging._pass_rule.refusals import wording
-from splitbrain.harness.judging._replies.errors import rows_with_error
 from splitbrain.harness.judging.answers import client_answers
 from splitbrain.harness.judging.common_errors import CHARS_MAX, error_text
 

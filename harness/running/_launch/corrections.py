@@ -18,7 +18,7 @@ from splitbrain.harness.contracts.observations import DEFAULT_CLAIMS
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._failures.blocked_starts import why_blocked
 from splitbrain.harness.judging._pass_rule.tally import RunResult
-from splitbrain.harness.judging._replies.verdicts import with_replies
+from splitbrain.harness.judging._replies import with_replies
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running._launch import clock_flaws, default_claims, fatal_refusals, promotions, stalled_runs
 from splitbrain.harness.running._launch.recorded_run import RecordedRun, Verdicts, withdrawn

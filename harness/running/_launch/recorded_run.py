@@ -12,7 +12,7 @@ from splitbrain.harness.contracts._documents.run import RunStats
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.judging._replies.verdicts import with_replies
+from splitbrain.harness.judging._replies import with_replies
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.results.outcome import Outcome

@@ -20,7 +20,7 @@ from splitbrain.harness.contracts.observations import HEALTH
 from splitbrain.harness.contracts.operation import REPLICAS, Type
 from splitbrain.harness.contracts.optional_attributes import OfChecker
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.judging._replies.verdicts import with_replies
+from splitbrain.harness.judging._replies import with_replies
 from splitbrain.harness.judging._stalls import MATERIAL_SHARE, Stalls, WithoutStalls, is_about_time
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running._launch.recorded_run import RecordedRun, Verdicts, is_violated, withdrawn

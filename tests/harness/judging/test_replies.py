@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from splitbrain import Verdict, WrongAnswer
-from splitbrain.harness.judging._replies.verdicts import with_replies
+from splitbrain.harness.judging._replies import with_replies
 from splitbrain.harness.judging.judge import ClaimVerdict
 from tests.histories import INFO, Script
 

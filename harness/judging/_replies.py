@@ -1,4 +1,6 @@
-"""A wrong answer violates every claim about data, because no consistency model allows it.
+"""Judges the replies that clients could not accept as results, and that checkers therefore take for lost ones.
+
+A wrong answer violates every claim about data, because no consistency model allows it.
 
 Other unusable replies may come from a proxy, or from a connection that broke. They are assumed to be errors, and a
 pass says so. So are wrong answers after a fault has damaged files, which only the checkers judge.
@@ -11,7 +13,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from splitbrain.harness.contracts._replies import RIVAL, WRONG_ANSWER
+from splitbrain.harness.contracts._replies import RIVAL, WRONG_ANSWER, rows_with_error
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.faults import Effect, Status, spans
@@ -19,7 +21,6 @@ from splitbrain.harness.contracts.observations import ASSERTIONS, EXIT_CODES, HE
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging import flows
-from splitbrain.harness.judging._replies.errors import rows_with_error
 from splitbrain.harness.judging.common_errors import CHARS_MAX, error_text
 from splitbrain.harness.judging.judge import ClaimVerdict
 
