@@ -23,7 +23,7 @@ from splitbrain.harness.batch._shrink.tries import first_failing, keep_shrunk, r
 from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.cli import show
 from splitbrain.harness.cli._failed_runs import show_run
-from splitbrain.harness.cli._linux.stored_runs import announce_needs
+from splitbrain.harness.cli._linux import announce_needs
 from splitbrain.harness.cli._other_versions import note_other_version
 from splitbrain.harness.cli._prose import say
 from splitbrain.harness.cli.live import Live, replay_for_messages

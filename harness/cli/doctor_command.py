@@ -25,7 +25,7 @@ def command(as_json: bool, **given: object) -> None:
     With --hosts, check the given machines as nodes of an ssh cluster instead.
     """
     from splitbrain.harness.cli import show
-    from splitbrain.harness.cli._linux import platforms
+    from splitbrain.harness.cli._linux import platform_notes
     from splitbrain.harness.cli._options.plan_from_options import machines_from
     from splitbrain.harness.clusters import doctor
 
@@ -45,7 +45,7 @@ def command(as_json: bool, **given: object) -> None:
             does_not = "may do" if reason == doctor.ASK_THE_MACHINES else "cannot do"
             out.print(f"{cluster} {does_not} {', '.join(powers)}: {show.plain(reason)}")
     if not machines:
-        for caveat in [*doctor.simulator_caveat().splitlines(), *platforms.notes()]:
+        for caveat in [*doctor.simulator_caveat().splitlines(), *platform_notes()]:
             out.print(show.plain(caveat))
 
 

@@ -50,7 +50,7 @@ def command(run: Path, output: Path | None, programs: bool, public: tuple[Path, 
     The file holds the plan, the history, the logs, and the target's own scripts and data files. Secrets are left
     out, and the command lists the variables that supply them.
     """
-    from splitbrain.harness.cli._linux.stored_runs import announce_needs
+    from splitbrain.harness.cli._linux import announce_needs
     from splitbrain.harness.contracts.errors import UsageError
     from splitbrain.harness.running._replay.exporting import export
     from splitbrain.harness.running.planning.plan import load

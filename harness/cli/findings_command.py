@@ -155,7 +155,7 @@ def _report(
     from splitbrain.harness.batch._shrink.tries import first_failing, remove_faults
     from splitbrain.harness.batch._workers.budget import Budget
     from splitbrain.harness.batch.campaign import write_up
-    from splitbrain.harness.cli._linux.stored_runs import announce_needs
+    from splitbrain.harness.cli._linux import announce_needs
     from splitbrain.harness.cli.explain_command import explained
     from splitbrain.harness.cli.shrink_command import REPEATS
     from splitbrain.harness.cli.shrink_progress import ShrinkProgress

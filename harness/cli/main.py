@@ -15,7 +15,7 @@ import click
 
 from splitbrain.harness import __version__
 from splitbrain.harness.cli import output
-from splitbrain.harness.cli._linux.starting import here_or_in_linux
+from splitbrain.harness.cli._linux import here_or_in_linux
 from splitbrain.harness.cli._manual.examples import put_examples_first
 from splitbrain.harness.cli._manual.overview import overview
 from splitbrain.harness.cli._options import synonyms, usage_errors
@@ -46,8 +46,8 @@ _OTHERS = {
 
 _COMMANDS = [*_COMMON, *(name for names in _OTHERS.values() for name in names)]
 
-_PRIVATE_MODULES = {"test": "_campaign.test_command", "docs": "_manual.docs_command", "linux": "_linux.linux_command"}
-"""The modules of commands that are in a private package. Any other command is in `NAME_command`."""
+_PRIVATE_MODULES = {"test": "_campaign.test_command", "docs": "_manual.docs_command", "linux": "_linux"}
+"""The modules of commands that are in a private module. Any other command is in `NAME_command`."""
 
 _INTERRUPTED = 130
 

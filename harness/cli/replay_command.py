@@ -119,7 +119,7 @@ def command(
 
 
 def _import(file: Path, runs_root: Path) -> RunFolder:
-    from splitbrain.harness.cli._linux.stored_runs import announce_needs
+    from splitbrain.harness.cli._linux import announce_needs
     from splitbrain.harness.contracts._placement import Move
     from splitbrain.harness.running._replay import importing
     from splitbrain.harness.running.planning import plan_file

@@ -1,0 +1,112 @@
+"""The command line of `harness._launcher`: the `linux` command, and what other commands need to move into its container.
+
+It also has what `doctor` says about platforms. The README and docs/platforms.md make the same claims.
+"""
+
+from __future__ import annotations
+
+import platform
+import sys
+from collections.abc import Callable, Sequence
+from itertools import pairwise
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from splitbrain.harness._launcher.moving import Mover
+from splitbrain.harness.cli.output import echo
+from splitbrain.harness.contracts import _arch, _placement
+from splitbrain.harness.contracts._placement import Needs
+from splitbrain.harness.contracts.errors import UsageError
+
+if TYPE_CHECKING:
+    from splitbrain.harness.running.planning.plan import Plan
+
+_READING = ("new", "lint", "report", "serve", "logs", "history", "check", "docs", "list", "doctor", "clean")
+"""The commands that may resolve a plan without executing it."""
+
+
+def launch(argv: Sequence[str], needs: Needs) -> int:
+    """Runs a command in a container, with the privileges of any cluster that its options name."""
+    from splitbrain.harness._launcher.launch import run
+
+    for option, value in pairwise(part for word in argv for part in word.split("=", 1)):
+        if option in ("--cluster", "--splitbrain-cluster") and value in _placement.CLUSTERS:
+            needs |= Needs(value)
+    return run(argv, needs, lambda text: echo(f"splitbrain: {text}", err=True))
+
+
+def here_or_in_linux(words: Sequence[str], invoke: Callable[[], Any]) -> Any:
+    """Invokes the command `splitbrain WORDS`, and starts it again in a container if it turns out to need one."""
+    try:
+        with _placement.listening(Mover(executes_runs=words[0] not in _READING)):
+            return invoke()
+    except _placement.Move as move:
+        if _placement.is_launched():  # the launcher knows what is needed, and ignores this status
+            return UsageError.exit_code
+        echo(f"splitbrain: {move.reason}; running it in a Linux container", err=True)
+        needs = move.needs
+    return launch(["splitbrain", *words], needs)
+
+
+def announce_needs(plan: Plan) -> None:
+    """Announces what a plan needs. Loads the target's code only if the command might move. Raises `UsageError`."""
+    from splitbrain.harness.running.planning._resolving.clusters import cluster_class
+    from splitbrain.harness.running.planning._resolving.factories import make
+
+    if sys.platform != "linux" or _placement.is_launched() or plan.cluster.name == "docker":
+        cluster_class(plan.cluster, make("targets", plan.target))
+
+
+_TESTED = (
+    "Linux on x86-64 is tested on hardware, and Linux on arm64 is tested under emulation",
+    "macOS and WSL 2 are not tested; their Linux container is tested on x86-64 Linux (docs/platforms.md)",
+)
+
+
+def platform_notes() -> list[str]:
+    """Returns the lines that name this platform, and say how each platform was tested."""
+    system = "macOS" if sys.platform == "darwin" else platform.system()
+    here = f"this is {system} on {_arch.HOST_NAME}"
+    if _placement.is_launched():
+        here += ", in the container of `splitbrain linux`"
+    elif sys.platform != "linux":
+        here += (
+            ": commands that need Linux run in a container; check it with `splitbrain linux --cluster docker doctor`"
+        )
+    return [here, *_TESTED]
+
+
+@click.command("linux", context_settings={"allow_interspersed_args": False})
+@click.option(
+    "--cluster",
+    type=click.Choice(_placement.CLUSTERS),
+    metavar="NAME",
+    default="sim",
+    show_default=True,
+    help="Give the container the privileges of this cluster. splitbrain's own commands get what they need.",
+)
+@click.argument("words", metavar="COMMAND...", nargs=-1, required=True, type=click.UNPROCESSED)
+def command(cluster: str, words: tuple[str, ...]) -> int:
+    """Run COMMAND in a Linux container that has splitbrain, pytest and the current project.
+
+    COMMAND is one of splitbrain's commands, or any program. The exit code is that of COMMAND. This needs a Docker
+    engine, and builds an image on first use. On macOS, splitbrain's commands do this by themselves if they need Linux.
+    See docs/platforms.md.
+
+    \b
+    Examples:
+      splitbrain linux pytest tests/faults
+      splitbrain linux --cluster docker doctor
+      splitbrain linux bash
+    """
+    if _placement.is_launched():
+        raise click.UsageError("this is already the Linux container: run the command directly")
+    root = click.get_current_context().find_root()
+    assert isinstance(root.command, click.Group)
+    if Path(words[0]).name == "splitbrain":
+        words = ("splitbrain", *words[1:])
+    elif words[0] in root.command.list_commands(root):
+        words = ("splitbrain", *words)
+    return launch(words, _placement.Needs(cluster))
