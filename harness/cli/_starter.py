@@ -14,7 +14,7 @@ from typing import Any
 
 import yaml
 
-from splitbrain.harness.cli._manual.docs_command import MANUAL
+from splitbrain.harness.cli._manual import MANUAL
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.foreign_text import printable

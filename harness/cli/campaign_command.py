@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from splitbrain.harness.cli._manual.option_groups import GroupedCommand
+from splitbrain.harness.cli._help import GroupedCommand
 from splitbrain.harness.cli._options.options import (
     CAMPAIGN_RUNS,
     bug_option,

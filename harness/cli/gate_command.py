@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from splitbrain.harness.cli._manual.option_groups import GroupedCommand
+from splitbrain.harness.cli._help import GroupedCommand
 from splitbrain.harness.cli._options.batch_options import batch_options
 from splitbrain.harness.cli._options.options import json_option, quota_option, ray_option, runs_option
 from splitbrain.harness.cli.completion import names

@@ -7,7 +7,7 @@ import shlex
 
 import click
 
-from splitbrain.harness.cli._manual.option_groups import GroupedCommand
+from splitbrain.harness.cli._help import GroupedCommand
 from splitbrain.harness.cli.output import echo
 from splitbrain.harness.running.planning._secrets import literal_secrets
 

@@ -15,9 +15,8 @@ import click
 
 from splitbrain.harness import __version__
 from splitbrain.harness.cli import output
+from splitbrain.harness.cli._help import overview, put_examples_first
 from splitbrain.harness.cli._linux import here_or_in_linux
-from splitbrain.harness.cli._manual.examples import put_examples_first
-from splitbrain.harness.cli._manual.overview import overview
 from splitbrain.harness.cli._options import synonyms, usage_errors
 from splitbrain.harness.cli._options.repeated_options import refuse_conflicts
 from splitbrain.harness.cli._options.spellings import refuse_typographic_dashes, with_plain_integers
@@ -46,7 +45,7 @@ _OTHERS = {
 
 _COMMANDS = [*_COMMON, *(name for names in _OTHERS.values() for name in names)]
 
-_PRIVATE_MODULES = {"test": "_campaign.test_command", "docs": "_manual.docs_command", "linux": "_linux"}
+_PRIVATE_MODULES = {"test": "_campaign.test_command", "docs": "_manual", "linux": "_linux"}
 """The modules of commands that are in a private module. Any other command is in `NAME_command`."""
 
 _INTERRUPTED = 130

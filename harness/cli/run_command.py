@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from splitbrain.harness.cli._manual.option_groups import GroupedCommand
+from splitbrain.harness.cli._help import GroupedCommand
 from splitbrain.harness.cli._options.options import json_option, plan_options, runs_option, verbose_option
 from splitbrain.harness.cli.completion import names
 from splitbrain.harness.cli.output import echo

@@ -9,7 +9,7 @@ import shlex
 import click
 import pytest
 
-from splitbrain.harness.cli._manual.examples import examples_of
+from splitbrain.harness.cli._help import examples_of
 from splitbrain.harness.cli._options import synonyms
 from splitbrain.harness.cli.main import cli
 from tests.cli.conftest import Splitbrain

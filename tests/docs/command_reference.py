@@ -14,7 +14,7 @@ from pathlib import Path
 
 import click
 
-from splitbrain.harness.cli._manual.option_groups import GROUPS, OTHER, GroupedCommand, heading_of
+from splitbrain.harness.cli._help import GROUPS, OTHER, GroupedCommand, heading_of
 from splitbrain.harness.cli.main import cli
 
 PAGE = Path(__file__).parents[2] / "docs" / "reference" / "commands.md"

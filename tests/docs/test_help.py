@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from splitbrain.harness.cli._manual.option_groups import GROUPS, OTHER
+from splitbrain.harness.cli._help import GROUPS, OTHER
 from splitbrain.harness.cli.main import cli
 from splitbrain.harness.contracts.errors import UsageError
 from tests.docs import command_reference

@@ -8,7 +8,7 @@ from pathlib import Path
 import pages
 import pytest
 
-from splitbrain.harness.cli._manual import redirects
+from splitbrain.harness.cli import _manual
 
 ROOT = Path(__file__).parents[2]
 DOCS = ROOT / "docs"
@@ -76,7 +76,7 @@ SECTIONS = {
 
 def exists(link: str) -> bool:
     page, _, fragment = link.partition("#")
-    moved = redirects.successor((DOCS / "moved.md").read_text(encoding="utf-8"), page.removesuffix(".md"), fragment)
+    moved = _manual.successor((DOCS / "moved.md").read_text(encoding="utf-8"), page.removesuffix(".md"), fragment)
     page, _, fragment = (moved or link).partition("#")
     return (DOCS / page).is_file() and (not fragment or fragment in pages.anchors(DOCS / page))
 

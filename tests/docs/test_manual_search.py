@@ -7,8 +7,7 @@ import json
 import pytest
 from click.testing import CliRunner
 
-from splitbrain.harness.cli._manual.search import search
-from splitbrain.harness.cli._manual.sections import markdown_by_anchor
+from splitbrain.harness.cli._manual import markdown_by_anchor, search
 from splitbrain.harness.cli.main import cli
 from splitbrain.harness.contracts._documents.listings import ManualPageDocument, ManualSearchDocument
 from splitbrain.harness.contracts.errors import UsageError

@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from splitbrain.harness.cli._manual.option_groups import GroupedCommand
+from splitbrain.harness.cli._help import GroupedCommand
 from splitbrain.harness.cli._options.options import bug_option, json_option, runs_option
 from splitbrain.harness.cli._options.repeated_options import CommaList
 from splitbrain.harness.cli.completion import names, names_with_commas

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 import click
 
 from splitbrain.harness.cli import output
-from splitbrain.harness.cli._manual.examples import examples_of
+from splitbrain.harness.cli._help import examples_of
 from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.running.planning._secrets.password_patterns import redacted
 
