@@ -1,4 +1,4 @@
-"""The command line of `harness._launcher`: the `linux` command, and what other commands need to move into its container.
+"""The `linux` command, and what other commands need in order to move into the container of `harness._launcher`.
 
 It also has what `doctor` says about platforms. The README and docs/platforms.md make the same claims.
 """
