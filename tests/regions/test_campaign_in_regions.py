@@ -12,7 +12,7 @@ from splitbrain.harness.batch.campaign._search.chooser import Chooser
 from splitbrain.harness.batch.campaign._search.search_space import Bounds, menu
 from splitbrain.harness.contracts.errors import PlanError
 from splitbrain.harness.running.execution._starting.admission import check_nodes
-from splitbrain.harness.running.planning._regions import regions
+from splitbrain.harness.running.planning import _regions
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import PluginSpec
 from tests.regions.placed import THREE_REGIONS
@@ -20,7 +20,7 @@ from tests.regions.placed import THREE_REGIONS
 
 def bounds_of(folder: Path, plan: object, nodes: int | None = None) -> Bounds:
     (folder / "plan.yaml").write_text(yaml.safe_dump(plan))
-    return Bounds(workloads=("register",), nodes=nodes, regions=regions.read(folder / "plan.yaml"))
+    return Bounds(workloads=("register",), nodes=nodes, regions=_regions.read(folder / "plan.yaml"))
 
 
 def test_every_plan_has_the_layout_and_some_aim_at_regions(tmp_path: Path) -> None:

@@ -51,7 +51,7 @@ TESTS_OF_SUBJECTS = {
     "harness/running/execution/_control/": ["fault_api/", "scenarios/"],
     "harness/running/execution/_faults/": ["nemeses/", "failovers/"],
     "harness/running/planning/": ["cli/test_stored", "leaks/"],
-    "harness/running/planning/_regions/": ["regions/"],
+    "harness/running/planning/_regions.py": ["regions/"],
     "harness/running/supervised/_cache/": ["cache/"],
     "nemeses/": ["faults/"],
     "src/splitbrain/_compat/": ["test_old_names.py"],

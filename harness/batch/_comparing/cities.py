@@ -11,7 +11,7 @@ from splitbrain.harness.batch._comparing.comparison import judged_on_something
 from splitbrain.harness.batch._comparing.wording import listed
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.system import System
-from splitbrain.harness.running.planning._regions.regions import Region, Regions
+from splitbrain.harness.running.planning._regions import Region, Regions
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning._script.entries import Entry
 from splitbrain.harness.running.planning.plan import Plan

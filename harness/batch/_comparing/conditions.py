@@ -10,7 +10,7 @@ from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import FaultSpan, Status
 from splitbrain.harness.running.planning._loads import capacity
 from splitbrain.harness.running.planning._loads.fixed_load import FREE_CLIENTS_MAX, fixed_rate
-from splitbrain.harness.running.planning._regions.regions import Region, Regions
+from splitbrain.harness.running.planning._regions import Region, Regions
 from splitbrain.harness.running.planning._resolving.clusters import cluster_class
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning._resolving.factories import first_workload, make, offer_of

@@ -41,10 +41,10 @@ from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.foreign_text import printable
 from splitbrain.harness.running.execution._starting.admission import check_nodes
 from splitbrain.harness.running.execution.streaming import watching
+from splitbrain.harness.running.planning import _regions
 from splitbrain.harness.running.planning._nemeses.unused_options import refuse_unused_options
 from splitbrain.harness.running.planning._reading import documents
 from splitbrain.harness.running.planning._reading.documents import Document, Location
-from splitbrain.harness.running.planning._regions import regions
 from splitbrain.harness.running.planning._resolving import earlier_runs
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning._resolving.factories import first_workload, make, needed_nodes, offer_of
@@ -280,7 +280,7 @@ def _cases(claim: _Claim, names: labels.CaseNames, cluster: str | None, seed: in
     if claim.entry.subject:
         raise claim.error("subject applies only to a regression test, which has a `plan`", "subject")
     script.remember_lines(claim.value("script"), claim.document, claim.location("script"))
-    regions.remember_lines(claim.value("regions"), claim.document, claim.location("regions"))
+    _regions.remember_lines(claim.value("regions"), claim.document, claim.location("regions"))
     passed_on = {name: claim.value(name) for name in Settings.model_fields if name not in _OWN and claim.is_set(name)}
     if cluster not in (None, claim.value("cluster").name):
         passed_on["cluster"] = cluster

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from splitbrain.harness.contracts.faults import family_of
-from splitbrain.harness.running.planning._regions.regions import GROUPS
+from splitbrain.harness.running.planning._regions import GROUPS
 from splitbrain.harness.running.planning.plan import Plan
 
 _log = logging.getLogger("splitbrain")

@@ -59,9 +59,9 @@ from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.execution._starting.admission import admit
 from splitbrain.harness.running.execution._starting.installing import download
+from splitbrain.harness.running.planning import _regions
 from splitbrain.harness.running.planning._loads import large_values
 from splitbrain.harness.running.planning._loads.offer import Offer
-from splitbrain.harness.running.planning._regions import regions
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning._resolving.factories import make
 from splitbrain.harness.running.planning._secrets.confidential import Confidential
@@ -306,7 +306,7 @@ def _bounds(targets: Sequence[str], given: _Options) -> Bounds:
         given["nodes"],
         time_s,
         interval_s=None if given["interval"] is None else duration_s(given["interval"]),
-        regions={} if (layout := given.get("regions")) is None else regions.read(layout),
+        regions={} if (layout := given.get("regions")) is None else _regions.read(layout),
     )
 
 

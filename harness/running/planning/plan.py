@@ -36,12 +36,12 @@ from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.quotas import Quotas
 from splitbrain.harness.contracts.units import duration_s, format_size, size_bytes
 from splitbrain.harness.downloads.package import Package
+from splitbrain.harness.running.planning import _regions
 from splitbrain.harness.running.planning._disk_reuse import DiskReuse
 from splitbrain.harness.running.planning._loads.capacity import Capacity, Origin
 from splitbrain.harness.running.planning._reading import documents, generated_plans, overriding
 from splitbrain.harness.running.planning._reading.plugin_types import CLUSTER, EXPECTATION, NEMESIS, TARGET, WORKLOAD
 from splitbrain.harness.running.planning._reading.spellings import name_and_options as name_and_options
-from splitbrain.harness.running.planning._regions import regions as _regions
 from splitbrain.harness.running.planning._resolving.plugin_spec import PluginSpec as PluginSpec
 from splitbrain.harness.running.planning._script import entries, layout
 from splitbrain.harness.running.planning._secrets import secret_references

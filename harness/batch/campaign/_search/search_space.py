@@ -25,12 +25,12 @@ from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.service import NodeService, system_of
 from splitbrain.harness.contracts.system import System
 from splitbrain.harness.contracts.target import Target, Trial
+from splitbrain.harness.running.planning import _regions
 from splitbrain.harness.running.planning._loads import capacity, large_values
 from splitbrain.harness.running.planning._loads.offer import Offer
 from splitbrain.harness.running.planning._nemeses.aiming import aimed
 from splitbrain.harness.running.planning._nemeses.nemesis_packages import ALL, PACKAGES
-from splitbrain.harness.running.planning._regions import regions as _regions
-from splitbrain.harness.running.planning._regions.region_names import with_nodes
+from splitbrain.harness.running.planning._regions import with_nodes
 from splitbrain.harness.running.planning._resolving.clusters import cluster_class
 from splitbrain.harness.running.planning._resolving.factories import make, offer_of
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec

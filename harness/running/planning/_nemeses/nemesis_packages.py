@@ -24,8 +24,7 @@ from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.running.planning._loads.offer import Offer
 from splitbrain.harness.running.planning._nemeses.aiming import aimed
-from splitbrain.harness.running.planning._regions.region_names import with_nodes
-from splitbrain.harness.running.planning._regions.regions import layout_of
+from splitbrain.harness.running.planning._regions import layout_of, with_nodes
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
 PACKAGES: Mapping[str, tuple[str, ...]] = {

@@ -15,11 +15,11 @@ from splitbrain.harness.contracts._draws.unused_options import KnowsUnusedOption
 from splitbrain.harness.contracts._plugin_options import spelled_options
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.nemesis import MeetsSystem, MeetsTarget
+from splitbrain.harness.running.planning import _regions
 from splitbrain.harness.running.planning._nemeses import aiming
 from splitbrain.harness.running.planning._reading import documents, generated_plans
 from splitbrain.harness.running.planning._reading.documents import Document
 from splitbrain.harness.running.planning._reading.overriding import plugins_in
-from splitbrain.harness.running.planning._regions import region_names
 from splitbrain.harness.running.planning._resolving.blame import about
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning._resolving.factories import make
@@ -94,7 +94,7 @@ def _unused(experiment: Experiment, part: PluginSpec, added: _Options, source: S
     """Returns the unused options of the faults to which a turn or an entry of the script has `added` options."""
     system = experiment.system
     options = {name: value for name, value in {**part.options, **added}.items() if name != aiming.TURNS}
-    options = region_names.with_nodes(PluginSpec(name=part.name, options=options), experiment.layout, system).options
+    options = _regions.with_nodes(PluginSpec(name=part.name, options=options), experiment.layout, system).options
     if source == "script":
         options = with_present_nodes(options, system)
     nemesis = make("nemeses", PluginSpec(name=part.name, options=options))

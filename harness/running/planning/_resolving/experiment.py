@@ -38,6 +38,7 @@ from splitbrain.harness.contracts.versions import Successor, Upgrades
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.judging import judge
 from splitbrain.harness.judging._pass_rule.planned import Planned
+from splitbrain.harness.running.planning import _regions
 from splitbrain.harness.running.planning._loads import (
     capacity,
     fixed_load,
@@ -50,7 +51,6 @@ from splitbrain.harness.running.planning._loads.offer import Offer
 from splitbrain.harness.running.planning._loads.scenario.description import Scenario
 from splitbrain.harness.running.planning._nemeses import nemesis_packages
 from splitbrain.harness.running.planning._nemeses.lone_crashes import with_short_crashes
-from splitbrain.harness.running.planning._regions import regions
 from splitbrain.harness.running.planning._resolving.blame import about
 from splitbrain.harness.running.planning._resolving.claims import claims_of
 from splitbrain.harness.running.planning._resolving.clusters import cluster_class
@@ -133,7 +133,7 @@ class Experiment:
     @property
     def layout(self) -> Layout:
         """The regions of the plan's nodes and of their clients."""
-        return regions.layout_of(self.plan.regions, self.system, needs_round_trips=False)
+        return _regions.layout_of(self.plan.regions, self.system, needs_round_trips=False)
 
     @property
     def planned(self) -> Planned:
@@ -312,7 +312,7 @@ def _with_capacities(plan: Plan, system: System, cluster: type[Cluster]) -> Syst
 def _layout(plan: Plan, system: System, cluster: type[Cluster]) -> Layout:
     """Checks and returns the plan's layout. On a real network, the regions are only labels."""
     is_real = getattr(cluster, "has_real_network", False)
-    layout = regions.layout_of(plan.regions, system, needs_round_trips=not is_real)
+    layout = _regions.layout_of(plan.regions, system, needs_round_trips=not is_real)
     if layout.delays_ms() and not is_real and not issubclass(cluster, DelaysLinks):
         with about("cluster", "regions"):
             raise Unsupported(

@@ -19,10 +19,10 @@ from splitbrain.harness.contracts.system import System
 from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.contracts.units import format_duration
 from splitbrain.harness.contracts.versions import Upgrades
+from splitbrain.harness.running.planning import _regions
 from splitbrain.harness.running.planning._nemeses import turns
 from splitbrain.harness.running.planning._nemeses.aiming import TURNS, aimed
 from splitbrain.harness.running.planning._nemeses.in_turn import TURN, InTurn
-from splitbrain.harness.running.planning._regions import region_names
 from splitbrain.harness.running.planning._script import draws
 from splitbrain.harness.running.planning._script.entries import Entry, by_id, number_of
 from splitbrain.harness.running.planning._script.nodes import with_present_nodes
@@ -43,7 +43,7 @@ def of_plan(plan: Plan, system: System, layout: Layout, make: Make) -> Iterator[
             faults = _faults(own, _shared(listed, family), system, layout, make)
             yield next(iter(faults.values())).plugin, cast(Nemesis, _Scripted(faults, system))
         else:
-            part = region_names.with_nodes(listed[family], layout, system)
+            part = _regions.with_nodes(listed[family], layout, system)
             plugin = make(part)
             yield plugin, turns.configured(plugin, part, system, make)
 
@@ -87,7 +87,7 @@ def _faults(
         with entry.blamed():
             plugins.load("nemeses", entry.family)  # reports an unknown name
             part = PluginSpec(name=entry.family, options={**shared, **entry.options})
-            options = with_present_nodes(region_names.with_nodes(part, layout, system).options, system)
+            options = with_present_nodes(_regions.with_nodes(part, layout, system).options, system)
         if twin := next((fault for fault in faults.values() if fault.options == options), None):
             faults[number] = _Fault(entry, options, twin.plugin, twin.nemesis)
             continue

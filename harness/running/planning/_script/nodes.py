@@ -11,8 +11,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from splitbrain.harness.contracts.system import System
-from splitbrain.harness.running.planning._regions.region_names import is_list_of_names
-from splitbrain.harness.running.planning._regions.regions import GROUPS
+from splitbrain.harness.running.planning._regions import GROUPS, is_list_of_names
 
 _LISTS_OF_NODES = ("callers", "callees", "primaries")
 

@@ -11,9 +11,9 @@ from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.nemesis import ChecksNodes, MeetsTarget, Nemesis, TooFewNodes
 from splitbrain.harness.contracts.option_signatures import options_of
 from splitbrain.harness.contracts.versions import Upgrades
+from splitbrain.harness.running.planning import _regions
 from splitbrain.harness.running.planning._nemeses.aiming import TURNS, aimed
 from splitbrain.harness.running.planning._nemeses.unused_options import refuse_unused_in_test
-from splitbrain.harness.running.planning._regions import region_names
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning._resolving.factories import make
 from splitbrain.harness.running.planning.plan import PluginSpec
@@ -46,7 +46,7 @@ def how_to_prepare(experiment: Experiment, family: str) -> str:
 def _nemesis(experiment: Experiment, family: str, options: Mapping[str, Any]) -> Nemesis:
     if TURNS in options:
         raise UsageError(f"{family}: `turns` varies a series of faults: inject each with a call of its own")
-    part = region_names.with_nodes(PluginSpec(name=family, options=dict(options)), experiment.layout, experiment.system)
+    part = _regions.with_nodes(PluginSpec(name=family, options=dict(options)), experiment.layout, experiment.system)
     plugin = make("nemeses", part)
     nemesis = aimed(plugin, experiment.system, part.options)
     if isinstance(nemesis, MeetsTarget):
