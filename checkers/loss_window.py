@@ -2,8 +2,8 @@
 
 Stores that sync or replicate in the background make this promise. The writes within the window of a fault are treated
 as indeterminate, and the workload's own checker of lost writes then judges the history. A fault does not excuse the
-writes that outlived it (`checkers._liveness.excused_writes`). A run with faults passes only if one of them met a write
-that it does not excuse. Without faults, no write may be lost, and a pass says that the window was not tested.
+writes that outlived it (`checkers._liveness.excused_writes`). A run passes only if a fault met a write that it does not
+excuse. A run without faults can therefore fail, but cannot pass.
 
     {ok, add, 7} at 1 s   {ok, add, 8} at 4.5 s   a power loss at 5 s   {ok, read, []}    with 1 s, only 7 is lost
 """
@@ -79,11 +79,9 @@ class LossWindow:
         result = self._check(history, inside, budget)
         if result.verdict is Verdict.FAIL or "missed" in result.stats:
             return result
-        if not faults:
-            return _without_faults(result)
         severe = [fault for fault in faults if not is_mild(fault)]
         if not (tested := writes.count_tested(severe or faults, inside)):
-            return replace(result, verdict=Verdict.INCONCLUSIVE, why=self._why_untested())
+            return replace(result, verdict=Verdict.INCONCLUSIVE, why=self._why_untested(has_faults=bool(faults)))
         if result.verdict is not Verdict.PASS:
             return result
         mild = sorted({fault.family for fault in faults if is_mild(fault)})
@@ -93,7 +91,9 @@ class LossWindow:
         why = f"{count(tested, 'protected write')} outlasted a fault; {result.why}"
         return replace(result, stats={**result.stats, "tested": tested}, why=why)
 
-    def _why_untested(self) -> str:
+    def _why_untested(self, *, has_faults: bool) -> str:
+        if not has_faults:
+            return "the window was not tested, because the run had no fault: add one, such as `kill`"
         window = format_duration(self._window_s)
         hidden = ", and not overwritten later" if self._are_registers else ""
         return (
@@ -109,13 +109,6 @@ class LossWindow:
         stats = {**result.stats, "inside_window": len(inside)}
         why = f"{allowed}; of the others: {result.why}" if inside else result.why
         return Result(result.verdict, LOSS_WINDOW, anomalies, stats, why)
-
-
-def _without_faults(result: Result) -> Result:
-    if result.verdict is not Verdict.PASS:
-        return result
-    why = f"the window was not tested, because the run had no fault; {result.why}"
-    return replace(result, stats={**result.stats, "tested": 0}, why=why)
 
 
 def _with_indeterminate(history: History, invocations: Collection[int]) -> History:

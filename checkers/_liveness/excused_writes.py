@@ -80,7 +80,8 @@ class AcknowledgedWrites:
 
     def count_tested(self, faults: Sequence[FaultSpan], excused: Collection[int]) -> int:
         """Counts the writes that are not `excused`, that a fault could have taken, and whose loss would have shown."""
-        exposed_ns = max(fault.injected_at_ns if fault.has(Effect.RESTARTS) else fault.end_ns for fault in faults)
+        exposures_ns = (fault.injected_at_ns if fault.has(Effect.RESTARTS) else fault.end_ns for fault in faults)
+        exposed_ns = max(exposures_ns, default=0)
         earlier = self._writes[: bisect_left(self._writes, exposed_ns, key=_ACKNOWLEDGED)]
         return sum(row not in excused and self._would_show_loss(write, exposed_ns) for _, row, write in earlier)
 

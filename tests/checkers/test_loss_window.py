@@ -39,9 +39,10 @@ def test_a_run_whose_writes_may_all_be_lost_proves_nothing() -> None:
     assert result.verdict is Verdict.INCONCLUSIVE and "older than the window of 1s" in result.why
 
 
-def test_a_run_without_faults_says_that_it_has_not_tested_the_window() -> None:
-    result = check(Script().op(1, f="add", value=1).phase("final", 3).op(4, value=[1]))
-    assert (result.verdict, result.stats["tested"]) == (Verdict.PASS, 0) and "was not tested" in result.why
+def test_a_run_without_faults_can_fail_but_cannot_pass() -> None:
+    kept, lost = (check(Script().op(1, f="add", value=1).phase("final", 3).op(4, value=final)) for final in ([1], []))
+    assert kept.verdict is Verdict.INCONCLUSIVE and "was not tested" in kept.why
+    assert lost.verdict is Verdict.FAIL
 
 
 @pytest.mark.parametrize(("written_s", "verdict"), [(1, Verdict.INCONCLUSIVE), (4.5, Verdict.PASS)])
