@@ -16,7 +16,6 @@ load consists of test commands, each command is a kind of operation (`checkers._
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import compress, takewhile
 from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
@@ -45,7 +44,6 @@ from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule import contention, recovery
 from splitbrain.harness.judging._pass_rule.attempts import PATIENCE_NS
-from splitbrain.harness.judging._pass_rule.members import removed_nodes
 from splitbrain.harness.judging._pass_rule.recovery import Shortfall
 from splitbrain.harness.judging._true_refusals import CountsTrueRefusals, true_refusals
 from splitbrain.harness.judging.answers import Answers, client_answers
@@ -53,6 +51,19 @@ from splitbrain.harness.judging.common_errors import CHARS_MAX, error_text
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
+
+_UNJUDGED = "it is unknown whether the data justify that: give the workload a probe, or the method `effect_of`"
+
+
+class _Findings(NamedTuple):
+    """`delays` prevent a pass, and `rate_limits` a violation. The verdict is `otherwise` if nothing was found."""
+
+    works_after_s: Mapping[str, float]
+    anomalies: Sequence[Anomaly]
+    delays: Sequence[str]
+    rate_limits: Sequence[str]
+    otherwise: Verdict
+    why: str
 
 
 class _Attempt(NamedTuple):
@@ -92,57 +103,50 @@ class WorksAgain(CountsTrueRefusals):
     def check(self, history: History, *, budget: Budget) -> Result:
         """Checks the probes. `stats["works_after_s"]` has the time of each kind's first success after the heal."""
         settle, answers = phases(history).get("settle"), client_answers(history)
-        kinds = sorted({answers.fs[f] for f in set(compress(answers.f, answers.served))})
-        if settle is not None and answers.fs == [COMMAND]:
-            return self._check_commands(history, answers, settle.time)
-        if settle is None or not (any(markers(history, PROBE)) or any(markers(history, recovery.RECOVERY))):
+        are_commands = answers.fs == [COMMAND]
+        is_recorded = any(markers(history, PROBE)) or any(markers(history, recovery.RECOVERY))
+        if settle is None or not (are_commands or is_recorded):
             return Result(Verdict.INCONCLUSIVE, WORKS_AGAIN, why="no operation was tried again after the faults")
         faults = [fault for fault in spans(history) if fault.status is not Status.SKIPPED]
-        load_end = phases(history).get("heal", settle)
+        load_end = settle if are_commands else phases(history).get("heal", settle)
         healed_ns = max((fault.healed_at_ns or settle.time for fault in faults), default=load_end.time)
         healed_ns = min(healed_ns, settle.time)
+        if are_commands:
+            found = self._of_commands(history, healed_ns, settle.time)
+        else:
+            found = self._of_operations(history, answers, healed_ns)
+        stats = {"works_after_s": found.works_after_s}
+        problems = [*(anomaly.message for anomaly in found.anomalies), *found.delays]
+        if not problems:
+            return Result(found.otherwise, WORKS_AGAIN, (), stats, found.why)
+        if excuse := excusing_fault(faults, self._faults):
+            verdict, why = excused(f"{problems[0]}, as allowed after {excuse.id}", faults, self._faults)
+            return Result(verdict, WORKS_AGAIN, (), stats, why)
+        unproven = [*_unproven(history, faults, answers), *found.rate_limits]
+        if found.anomalies and not unproven:
+            return Result(Verdict.FAIL, WORKS_AGAIN, found.anomalies, stats, problems[0])
+        return Result(Verdict.INCONCLUSIVE, WORKS_AGAIN, (), stats, [*unproven, *problems][0])
+
+    def _of_commands(self, history: History, healed_ns: int, settle_ns: int) -> _Findings:
+        judged = commands_again.judged(history, healed_ns, settle_ns, self._within_s)
+        why = f"{', '.join(judged.works_after_s)} succeeded after the faults"
+        return _Findings(judged.works_after_s, judged.anomalies, judged.doubts, (), Verdict.PASS, why)
+
+    def _of_operations(self, history: History, answers: Answers, healed_ns: int) -> _Findings:
+        kinds = sorted({answers.fs[f] for f in set(compress(answers.f, answers.served))})
         since_heal = sorted(_attempts(history, answers, healed_ns))
         since_heal = _with_true_refusals(since_heal, history, true_refusals(history, self._workload))
         works_after_s = _first_successes_s(since_heal)
-        stats = {"works_after_s": works_after_s}
-        shortfalls = recovery.shortfalls(history)
-        anomalies = list(self._outages(since_heal, kinds))
-        anomalies = anomalies or list(self._overdue(shortfalls, since_heal, healed_ns))
+        shortfalls, compared = recovery.shortfalls(history), recovery.comparison(history)
+        anomalies = list(self._outages(since_heal, kinds)) or list(self._overdue(shortfalls, since_heal, healed_ns))
         delays = [*self._long(shortfalls.values()), *self._late(kinds, works_after_s)]
-        delays += _unjudged_refusals(history, answers, faults, since_heal)
-        if (anomalies or delays) and (excuse := excusing_fault(faults, self._faults)):
-            found = anomalies[0].message if anomalies else delays[0]
-            verdict, why = excused(f"{found}, as allowed after {excuse.id}", faults, self._faults)
-            return Result(verdict, WORKS_AGAIN, (), stats, why)
-        unproven = _unproven(history, faults, answers) + _rate_limits(history, anomalies)
-        if anomalies and not unproven:
-            return Result(Verdict.FAIL, WORKS_AGAIN, anomalies, stats, anomalies[0].message)
-        if anomalies or delays:
-            return Result(Verdict.INCONCLUSIVE, WORKS_AGAIN, (), stats, [*unproven, *delays][0])
+        delays += [f"{refusal}; {_UNJUDGED}" for refusal in compared.unjudged]
+        verdict, why = Verdict.PASS, f"{', '.join(kinds)} worked again after the faults"
+        why = "; ".join(filter(None, [why, compared.key_limit]))
         if never := sorted(set(answers.fs) - set(kinds)):
+            verdict = Verdict.INCONCLUSIVE
             why = f"{' and '.join(never)} never worked: raise `time`, or check that the client matches the system"
-            return Result(Verdict.INCONCLUSIVE, WORKS_AGAIN, (), stats, why)
-        why = "; ".join(
-            filter(None, [f"{', '.join(kinds)} worked again after the faults", recovery.key_limit(history)])
-        )
-        return Result(Verdict.PASS, WORKS_AGAIN, (), stats, why)
-
-    def _check_commands(self, history: History, answers: Answers, settle_ns: int) -> Result:
-        faults = [fault for fault in spans(history) if fault.status is not Status.SKIPPED]
-        healed_ns = min(max((fault.healed_at_ns or settle_ns for fault in faults), default=settle_ns), settle_ns)
-        judged = commands_again.judged(history, healed_ns, settle_ns, self._within_s)
-        stats = {"works_after_s": judged.works_after_s}
-        problems = [*(anomaly.message for anomaly in judged.anomalies), *judged.doubts]
-        if problems and (excuse := excusing_fault(faults, self._faults)):
-            verdict, why = excused(f"{problems[0]}, as allowed after {excuse.id}", faults, self._faults)
-            return Result(verdict, WORKS_AGAIN, (), stats, why)
-        unproven = _unproven(history, faults, answers)
-        if judged.anomalies and not unproven:
-            return Result(Verdict.FAIL, WORKS_AGAIN, judged.anomalies, stats, problems[0])
-        if problems:
-            return Result(Verdict.INCONCLUSIVE, WORKS_AGAIN, (), stats, [*unproven, *problems][0])
-        why = f"{', '.join(judged.works_after_s)} succeeded after the faults"
-        return Result(Verdict.PASS, WORKS_AGAIN, (), stats, why)
+        return _Findings(works_after_s, anomalies, delays, _rate_limits(history, anomalies), verdict, why)
 
     def _late(self, kinds: Sequence[str], works_after_s: Mapping[str, float]) -> Iterator[str]:
         """Describes the kinds of operation that were not seen to work within the bound."""
@@ -222,32 +226,6 @@ def _with_true_refusals(attempts: Sequence[_Attempt], history: History, refusals
         (failing.discard if attempt.is_served else failing.add)(attempt.f)
         counted.append(attempt)
     return counted[::-1]
-
-
-def _unjudged_refusals(
-    history: History, answers: Answers, faults: Sequence[FaultSpan], since_heal: Sequence[_Attempt]
-) -> Iterator[str]:
-    """Describes each operation that never failed before the faults, and that a node has refused ever since the heal.
-
-    Only a probe could tell whether the data justify such a refusal, so this applies to a run that has sent none.
-    """
-    if not faults or any(markers(history, PROBE)):
-        return
-    before = answers.between(0, min(fault.injected_at_ns for fault in faults))
-    failed_before = {answers.f[row] for row in before if not answers.served[row]}
-    reliable = {answers.fs[f] for f in {answers.f[row] for row in before} - failed_before}
-    removed = removed_nodes(history)
-    by_node: defaultdict[tuple[str, str], list[_Attempt]] = defaultdict(list)
-    for attempt in since_heal:
-        if attempt.node not in removed:
-            by_node[attempt.node, attempt.f].append(attempt)
-    for (node, f), own in by_node.items():
-        if f in reliable and len(own) >= PROBES_MIN and not any(attempt.is_served for attempt in own):
-            error = error_text(own[-1].error)[:CHARS_MAX]
-            yield (
-                f"{node} has refused every {f} since the last heal ({error}), and it is unknown whether the data "
-                "justify that: give the workload a probe, or the method `effect_of`"
-            )
 
 
 def _first_successes_s(attempts: Sequence[_Attempt]) -> dict[str, float]:

@@ -4,9 +4,10 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from splitbrain.harness.contracts._conditions import Ledger
+from splitbrain.harness.contracts._probe import Key
 from splitbrain.harness.contracts.operation import Operation, Type
 
 
@@ -30,7 +31,7 @@ class Stock(Ledger):
 
 
 class Balances(Ledger):
-    """The least balance of each account. An audit raises it again after indeterminate transfers."""
+    """The least balance of each account. An audit corrects it after indeterminate or lost transfers."""
 
     conditional = ("transfer",)
 
@@ -62,7 +63,7 @@ class Balances(Ledger):
             paid[transfer.value["to"]] += transfer.value["amount"]
         for account, least in self._least.items():
             if isinstance(balance := audit.value.get(str(account)), int):
-                self._least[account] = max(least, balance - paid[account])
+                self._least[account] = min(max(least, balance - paid[account]), balance)
 
     def may_refuse(self, op: Operation) -> bool:
         payer = op.value["from"]
@@ -98,30 +99,46 @@ def _written(op: Operation) -> object:
 
 
 class Locks(Ledger):
-    """The tokens that may hold each lock, and those among them that certainly do."""
+    """The tokens that may hold each lock, and the one that certainly does.
+
+    A lock may expire in a pause of the load. It is known to be held again once an acquire has failed.
+    """
 
     conditional = ("acquire", "release")
 
     def __init__(self) -> None:
         super().__init__()
         self._holders: defaultdict[str, set[int]] = defaultdict(set)
-        self._certain: set[int] = set()
+        self._certain: dict[str, int] = {}
+        self._may_have_expired: set[str] = set()
+
+    def pause(self) -> None:
+        self._may_have_expired = set(self._certain)
+
+    def releases(self, key: Key) -> Sequence[Operation]:
+        token = self._certain.get(str(key))
+        return () if token is None else [Operation("release", key, token)]
 
     def _end(self, invoked: Operation, completed: Operation) -> None:
+        key, token = str(invoked.key), invoked.value
+        if invoked.f == "acquire":
+            self._may_have_expired.discard(key)
         if completed.type is Type.FAIL:
             return
-        holders, token = self._holders[str(invoked.key)], invoked.value
-        self._certain.discard(token)
         if completed.type is Type.OK:
-            holders.clear()  # the lock was free, or is now
+            self._holders[key].clear()  # the lock was free, or is now
+        if completed.type is Type.OK or self._certain.get(key) == token:
+            self._certain.pop(key, None)
         if invoked.f == "acquire":
-            holders.add(token)
-            self._certain.update([token] if completed.type is Type.OK else [])
+            self._holders[key].add(token)
+            if completed.type is Type.OK:
+                self._certain[key] = token
 
     def may_refuse(self, op: Operation) -> bool:
+        key = str(op.key)
         if op.f == "release":
-            return op.value not in self._certain
-        return bool(self._holders[str(op.key)]) or any(other.key == op.key for other in self._rivals(op, "acquire"))
+            return self._certain.get(key) != op.value or key in self._may_have_expired
+        return bool(self._holders[key]) or any(other.key == op.key for other in self._rivals(op, "acquire"))
 
 
 class FencedLocks(Ledger):

@@ -4,9 +4,10 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import ClassVar, Protocol, runtime_checkable
 
+from splitbrain.harness.contracts._probe import Key
 from splitbrain.harness.contracts.operation import Operation, Type
 
 
@@ -27,6 +28,13 @@ class Ledger(ABC):
             self._in_flight[event.process] = event
         elif invoked := self._in_flight.pop(event.process, None):
             self._end(invoked, event)
+
+    def pause(self) -> None:  # noqa: B027 (most data do not change by themselves)
+        """Accounts for a pause of the load, in which its leases and sessions may end."""
+
+    def releases(self, key: Key) -> Sequence[Operation]:
+        """Returns the operations that would free what the load holds of a key, such as its lock."""
+        return ()
 
     def _rivals(self, op: Operation, f: str) -> Iterator[Operation]:
         """Yields the operations with the function `f` that other clients have in flight."""

@@ -78,17 +78,29 @@ def _is_conflict(declined: Attempt) -> bool:
     return "status" in error or ("code" in error and "type" not in error)
 
 
+class Justifications:
+    """Feeds a ledger, and collects the invocations whose condition may have been false at some moment of the call."""
+
+    def __init__(self, ledger: Ledger) -> None:
+        self.justified: set[int] = set()
+        self._ledger = ledger
+        self._undecided: dict[int | None, Operation] = {}
+
+    def take(self, event: Operation, *, is_asked: bool) -> None:
+        """Only an invocation that `is_asked` can become `justified`, because following each would be slow."""
+        self._ledger.take(event)
+        self._undecided.pop(event.process, None)
+        if is_asked and event.type is Type.INVOKE:
+            self._undecided[event.process] = event
+        for op in [op for op in self._undecided.values() if self._ledger.may_refuse(op)]:
+            self.justified.add(self._undecided.pop(op.process).index)
+
+
 def _justified(history: History, ledger: Ledger, declined: Collection[int]) -> set[int]:
-    justified: set[int] = set()
-    undecided: dict[int | None, Operation] = {}
+    justifications = Justifications(ledger)
     for event in client_events(history):
-        ledger.take(event)
-        undecided.pop(event.process, None)
-        if event.index in declined:
-            undecided[event.process] = event
-        for op in [op for op in undecided.values() if ledger.may_refuse(op)]:
-            justified.add(undecided.pop(op.process).index)
-    return justified
+        justifications.take(event, is_asked=event.index in declined)
+    return justifications.justified
 
 
 def client_events(history: History) -> Iterator[Operation]:

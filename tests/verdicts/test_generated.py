@@ -121,8 +121,9 @@ def test_a_broken_store_never_passes(
     tmp_path: Path, effect: str, extent: str, beginning: str, workload: str, arrivals: str, has_bound: bool
 ) -> None:
     store = {"effect": effect, "extent": extent, "beginning": beginning}
-    may_be_held = (effect, workload) == ("declines", "lock") and "key" in extent  # the history justifies the refusals
-    expect = expectations(workload, has_bound and effect != "diverges" and not may_be_held)
+    # Without a fault, the load is not compared, and a lock that it cannot release justifies the refusal of the probes.
+    stays_held = (effect, beginning, workload) == ("declines", "requests", "lock") and "key" in extent
+    expect = expectations(workload, has_bound and effect != "diverges" and not stays_held)
     is_rare = beginning == "cut-off" or extent == "node-key"  # few requests meet the defect
     busier = {"concurrency": 9 if beginning == "cut-off" else 3, "options": {"rate": 100}} if is_rare else {}
     for claim in judged(tmp_path, workload, store, arrivals=arrivals, expect=expect, **busier):

@@ -9,7 +9,7 @@ from uuid import UUID
 import pytest
 
 from splitbrain.harness.judging._pass_rule.attempts import Attempt, Reply
-from splitbrain.harness.judging._pass_rule.load_errors import Request, open_errors, requests_of
+from splitbrain.harness.judging._pass_rule.load_errors import Conditions, Request, open_errors
 from tests.tiers import examples
 
 WINDOW = 50
@@ -27,7 +27,7 @@ def load(pattern: str, error: Any = "broken", **failure: Any) -> list[Request]:
         attempts.append(
             failed._replace(completed_ns=failed.invoked_ns + took_ns, **fields) if letter == "x" else served
         )
-    return requests_of(attempts, {"write"})
+    return [Conditions({"write"}).request_of(attempt) for attempt in attempts]
 
 
 def outages(before: list[Request], now: list[Request]) -> list[str]:

@@ -40,22 +40,31 @@ _VARYING = re.compile(r"[\w-]*\d[\w-]*")
 
 
 class Request(NamedTuple):
-    """An attempt of the load. `error` identifies its error, or "" if it was served."""
+    """An attempt of the load. `error` identifies its error, or is "" if it was served.
+
+    It `is_unjudged` if it was declined, and neither the history nor a probe can show whether the data justify that.
+    """
 
     attempt: Attempt
     error: str
     has_condition: bool
+    is_unjudged: bool = False
 
 
-def requests_of(attempts: Iterable[Attempt], unconditional: Collection[str]) -> list[Request]:
-    """Counts the refusal of an operation with a condition as served, because only a probe can judge that."""
+class Conditions(NamedTuple):
+    """What a run knows about the conditions of its operations. The history can judge the `followed` functions."""
 
-    def request_of(attempt: Attempt) -> Request:
-        has_condition = function_of(attempt.kind) not in unconditional
-        is_served = attempt.reply is Reply.SERVED or (attempt.reply is Reply.DECLINED and has_condition)
-        return Request(attempt, "" if is_served else _identity(attempt.error), has_condition)
+    unconditional: Collection[str]
+    followed: Collection[str] = ()
+    has_probe: bool = True
 
-    return list(map(request_of, attempts))
+    def request_of(self, attempt: Attempt, *, is_justified: bool = False) -> Request:
+        """Counts a declined operation with a condition as served, unless the history has failed to justify that."""
+        f = function_of(attempt.kind)
+        has_condition = f not in self.unconditional
+        may_be_true = attempt.reply is Reply.DECLINED and has_condition and (is_justified or f not in self.followed)
+        error = "" if attempt.reply is Reply.SERVED or may_be_true else _identity(attempt.error)
+        return Request(attempt, error, has_condition, may_be_true and not (is_justified or self.has_probe))
 
 
 def _identity(error: Any) -> str:
@@ -78,6 +87,8 @@ class OpenError(NamedTuple):
     """The share of the requests `before` that had the error."""
     quiet: int
     """The requests of any kind that must be free of the error, because it has returned after quiet spells."""
+    is_unjudged: bool
+    """Whether the error may be a true refusal. It is then no outage, but no evidence of recovery either."""
 
     @property
     def is_rate_limit(self) -> bool:
@@ -90,12 +101,16 @@ class OpenError(NamedTuple):
         return chance < _CHANCE_MAX and not self.is_rate_limit
 
     @property
-    def is_outage(self) -> bool:
+    def has_grown(self) -> bool:
         """Whether there are enough requests, both before and now, to show that the error has become more frequent."""
         earlier = round(self.usual * len(self.before))
         return (
             self.may_be_outage and _fisher(earlier, len(self.before), len(self.failures), len(self.now)) < _CHANCE_MAX
         )
+
+    @property
+    def is_outage(self) -> bool:
+        return self.has_grown and not self.is_unjudged
 
     def shortfall(self) -> Shortfall:
         first, last = self.failures[0], self.failures[-1]
@@ -125,9 +140,7 @@ def open_errors(before: Sequence[Request], now: Sequence[Request], window: int, 
     An error that did not occur in the second half of `before` must be absent from at least the last `window` requests
     of its kinds, and from the last `quiet` requests of any kind.
     """
-    if not any(request.error for request in now):
-        return
-    now = _judged(before, now)
+    now = _judged(before, _with_total_refusals(before, now))
     kinds: defaultdict[str, set[str]] = defaultdict(set)
     for request in now:
         if request.error:
@@ -142,8 +155,23 @@ def open_errors(before: Sequence[Request], now: Sequence[Request], window: int, 
         else:
             is_open = not _has_ended(later, error, window) or _places(now, error)[-1] >= len(now) - its_quiet
         if is_open:
-            failures = [request.attempt for request in later if request.error == error]
-            yield OpenError(failures, earlier, later, usual, its_quiet)
+            failed = [request for request in later if request.error == error]
+            failures, is_unjudged = [one.attempt for one in failed], all(one.is_unjudged for one in failed)
+            yield OpenError(failures, earlier, later, usual, its_quiet, is_unjudged)
+
+
+def _with_total_refusals(before: Sequence[Request], now: Sequence[Request]) -> list[Request]:
+    """Counts unjudged refusals as errors if their node serves no such operation, although none failed `before`."""
+    failed_before = {request.attempt.kind for request in before if request.attempt.reply is not Reply.SERVED}
+    serving = _serving_nodes(now)
+
+    def is_total(attempt: Attempt) -> bool:
+        return attempt.kind not in failed_before and attempt.node not in serving[attempt.kind]
+
+    return [
+        one._replace(error=_identity(one.attempt.error)) if one.is_unjudged and is_total(one.attempt) else one
+        for one in now
+    ]
 
 
 def _judged(before: Sequence[Request], now: Sequence[Request]) -> list[Request]:
@@ -175,10 +203,10 @@ def _judged(before: Sequence[Request], now: Sequence[Request]) -> list[Request]:
 
 
 def _serving_nodes(requests: Iterable[Request]) -> defaultdict[str, set[str]]:
-    """Returns the nodes that have served each kind of operation."""
+    """Returns the nodes that have served each kind of operation. A standby may decline one, and be right by chance."""
     nodes: defaultdict[str, set[str]] = defaultdict(set)
     for request in requests:
-        if not request.error:
+        if request.attempt.reply is Reply.SERVED:
             nodes[request.attempt.kind].add(request.attempt.node)
     return nodes
 

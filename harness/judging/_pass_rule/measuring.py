@@ -74,7 +74,7 @@ def of_run(history: History, families: Collection[str], planned: Planned, whole:
         few_successes=few_successes.description(history, planned),
         assumed_contention=few_successes.assumption(history, planned),
         assumed_answer=assumed_answers.assumption(whole or history),
-        not_compared=recovery.assumptions(whole or history),
+        not_compared=recovery.comparison(whole or history).assumptions,
         missing_failovers=list(failover_waits.missing(whole or history, planned.awaiting_failovers)),
         is_outage=bool(has_lapsed or losses or stops or collapse) and not is_cut_short,
         is_cut_short=is_cut_short,

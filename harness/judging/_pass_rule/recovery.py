@@ -1,7 +1,7 @@
 """What a run has recorded about the system's recovery (see `harness.running.execution._probes`).
 
 shortfall  the fields of a `Shortfall`: something that the system did before the faults, and failed to do after them
-recovery   {"keys": 20, "of": 100, "assumptions": [...]}: the comparison has ended, and has probed so many keys
+recovery   the fields of a `Comparison`, which has ended
 """
 
 from __future__ import annotations
@@ -53,14 +53,22 @@ def lasting_shortfalls(history: History) -> list[str]:
     return [str(shortfall) for shortfall in shortfalls(history).values() if not shortfall.has_ended]
 
 
-def assumptions(history: History) -> list[str]:
-    """Returns what the run could not compare."""
-    return [sentence for marker in markers(history, RECOVERY) for sentence in marker.value.get("assumptions", ())]
+class Comparison(NamedTuple):
+    """The run has probed so many `keys` `of` the workload. `assumptions` say what it could not compare."""
+
+    keys: int = 0
+    of: int = 0
+    assumptions: Sequence[str] = ()
+    unjudged: Sequence[str] = ()
+    """The refusals that began with the faults and remain, and that only a probe could have judged."""
+
+    @property
+    def key_limit(self) -> str:
+        """Says how many keys were probed, if the workload has more. Otherwise it is ""."""
+        return f"{self.keys:,} of {self.of:,} keys were probed" if 0 < self.keys < self.of else ""
 
 
-def key_limit(history: History) -> str:
-    """Says how many keys were probed, if the workload has more. Otherwise returns ""."""
-    for marker in markers(history, RECOVERY):
-        if 0 < (keys := marker.value.get("keys", 0)) < marker.value.get("of", 0):
-            return f"{keys:,} of {marker.value['of']:,} keys were probed"
-    return ""
+def comparison(history: History) -> Comparison:
+    """Returns an empty comparison if the run has recorded none."""
+    recorded = next((marker.value for marker in markers(history, RECOVERY)), {})
+    return Comparison(**{name: recorded[name] for name in Comparison._fields if name in recorded})

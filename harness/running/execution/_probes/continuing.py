@@ -6,19 +6,22 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 from functools import cached_property
 
-from splitbrain.harness.contracts._data_effects import EffectOf
+from splitbrain.harness.contracts._conditions import HasConditions
 from splitbrain.harness.contracts._load.arrivals import PROBING
+from splitbrain.harness.contracts._probe import probed
 from splitbrain.harness.contracts.faults import Status, load_end_ns, spans
 from splitbrain.harness.contracts.generators import Answer, Context, Generator, Pending
 from splitbrain.harness.contracts.generators.protocol import node
 from splitbrain.harness.contracts.history import History
-from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.judging._pass_rule import attempts, calm
-from splitbrain.harness.judging._pass_rule.attempts import Attempt, function_of
-from splitbrain.harness.judging._pass_rule.load_errors import OpenError, Request, open_errors, requests_of
+from splitbrain.harness.judging._pass_rule.attempts import Attempt, Reply, function_of
+from splitbrain.harness.judging._pass_rule.load_errors import Conditions, OpenError, Request, open_errors
 from splitbrain.harness.judging._pass_rule.members import removed_nodes
 from splitbrain.harness.judging._pass_rule.recovery import Shortfall
+from splitbrain.harness.judging._true_refusals import true_refusals
 from splitbrain.harness.judging.answers import client_answers
+from splitbrain.harness.running.execution._probes.recording import Replies
 from splitbrain.harness.running.execution._probes.waiting import Wait
 
 _WINDOW_MIN, _WINDOW_SHARE = 50, 0.02
@@ -49,14 +52,16 @@ _UNTRIED_GAPS = 10
 class LoadSoFar:
     """The requests of the load in a history, as far as they are compared."""
 
-    def __init__(self, history: History) -> None:
+    def __init__(self, history: History, workload: object) -> None:
         self._history = history
+        self._workload = workload
         self._answers = client_answers(history)
         self._faults = [fault for fault in spans(history) if fault.status is not Status.SKIPPED]
         self._end_ns = load_end_ns(history)
         self._first_fault_ns = min((fault.injected_at_ns for fault in self._faults), default=0)
         self._removed = removed_nodes(history)
-        self._unconditional = attempts.unconditional(history)
+        followed = workload._ledger_of_conditions().conditional if isinstance(workload, HasConditions) else ()
+        self._conditions = Conditions(attempts.unconditional(history), followed, has_probe=bool(probed(workload)))
         self._counts = Counter(self._answers.f)
         usual = max(_WINDOW_MIN, round(_WINDOW_SHARE * len(self._answers)))
         self.window = min(usual, len(self._answers.between(0, self._first_fault_ns)))
@@ -86,17 +91,23 @@ class LoadSoFar:
         if missing_ns > 0 or all(self._answers.served[row] for row in rows):
             return []
         requests = self._requests(rows)
-        errors = open_errors(self.before, requests, self.window)
+        errors = (error for error in self.open_errors(requests) if not error.is_unjudged)
         return requests if any(error.may_be_outage and _is_stuck(error) for error in errors) else []
+
+    def open_errors(self, requests: Sequence[Request], quiet: int = 0) -> list[OpenError]:
+        """Returns the errors of later requests that have not ended."""
+        is_compared = self.window and any(request.error or request.is_unjudged for request in requests)
+        return list(open_errors(self.before, requests, self.window, quiet)) if is_compared else []
 
     def quiet_needed(self, healed_ns: int, end_ns: int) -> int:
         """Returns the requests that must be free of errors, if one has returned after quiet spells since the heal."""
-        errors = open_errors(self.before, self.since(healed_ns, end_ns), self.window) if self.window else ()
+        errors = self.open_errors(self.since(healed_ns, end_ns))
         return max((error.quiet for error in errors if error.may_be_outage), default=0)
 
-    def request_of(self, attempt: Attempt) -> list[Request]:
-        """Returns a later attempt as a request, or nothing if its node is no longer a member."""
-        return [] if attempt.node in self._removed else requests_of([attempt], self._unconditional)
+    def request_of(self, attempt: Attempt, *, is_justified: bool) -> list[Request]:
+        """Returns an attempt as a request, or nothing if its node is no longer a member."""
+        is_member = attempt.node not in self._removed
+        return [self._conditions.request_of(attempt, is_justified=is_justified)] if is_member else []
 
     def mean_gap(self, f: str) -> float:
         return len(self._answers) / self._counts[self._answers.fs.index(f)]
@@ -104,9 +115,16 @@ class LoadSoFar:
     def _requests(self, rows: Sequence[int]) -> list[Request]:
         """Returns the latest of these rows, in the order of their ends and without the probes."""
         processes, events = self._history.column("process"), self._answers.index
-        own = (row for row in rows[-_SAMPLE_MAX:] if processes[events[row]] not in PROBING)
-        members = (attempt for attempt in attempts.of_rows(self._history, own) if attempt.node not in self._removed)
-        return requests_of(sorted(members, key=lambda attempt: attempt.completed_ns), self._unconditional)
+        requests = []
+        for row in (row for row in rows[-_SAMPLE_MAX:] if processes[events[row]] not in PROBING):
+            for attempt in attempts.of_rows(self._history, [row]):
+                is_justified = attempt.reply is Reply.DECLINED and events[row] in self._true_refusals
+                requests += self.request_of(attempt, is_justified=is_justified)
+        return sorted(requests, key=lambda request: request.attempt.completed_ns)
+
+    @cached_property
+    def _true_refusals(self) -> Collection[int]:
+        return true_refusals(self._history, self._workload)
 
 
 def _is_stuck(error: OpenError) -> bool:
@@ -157,7 +175,7 @@ class Continuation:
         f = function_of(attempt.kind)
         self._await_functions(f, is_served=is_served)
         self.taken += 1
-        self._requests += self._load.request_of(attempt)
+        self._requests += self._load.request_of(attempt, is_justified=is_served)
         if not is_served and (f in self._untried or self._is_suspected(attempt)):
             self._last_failure_ns = attempt.invoked_ns
             self.resumes_ns = attempt.completed_ns + (0 if attempt.has_hung else _PAUSE_NS)
@@ -168,9 +186,7 @@ class Continuation:
     def check(self) -> None:
         del self._requests[:-_SAMPLE_MAX]
         self._unchecked = 0
-        is_compared = self._load.window and any(request.error for request in self._requests)
-        errors = open_errors(self._load.before, self._requests, self._load.window, self._fewest) if is_compared else ()
-        self.errors = list(errors)
+        self.errors = self._load.open_errors(self._requests, self._fewest)
         self._suspect = _latest(error for error in self.errors if error.may_be_outage)
         self._outage = _latest(error for error in self.errors if error.is_outage)
         if outage := self._outage:
@@ -219,21 +235,15 @@ class Continued(Generator):
 
 @node
 class Reporting(Generator):
-    """A generator that runs `child` as part of the history, and reports its operations to a `continuation`."""
+    """A generator that runs `child` as part of the history, and reports its events to `replies`."""
 
-    continuation: Continuation
-    effect_of: EffectOf
-    in_flight: dict[int | None, Operation]
+    replies: Replies
     child: Generator
 
     def op(self, ctx: Context) -> Answer:
         op, child = self.child.op(ctx)
-        return op, None if child is None else Reporting(self.continuation, self.effect_of, self.in_flight, child)
+        return op, None if child is None else Reporting(self.replies, child)
 
     def update(self, ctx: Context, event: Operation) -> Generator:
-        if event.type is Type.INVOKE:
-            self.in_flight[event.process] = event
-        elif invoked := self.in_flight.pop(event.process, None):
-            attempt = attempts.of_exchange(invoked, event, self.effect_of(invoked))
-            self.continuation.take(attempt, attempt.reply is attempts.Reply.SERVED)
-        return Reporting(self.continuation, self.effect_of, self.in_flight, self.child.update(ctx, event))
+        self.replies.take(event)
+        return Reporting(self.replies, self.child.update(ctx, event))

@@ -10,7 +10,7 @@ from itertools import compress, islice
 
 from splitbrain.harness.contracts._probe import Key
 from splitbrain.harness.contracts.history import History
-from splitbrain.harness.contracts.operation import Operation
+from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging._pass_rule import attempts, contention
 from splitbrain.harness.judging._pass_rule.attempts import Attempt, Reply, function_of
 from splitbrain.harness.judging._pass_rule.members import removed_nodes
@@ -104,7 +104,7 @@ class Counting:
         for nodes_of in (dict([first]), dict(others)):
             for key, exchanges in (await self._prober.survey(ask, nodes_of)).items():
                 tally = _Tally(key, self._log)
-                tally.add(exchanges)
+                tally.add(await self._without_excuse(ask, key, nodes_of[key], exchanges))
                 is_settled = len(nodes_of[key]) < len(self._nodes) and exchanges and tally.first_failure_ns is None
                 if not is_settled and self._is_short(tally):
                     if whole.left_s <= 0:
@@ -113,6 +113,27 @@ class Counting:
                         return False
                 self.probed_keys += 1
         return True
+
+    async def _without_excuse(
+        self, ask: Ask, key: Key, nodes: Sequence[str], exchanges: list[Exchange]
+    ) -> list[Exchange]:
+        """Probes a key again if a refusal was justified, but need no longer be. Such a refusal shows little.
+
+        That is so once the load's lock is released, or if another node has served the same operation.
+        """
+        results = [self._log.result_of(exchange.completed) for exchange in exchanges]
+        refused = {attempt.kind for attempt, is_served in results if is_served and not attempt.is_ok}
+        has_changed = any(attempt.is_ok and attempt.kind in refused for attempt, _ in results)
+        for release in self._log.releases(key) if refused else ():
+            has_changed |= await self._is_accepted(ask, release)
+        return (await self._prober.survey(ask, {key: nodes}))[key] if has_changed else exchanges
+
+    async def _is_accepted(self, ask: Ask, op: Operation) -> bool:
+        """Tries one node after the other, because the key may have moved."""
+        for node in self._nodes:
+            if (await self._prober.send(ask, node, op)).completed.type is Type.OK:
+                return True
+        return False
 
     def _first_nodes(self) -> dict[Key, Sequence[str]]:
         """Returns the nodes that each key is sent to at first: all if it has a baseline, and otherwise one."""

@@ -17,7 +17,6 @@ from typing import Any
 
 from splitbrain.harness.contracts import generators
 from splitbrain.harness.contracts._data_effects import READ
-from splitbrain.harness.contracts._declared_effects import effects_of
 from splitbrain.harness.contracts._load.arrivals import PROBING, STAND_INS
 from splitbrain.harness.contracts.faults import Effect, Status, load_end_ns, phases, spans
 from splitbrain.harness.contracts.generators import Context, Generator, concat, nemesis, sleep, time_limit
@@ -37,7 +36,7 @@ from splitbrain.harness.running.execution._probes.baseline import Baseline
 from splitbrain.harness.running.execution._probes.clients import Clients
 from splitbrain.harness.running.execution._probes.continuing import Continuation, Continued, LoadSoFar, Reporting
 from splitbrain.harness.running.execution._probes.counting import Counting
-from splitbrain.harness.running.execution._probes.recording import ProbeLog
+from splitbrain.harness.running.execution._probes.recording import ProbeLog, Replies
 from splitbrain.harness.running.execution._probes.resuming import Deferred, Load, Remembering, UntilServed
 from splitbrain.harness.running.execution._probes.unread_nodes import UnreadNodes
 from splitbrain.harness.running.execution._probes.waiting import Wait
@@ -170,13 +169,14 @@ class Probes:
         history = self._history()
         if _may_stop_for_good(history) or collapses.hanging_at(ctx.time, history):
             return None
-        load = LoadSoFar(history)
+        load = LoadSoFar(history, self._experiment.workload)
         if not (requests := load.stuck_requests()):
             return None
         wait = Wait(self._journal, max(_healed_ns(history), load_end_ns(history)), self._allowed_s)
         self._stuck = Continuation(load, wait, requests, fewest=0)
-        continued = Continued(self._stuck, self.remembering(self._load.resumed(ctx)))
-        return Reporting(self._stuck, effects_of(self._experiment.workload), {}, continued)
+        replies = Replies(self._experiment.workload, history)
+        replies.on_attempt = self._stuck.take
+        return Reporting(replies, Continued(self._stuck, self.remembering(self._load.resumed(ctx))))
 
     def _until_served(self, kinds_of: Callable[[History], Collection[str]], limit_s: float) -> Generator:
         def continued(ctx: Context) -> Liftable:
@@ -258,18 +258,21 @@ class Probes:
                 has_recovered = await counting.has_recovered(ask)
             keys = counting.probed_keys
         errors = await self._continue_load(log) if has_recovered and allowed_s else []
-        assumed = [*self._not_probed(history), *_not_compared(errors)]
-        self._journal.mark(
-            recovery.RECOVERY, {"keys": keys, "of": len(prober.keys) if prober else 0, "assumptions": assumed}
+        compared = recovery.Comparison(
+            keys,
+            of=len(prober.keys) if prober else 0,
+            assumptions=[*self._not_probed(history), *_not_compared(errors)],
+            unjudged=[str(error.shortfall()) for error in errors if error.is_unjudged and error.has_grown],
         )
+        self._journal.mark(recovery.RECOVERY, compared._asdict())
 
     async def _continue_load(self, log: ProbeLog) -> list[OpenError]:
         """Returns the errors that have not ended. The load since the last heal may already have shown enough."""
         history = self._history()
-        load, healed_ns = LoadSoFar(history), _healed_ns(history)
+        load, healed_ns = LoadSoFar(history, self._experiment.workload), _healed_ns(history)
         wait = Wait.from_now(self._journal, self._allowed_s)
         since_heal = load.since(healed_ns, phases(history)["settle"].time)
-        is_shown = len(since_heal) >= load.window and not Continuation(load, wait, since_heal, fewest=0).errors
+        is_shown = len(since_heal) >= load.window and not load.open_errors(since_heal)
         awaited = _not_served_since(history, healed_ns if self._bound_s or spans(history) else 0)
         fewest = max(0 if is_shown else load.window, load.quiet_needed(healed_ns, self._journal.now()))
         continuation = Continuation(load, wait, (), fewest, awaited)
@@ -299,6 +302,8 @@ def _not_compared(errors: Collection[OpenError]) -> Iterator[str]:
         if len(error.failures) >= _FAILURES_REPORTED and not error.is_outage:
             if error.is_rate_limit:
                 yield f"an error was assumed from its words to be a rate limit: {error.shortfall()}"
+            elif error.is_unjudged:
+                yield f"a refusal was assumed to be about the data: {error.shortfall()}"
             else:
                 yield f"too few requests preceded the first fault to show whether an error is new: {error.shortfall()}"
 
