@@ -22,6 +22,9 @@ _CONTROLS = range(4, 31)
 FEW_FAULTS = 4
 """The most faults that a sentence or a story names one by one."""
 
+NO_CONDITION = "none"
+"""The key of `Cause.under_only` for the replays under usual conditions."""
+
 
 def without_replays(standing: Standing) -> Cause:
     return {"standing": standing, "faults": [], "trials": []}
@@ -66,19 +69,44 @@ def conclusion(cause: Cause, fewest: Sequence[FaultSpan], injected: Sequence[Fau
     `injected` are all faults of a run, and `fewest` are those among them that the smallest failing run has too.
     """
     if cause["standing"] == "no-fault":
-        had_faults = injected or cause.get("injected")
-        return "No fault is needed: the failure also occurs without any." if had_faults else "No fault is needed."
+        return _without_faults(cause, had_faults=bool(injected or cause.get("injected")))
     if cause["standing"] == "confirmed":
-        return f"Cause: {faults_in_words(fewest) if fewest else listed(cause['faults'])}."
+        faults = faults_in_words(fewest) if fewest else listed(cause["faults"])
+        needed = _needed_conditions(cause)
+        return f"Cause: {faults}, with {joined(needed)}." if needed else f"Cause: {faults}."
     if len(fewest) > 1 and (families := _needed_families(cause)):
-        needed = f"The failure needs faults of the type {joined(families)}"
-        return f"The cause is not confirmed. {needed}, but the replays have not shown which ones."
+        types = f"The failure needs faults of the type {joined(families)}"
+        return f"The cause is not confirmed. {types}, but the replays have not shown which ones."
     untested = "The cause is not confirmed." if cause["trials"] else "No replay has tested the cause."
     if 0 < len(injected) <= FEW_FAULTS:
         return f"{untested} This run had only {faults_in_words(injected)}."
     if cause["trials"] and 0 < len(fewest) <= FEW_FAULTS:
         return f"{untested} The smallest failing run had only {faults_in_words(fewest)}."
     return untested
+
+
+def _without_faults(cause: Cause, *, had_faults: bool) -> str:
+    if needed := _needed_conditions(cause):
+        return f"Cause: {joined(needed)}. No other fault is needed."
+    if needed is None:
+        unusual = joined(cause["conditions"].values())
+        return f"No fault is needed. The run had {unusual}; the replays have not shown whether that matters."
+    return "No fault is needed: the failure also occurs without any." if had_faults else "No fault is needed."
+
+
+def _needed_conditions(cause: Cause) -> list[str] | None:
+    """Describes the fewest unusual conditions under which a run has failed, if none did under the usual ones.
+
+    Returns None if the replays have not shown whether the failure needs any.
+    """
+    unusual, under_only = cause.get("conditions", {}), cause.get("under_only", {})
+    usual = under_only.get(NO_CONDITION)
+    if not unusual or (usual and usual["failed"]):
+        return []
+    if usual is None or "rate" not in cause or controls_left(cause["rate"], usual) != 0:
+        return None
+    sufficient = [words for name, words in unusual.items() if name in under_only and under_only[name]["failed"]]
+    return sufficient or list(unusual.values())
 
 
 def _needed_families(cause: Cause) -> list[str]:
@@ -117,6 +145,8 @@ def _comparison_in_words(cause: Cause) -> Iterator[str]:
     counts = [f"{_share(cause['rate'])} failed {with_faults}"]
     for family, share in controls.items():
         counts.append(f"{_share(share)} without {'them' if has_one_family else f'the {family} faults'}")
+    if _needed_conditions(cause):
+        counts.append(f"{_share(cause['under_only'][NO_CONDITION])} at the usual speed")
     yield ", and ".join(filter(None, [", ".join(counts[:-1]), counts[-1]]))
 
 

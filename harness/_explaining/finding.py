@@ -211,7 +211,8 @@ class Findings:
         violated = [judged.id for judged in self._claims if judged.verdict is Verdict.FAIL]
         if self._run is None or claim not in violated:
             return ""
-        verb = "verify" if is_ready_for_a_fix(cause) else "shrink" if is_settled(cause) else "explain"
+        has_nothing_to_explain = is_settled(cause) and not cause["trials"]
+        verb = "verify" if is_ready_for_a_fix(cause) else "shrink" if has_nothing_to_explain else "explain"
         words = ["splitbrain", verb, str(self._run.path)]
         return shlex.join(words if claim == violated[0] else [*words, "--claim", printed(claim)])
 

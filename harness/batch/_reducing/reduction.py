@@ -8,10 +8,10 @@ import math
 from collections.abc import Callable, Iterable, Iterator
 from itertools import count, islice
 
-from splitbrain.harness._explaining.cause import FEW_FAULTS, controls_left
+from splitbrain.harness._explaining.cause import FEW_FAULTS, NO_CONDITION, controls_left
 from splitbrain.harness.batch._known_failures.attempts import Attempt, Attempts
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
-from splitbrain.harness.batch._reducing import reliable_plans
+from splitbrain.harness.batch._reducing import conditions, reliable_plans
 from splitbrain.harness.batch._reducing.failing_run import FailingRun
 from splitbrain.harness.batch._reducing.failure_rate import FailureRate
 from splitbrain.harness.batch._reducing.smaller_runs import FaultSearch, drop_clients_and_keys
@@ -33,7 +33,7 @@ _PILOT_FAILURES, _PILOT_MISSES = 3, 2
 _VARIATIONS_MAX = 40
 """A failure that is rarer than 6 in these would take hundreds of runs to compare, so `explain` has to ask for that."""
 
-_DOUBTS_MAX = 2
+_UNCOUNTED_MAX = 2
 """After this many replays that cannot be counted, the others would hardly be different."""
 
 _SHARES: dict[Stage, float] = {"faults": 0.5, "rate": 0.8, "cause": 1.0, "load": 1.0}
@@ -62,6 +62,7 @@ class Reduction:
         smallest: The smallest run that has failed so far.
         rate: How often the reliable plan fails, once a plan has been chosen.
         without: How often that plan fails without each type of fault.
+        under_only: How often it fails under none of the run's unusual conditions, and under only one.
         finished: The stages that need no further replay.
         tried: A hash of each smaller plan that was tried.
         trials: The results of all replays.
@@ -73,6 +74,7 @@ class Reduction:
         self.recorded = self.smallest = recorded
         self.rate: FailureRate | None = None
         self.without: dict[str, FailingShare] = {}
+        self.under_only: dict[str, FailingShare] = {}
         self.finished: list[Stage] = []
         self.tried: list[str] = []
         self.trials: list[Trial] = []
@@ -97,7 +99,9 @@ class Reduction:
     @property
     def _lacks_controls(self) -> bool:
         """Whether the comparison needs more replays, as it may once `verify` has measured the rate further."""
-        return any(map(self._controls_left, self.smallest.families))
+        shares = [self.without.get(family, _NO_RUNS) for family in self.smallest.families]
+        shares += [self.under_only[NO_CONDITION]] if NO_CONDITION in self.under_only else []
+        return any(controls_left(self._rate_as_share, share) for share in shares)
 
     @property
     def is_reduced(self) -> bool:
@@ -123,8 +127,14 @@ class Reduction:
             "without": {family: share for family, share in self.without.items() if family in self.smallest.families},
         }
         if self.rate and self._is_rate_of_smallest:
-            cause["rate"] = {"failed": self.rate.failed, "runs": self.rate.tried}
+            cause["rate"] = self._rate_as_share
+        if unusual := conditions.unusual(self.smallest.plan):
+            cause["conditions"], cause["under_only"] = unusual, dict(self.under_only)
         return cause
+
+    @property
+    def _rate_as_share(self) -> FailingShare:
+        return {"failed": self.rate.failed, "runs": self.rate.tried} if self.rate else _NO_RUNS
 
     @property
     def _is_rate_of_smallest(self) -> bool:
@@ -229,7 +239,8 @@ class Reduction:
                 misses = rate.tried - failures
             share = failures / max(rate.tried, 1)
             if rate.tried and (share > best_share or not best_share) and (rate.failed or not self._has_rate):
-                self.rate, self.without, best_share = rate, {}, share
+                self.rate, best_share = rate, share
+                self.without, self.under_only = {}, {}
                 self.save()
             if misses < _PILOT_MISSES:
                 return
@@ -253,28 +264,39 @@ class Reduction:
 
     def _compare(self) -> None:
         """Runs the reliable plan without each type of fault. A failure shows that the type is needless."""
+        if self.rate is None:
+            return
+        reliable = self._reliable_plan()
         for family in self.smallest.families:
-            if self._fails_without(family):
+            control = reliable_plans.with_families(reliable, set(reliable.families) - {family})
+            if self._ever_fails(control, self.without.setdefault(family, {**_NO_RUNS})):
                 if family in self.smallest.families:  # the run that has failed had repeated faults
                     self._search().drop_family(family)
                 return
+        self._compare_conditions(reliable)
 
-    def _fails_without(self, family: str) -> bool:
-        if self.rate is None:
-            return False
-        reliable = self._reliable_plan()
-        control = reliable_plans.with_families(reliable, set(reliable.families) - {family})
-        share: FailingShare = self.without.setdefault(family, {"failed": 0, "runs": 0})
-        numbers, doubts = count(len(self.trials)), 0
-        while (left := self._controls_left(family)) and doubts < _DOUBTS_MAX:
+    def _compare_conditions(self, reliable: Plan) -> None:
+        """Runs the reliable plan under no unusual condition, and then under each alone, until one run fails."""
+        unusual = list(conditions.unusual(self.smallest.plan))
+        if not unusual:
+            return
+        for name in [NO_CONDITION, *unusual] if len(unusual) > 1 else [NO_CONDITION]:
+            control = conditions.with_only(reliable, [name])
+            if self._ever_fails(control, self.under_only.setdefault(name, {**_NO_RUNS})):
+                return
+
+    def _ever_fails(self, control: Plan, share: FailingShare) -> bool:
+        """Runs variations of a plan until one fails, or until enough have passed. Counts them in `share`."""
+        numbers, uncounted = count(len(self.trials)), 0
+        while (left := controls_left(self._rate_as_share, share)) and uncounted < _UNCOUNTED_MAX:
             before = self.replays
             for attempt in self._results(variation(control, number) for number in islice(numbers, left)):
                 is_counted = attempt.verdict is not Verdict.ERROR and not attempt.doubt
                 share["runs"] += is_counted
                 share["failed"] += is_counted and attempt.failed
-                doubts += not is_counted
+                uncounted += not is_counted
                 self.note(attempt)
-                if share["failed"] or doubts >= _DOUBTS_MAX:
+                if share["failed"] or uncounted >= _UNCOUNTED_MAX:
                     break
             if self.replays == before:
                 break
@@ -282,8 +304,7 @@ class Reduction:
 
     def _controls_left(self, family: str) -> int | None:
         """Returns how many more replays without a type of fault must pass, or None if no number would confirm it."""
-        rate: FailingShare = {"failed": self.rate.failed, "runs": self.rate.tried} if self.rate else _NO_RUNS
-        return controls_left(rate, self.without.get(family, _NO_RUNS))
+        return controls_left(self._rate_as_share, self.without.get(family, _NO_RUNS))
 
     def _results(self, plans: Iterable[Plan]) -> Iterator[Attempt]:
         """Yields the results of the plans that begin within the share of the current stage."""

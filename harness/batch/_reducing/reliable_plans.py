@@ -45,10 +45,9 @@ def candidates(smallest: FailingRun, recorded: FailingRun, *, may_shorten: bool)
     else:
         alone = smallest.ending_at(alone, smallest.load_s).model_copy(update={"extend": _EXTENSION_S})
         yield alone
-        if not smallest.faults and (busier := _busier(alone)):
-            yield busier
-        if not alone.nemeses:
-            yield _repeated(alone)
+        repeated = alone if alone.nemeses else _repeated(alone)
+        busier = _busier(repeated if smallest.faults else alone)
+        yield from filter(None, [repeated, busier] if smallest.faults else [busier, repeated])
     alike = [fault for fault in recorded.faults if fault["family"] in smallest.families]
     if any(map(is_hit, alike)):  # a sweep finds its moments anew, whereas its hits would wait for the old ones
         yield with_families(recorded.plan, smallest.families)
@@ -57,7 +56,7 @@ def candidates(smallest: FailingRun, recorded: FailingRun, *, may_shorten: bool)
 
 
 def _busier(plan: Plan) -> Plan | None:
-    """Returns a plan with more requests a second, which makes a race likelier. Returns None if the load has no rate."""
+    """Returns a plan with more requests a second, so that more meet a short window, or None if it has no rate."""
     rate = getattr(resolve(plan).workload, "rate", None)
     if not isinstance(rate, int | float) or not rate:
         return None

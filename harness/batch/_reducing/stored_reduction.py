@@ -55,6 +55,7 @@ class StoredReduction(Reduction):
         self.finished, self.tried = stored.get("finished", []), stored.get("tried", [])
         if "cause" in stored:
             self.trials, self.without = stored["cause"]["trials"], stored["cause"].get("without", {})
+            self.under_only = stored["cause"].get("under_only", {})
         rate = FailureRate.read(self.folder, self.failure)
         self.rate = rate if rate and rate.revision == REVISION else None
         if "smallest" in stored:

@@ -43,3 +43,7 @@ class Cause(TypedDict):
     """The variations of the plan that fails most reliably with those types of fault."""
     without: NotRequired[dict[str, FailingShare]]
     """The variations of that plan without each type of fault."""
+    conditions: NotRequired[dict[str, str]]
+    """The unusual conditions of the run, such as a slow disk: a description of each by its name."""
+    under_only: NotRequired[dict[str, FailingShare]]
+    """The variations of the reliable plan under `none` of these conditions, and under only one."""

@@ -153,6 +153,39 @@ def test_a_failure_without_faults_blames_none() -> None:
     assert cause["rate"] == {"failed": 6, "runs": 6}
 
 
+SLOW = PluginSpec(name="sim", options={"latency_ms_min": 1, "latency_ms_max": 40, "sync_ms_max": 10, "stall_reads": 0})
+SLOW_DISK, SLOW_NETWORK = "a slow disk (syncs take up to 10 ms)", "a slow network (messages take up to 40 ms)"
+
+
+@pytest.mark.parametrize(
+    ("options", "guilty", "sentence"),
+    [
+        ([], [], "No fault is needed: the failure also occurs without any."),
+        (["sync_ms_max"], [], f"Cause: {SLOW_DISK}. No other fault is needed."),
+        (["sync_ms_max", "latency_ms_max"], [], f"Cause: {SLOW_NETWORK} and {SLOW_DISK}. No other fault is needed."),
+        ([], ["kill-1"], "Cause: kill-1."),
+        (["latency_ms_max"], ["kill-1"], f"Cause: kill-1, with {SLOW_NETWORK}."),
+    ],
+)
+def test_only_the_conditions_that_a_failure_needs_are_named(options, guilty, sentence) -> None:
+    system = System(lambda plan, ids: set(guilty) <= set(ids) and set(options) <= set(plan.cluster.options))
+    cause = reduced(system, reduction_of(plan_with(1).model_copy(update={"cluster": SLOW}))).cause
+    assert conclusion(cause, [], []) == sentence
+    assert replays_in_words(cause).endswith("0 of 4 at the usual speed") == bool(options)
+    assert all(plan.cluster.options["stall_reads"] == 0 for plan in system.plans)
+
+
+def test_a_condition_that_no_replay_has_left_out_is_neither_blamed_nor_hidden() -> None:
+    cause = reduced(needing(), reduction_of(plan_with(1).model_copy(update={"cluster": SLOW})), replays=3).cause
+    assert conclusion(cause, [], []).startswith(f"No fault is needed. The run had {SLOW_NETWORK} and {SLOW_DISK}; ")
+
+
+def test_a_fault_that_must_meet_a_request_gets_a_busier_load() -> None:
+    system = System(lambda plan, ids: bool(ids) and (plan.load_seed is None or "rate" in plan.workload.options))
+    cause = reduced(system, reduction_of(plan_with(1))).cause
+    assert (cause["faults"], cause["rate"]) == (["kill-1"], {"failed": 6, "runs": 6})
+
+
 def test_one_passing_replay_without_faults_convicts_no_fault() -> None:
     cause = reduced(System(lambda plan, ids: bool(ids) or plan.load_seed is not None)).cause
     assert (cause["standing"], cause["faults"]) == ("no-fault", [])
