@@ -18,6 +18,8 @@ _ASSUMED = ""
 _MODELS = ("read-uncommitted", "read-committed", "repeatable-read", "snapshot-isolation", "serializable")
 """The weakest comes first."""
 
+_PLURALS = {"kill": "kills", "power": "power losses", "disk": "disk faults"}
+
 _DEMAND = "to fail on the losses, state your own `claims`"
 
 
@@ -217,8 +219,8 @@ def _occasion(faults: Collection[str]) -> str:
         return "under any fault"
     if "kill" in faults:
         return "in a crash"
-    return "in a power loss or on a failing disk" if "disk" in faults else "in a power loss"
+    return "in a power loss"
 
 
 def _plural(faults: Collection[str]) -> str:
-    return "kills and power losses" if "kill" in faults else "power losses"
+    return " and ".join(words for fault, words in _PLURALS.items() if fault in faults)

@@ -1,5 +1,7 @@
 """Observes servers that cannot say whether they sync, or where they write. Only the simulator sees either.
 
+Only the syncs of the process that serves the clients count, because any other program on its node may sync too.
+
 A setting that turns syncs off suppresses all of them. A server that syncs too late, too seldom or the wrong file is
 therefore not taken for one with that setting: it keeps its claims, and a run can prove its defect.
 """
@@ -7,13 +9,14 @@ therefore not taken for one with that setting: it keeps its claims, and a run ca
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from collections import Counter
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
 from itertools import count
 
-from splitbrain.harness.contracts._abilities.simulated_disks import SimulatedDisks
+from splitbrain.harness.contracts._abilities.simulated_disks import CountsSyncs, SyncCount
 from splitbrain.harness.contracts._wire_protocol import Servers
 from splitbrain.harness.contracts.client import Client, Failed, Indeterminate
 from splitbrain.harness.contracts.cluster import Disks, Impairment
@@ -30,20 +33,30 @@ Writer = Callable[[], AbstractAsyncContextManager[Write]]
 
 _FAILURES = (Unanswered, Failed, Indeterminate, OSError)
 
-_WRITES, _PAUSE_S = 8, 0.1
-"""The pause keeps a follower from syncing two writes at once. A server that syncs each second does so at most twice."""
+_Step = Callable[[], Awaitable[object]]
+
+_WRITES = 8
+
+_PAUSE_S_MIN = 0.005
+"""The least pause after an observed write. The server that answers may be a few syncs ahead of its followers."""
+
+_PAUSE_S = 0.1
+"""The pause after any other write."""
+
+_IDLE_S = 2.0
+"""The idle period. It shows a server that syncs only once a second, and the rate of a program that always syncs."""
 
 _TRIES_MAX = 30
 """The attempts at the first write, for which a new stream or topic may still have to elect a leader."""
 
-_FIRST_AT_PAUSE = _TRIES_MAX + _WRITES + 1
-_FIRST_AT_STALLS = _FIRST_AT_PAUSE + 2
+_FIRST_AT_DELAYS = _TRIES_MAX + _WRITES + 1
+_FIRST_AT_STALLS = _FIRST_AT_DELAYS + 4
 """The first numbers that the later observations write. A table may refuse a number that it already has."""
 
 _FAULT = "observation"
 
-_COUNTING = Impairment("slow", delay_ms=0)
-"""A disk that delays nothing, and counts its syncs."""
+_SLOW = Impairment("slow", delay_ms=1000)
+"""A write that waits for such a sync takes several times as long as one that does not, with its pause."""
 
 _STALLING = Impairment("hang")
 """A disk that refuses writes would tell more, but many servers exit then, and the probe still needs them."""
@@ -74,40 +87,96 @@ def addition(number: int) -> Operation:
 
 async def observed_syncs(servers: Servers, nodes: Sequence[str], writer: Writer) -> Mapping[str, str]:
     """Returns the fact `SYNCS` of each node, or nothing if the cluster cannot tell or the writes fail."""
-    disks = servers.cluster.disks
+    disks: object = servers.cluster.disks
     write = partial(_write_once, writer)
-    if disks is None or not isinstance(disks, SimulatedDisks) or not await _begins(write):
+    if not isinstance(disks, CountsSyncs) or not await _begins(write):
         return {}
-    lasting = [node.name for node in servers.system.nodes if not node.one_shot and not node.idle]
-    await disks.impair(_FAULT, lasting, _COUNTING)
-    are_acknowledged = [await _succeeds(write, _TRIES_MAX + number) for number in range(1, _WRITES + 1)]
-    counts = await _repair(disks)
-    if not all(are_acknowledged):
+    syncs = await _syncs_during_writes(disks, write)
+    if syncs is None:
         return {}
-    syncing = [node for node, syncs in counts.items() if syncs >= _WRITES]
-    may_be_proxies = bool(syncing) and not any(counts.get(node) for node in nodes)
-    if may_be_proxies and await _waits_for(servers, syncing, write):
-        return dict.fromkeys(nodes, FOR_EACH_WRITE)
-    return {node: _frequency(counts[node]) for node in nodes if node in counts}
+    observed = {node: syncs.of_server(node, servers.port_of(node)).frequency for node in nodes}
+    if set(observed.values()) != {NEVER}:
+        return observed
+    return observed | dict.fromkeys(await _proxies(servers, nodes, syncs, write), FOR_EACH_WRITE)
 
 
-async def _waits_for(servers: Servers, nodes: Sequence[str], write: Write) -> bool:
-    """Returns whether a write waits while `nodes` are paused, which tells a proxy's servers from unrelated services.
+@dataclass(frozen=True, slots=True)
+class _Syncs:
+    """The syncs during the writes, which took `busy_s`, and those in the idle period after them."""
 
-    Stalling their disks would miss a defective server that replies before it writes.
+    busy: Sequence[SyncCount]
+    idle: Sequence[SyncCount]
+    busy_s: float
+
+    def of_node(self, node: str) -> _Syncs:
+        return self._only(lambda counted: counted.node == node)
+
+    def of_server(self, node: str, port: int) -> _Syncs:
+        return self.of_node(node)._only(lambda counted: port in counted.ports)
+
+    def _only(self, is_wanted: Callable[[SyncCount], bool]) -> _Syncs:
+        return _Syncs(list(filter(is_wanted, self.busy)), list(filter(is_wanted, self.idle)), self.busy_s)
+
+    @property
+    def frequency(self) -> str:
+        """A file is synced for each write if it gains that many syncs over its rate in the idle period."""
+        busy, idle = _by_file(self.busy), _by_file(self.idle)
+        if any(busy[file] - int(idle[file] * self.busy_s / _IDLE_S) >= _WRITES for file in busy):
+            return FOR_EACH_WRITE
+        return FEWER_THAN_WRITES if busy or idle else NEVER
+
+
+def _by_file(counts: Sequence[SyncCount]) -> Counter[str]:
+    return sum((Counter({counted.file: counted.count}) for counted in counts), Counter[str]())
+
+
+async def _syncs_during_writes(disks: CountsSyncs, write: Write) -> _Syncs | None:
+    """Returns None if a write fails.
+
+    The writes follow each other closely, so that a server which syncs at short intervals combines some of them. Each
+    is followed by a pause of twice its duration, which keeps a follower that syncs every write from doing the same.
     """
-    processes = servers.cluster.processes
-    assert processes is not None, "the simulator can pause nodes"
     now_s = asyncio.get_running_loop().time
     began_s = now_s()
-    await _succeeds(write, _FIRST_AT_PAUSE)
+    disks.take_sync_counts()
+    for number in range(1, _WRITES + 1):
+        sent_s = now_s()
+        if not await _succeeds(write, _TRIES_MAX + number, pause_s=0):
+            return None
+        await asyncio.sleep(max(2 * (now_s() - sent_s), _PAUSE_S_MIN))
+    busy, busy_s = disks.take_sync_counts(), now_s() - began_s
+    await asyncio.sleep(_IDLE_S)
+    return _Syncs(busy, disks.take_sync_counts(), busy_s)
+
+
+async def _proxies(servers: Servers, nodes: Sequence[str], syncs: _Syncs, write: Write) -> Sequence[str]:
+    """Returns those of `nodes` whose writes wait for another program, which syncs for each of them.
+
+    A program on another node is paused, because slow syncs would miss a defective server that replies before it syncs.
+    """
+    disks, processes = servers.cluster.disks, servers.cluster.processes
+    assert disks is not None and processes is not None, "the cluster is the simulator"
+    syncing = [node for node in servers.system.names if syncs.of_node(node).frequency == FOR_EACH_WRITE]
+    own, others = [node for node in syncing if node in nodes], [node for node in syncing if node not in nodes]
+    numbers = count(_FIRST_AT_DELAYS)
+    if others and await _waits(write, numbers, partial(processes.pause, others), partial(processes.resume, others)):
+        return nodes
+    slow_down, repair = partial(disks.impair, _FAULT, own, _SLOW), partial(disks.repair, _FAULT)
+    return own if own and await _waits(write, numbers, slow_down, repair) else []
+
+
+async def _waits(write: Write, numbers: Iterator[int], begin: _Step, end: _Step) -> bool:
+    """Returns whether a write takes much longer than usual under the fault that `begin` injects and `end` heals."""
+    now_s = asyncio.get_running_loop().time
+    began_s = now_s()
+    await _succeeds(write, next(numbers))
     usual_s = now_s() - began_s
-    await processes.pause(nodes)
+    await begin()
     async with asyncio.TaskGroup() as tasks:
-        attempt = tasks.create_task(_succeeds(write, _FIRST_AT_PAUSE + 1))
+        attempt = tasks.create_task(_succeeds(write, next(numbers)))
         await asyncio.sleep(2 * usual_s)
         is_acknowledged = attempt.done() and attempt.result()
-        await processes.resume(nodes)
+        await end()
     return not is_acknowledged
 
 
@@ -175,17 +244,11 @@ async def _begins(write: Write) -> bool:
     return False
 
 
-async def _succeeds(write: Write, number: int) -> bool:
+async def _succeeds(write: Write, number: int, pause_s: float = _PAUSE_S) -> bool:
     is_acknowledged = False
     with suppress(*_FAILURES):
         async with asyncio.timeout(TRY_S_MAX):
             await write(number)
         is_acknowledged = True
-    await asyncio.sleep(_PAUSE_S)
+    await asyncio.sleep(pause_s)
     return is_acknowledged
-
-
-def _frequency(syncs: int) -> str:
-    if syncs >= _WRITES:
-        return FOR_EACH_WRITE
-    return FEWER_THAN_WRITES if syncs else NEVER

@@ -30,6 +30,10 @@ class Probed:
     def reasons(self) -> Sequence[str]:
         return self.experiment.target.claim_reasons
 
+    @property
+    def basis(self) -> str:
+        return self.experiment.target.claim_basis
+
     def claimed(self, workload: str, *faults: str) -> set[str]:
         return {claim.expect.name for claim in self.experiment.offer.claims_for(workload, faults)}
 

@@ -5,12 +5,13 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Sequence
 from contextlib import nullcontext
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
+from splitbrain.harness.contracts._abilities.simulated_disks import SyncCount
 from splitbrain.harness.contracts.client import Indeterminate
 from splitbrain.harness.contracts.cluster import Impairment
 from splitbrain.harness.contracts.faults import Evidence, Status
@@ -21,22 +22,28 @@ from splitbrain.targets._protocols.observing import observed_syncs
 from tests.targets.sql_protocols.fakes import Deployment, Server, virtually
 
 
+@dataclass(frozen=True)
+class Program:
+    """A process that syncs a file at every `period`th write, and also `rate` times a second. 0 means never."""
+
+    node: str
+    period: int = 0
+    rate: float = 0
+    is_server: bool = True
+    file: str = "log"
+
+
 class Disks:
-    """Node `n1` syncs at every `periods[0]`th write, and so on. A period of 0 means never.
+    """A write waits while the node `storing` is paused, and also while its disk is impaired if `writes_first`."""
 
-    A write waits while the node `storing` is paused, and also while its disk is stalled if `writes_first` is true.
-    """
-
-    lose_all_unsynced = sync_all = pause_at = staticmethod(print)  # these mark the simulator's disks
-
-    def __init__(self, periods: tuple[int, ...], storing: str = "n3", *, writes_first: bool = False) -> None:
-        self._periods = periods
+    def __init__(self, *programs: Program, storing: str = "n3", writes_first: bool = False) -> None:
+        self._programs = programs
         self._storing = storing
         self._writes_first = writes_first
-        self._is_stalled = False
         self._running = asyncio.Event()
         self._running.set()
         self._writes = 0
+        self._counted_s = 0.0
 
     async def write(self, _number: int) -> None:
         self._writes += 1
@@ -49,44 +56,53 @@ class Disks:
     async def resume(self, _nodes: Sequence[str]) -> None:
         self._running.set()
 
-    async def impair(self, _fault: str, nodes: Sequence[str], impairment: Impairment) -> None:
+    def take_sync_counts(self) -> list[SyncCount]:
+        now_s, counts = asyncio.get_running_loop().time(), []
+        for program in self._programs:
+            by_timer = int(now_s * program.rate) - int(self._counted_s * program.rate)
+            by_writes = self._writes // program.period if program.period else 0
+            ports = [Deployment().servers.port_of("n1") if program.is_server else 1]
+            counts.append(SyncCount(program.node, ports, program.file, by_timer + by_writes))
+        self._writes, self._counted_s = 0, now_s
+        return [counted for counted in counts if counted.count]
+
+    async def impair(self, _fault: str, nodes: Sequence[str], _impairment: Impairment) -> None:
         self._writes = 0
-        self._is_stalled = self._writes_first and impairment.kind == "hang"
-        if self._is_stalled:
+        if self._writes_first:
             await self.pause(nodes)
 
     async def repair(self, _fault: str) -> dict[str, Evidence]:
-        if self._is_stalled:
-            self._running.set()
-            return {self._storing: Evidence(Status.APPLIED, {"affected_accesses": self._writes})}
-        counts = (self._writes // period if period else 0 for period in self._periods)
-        return {f"n{at}": Evidence(Status.APPLIED, {"affected_accesses": count}) for at, count in enumerate(counts, 1)}
+        self._running.set()
+        return {self._storing: Evidence(Status.APPLIED, {"affected_accesses": self._writes})}
 
 
 def observed(disks: Any, write: Any) -> list[str]:
+    """Returns the facts of the clients' nodes n1 and n2. n3 has no clients."""
     cluster = SimpleNamespace(disks=disks, processes=disks)
     servers = replace(Deployment(Server(), Server(), Server(), hidden=1).servers, cluster=cluster)
     return list(virtually(observed_syncs(servers, servers.nodes, lambda: nullcontext(write))).values())
 
 
-@pytest.mark.parametrize(
-    ("periods", "syncs"),
-    [
-        ((1, 0, 1), [FOR_EACH_WRITE, NEVER]),
-        ((8, 2, 0), [FEWER_THAN_WRITES] * 2),
-        ((0, 0, 4), [NEVER] * 2),
-        ((0, 0, 1), [FOR_EACH_WRITE] * 2),
-    ],
-    ids=["each-node-counts", "one-sync-is-not-none", "a-bystander", "proxies"],
-)
-def test_the_syncs_of_each_node(periods: tuple[int, ...], syncs: list[str]) -> None:
-    disks = Disks(periods)
+_NEIGHBOUR = Program("n1", period=1, is_server=False)
+
+_CASES = {
+    "each-node-counts": (Disks(Program("n1", 1), Program("n3", 1)), [FOR_EACH_WRITE, NEVER]),
+    "one-sync-is-not-none": (Disks(Program("n1", 8), Program("n2", rate=1)), [FEWER_THAN_WRITES] * 2),
+    "a-timer-is-no-write": (Disks(Program("n1", rate=500), Program("n2", 1, 500)), [FEWER_THAN_WRITES, FOR_EACH_WRITE]),
+    "files-do-not-add-up": (Disks(Program("n1", 2), Program("n1", 2, file="audit")), [FEWER_THAN_WRITES, NEVER]),
+    "an-agent": (Disks(Program("n1", rate=500, is_server=False), storing="n1", writes_first=True), [NEVER] * 2),
+    "an-audit-log": (Disks(_NEIGHBOUR, storing="n1"), [NEVER] * 2),
+    "a-proxy-on-the-node": (Disks(_NEIGHBOUR, storing="n1", writes_first=True), [FOR_EACH_WRITE, NEVER]),
+    "a-bystander": (Disks(Program("n3", 4)), [NEVER] * 2),
+    "a-busy-bystander": (Disks(Program("n3", 1), storing="n1"), [NEVER] * 2),
+    "proxies": (Disks(Program("n3", 1)), [FOR_EACH_WRITE] * 2),
+}
+
+
+@pytest.mark.parametrize("name", _CASES)
+def test_the_syncs_of_each_server(name: str) -> None:
+    disks, syncs = _CASES[name]
     assert observed(disks, disks.write) == syncs
-
-
-def test_a_busy_neighbour_does_not_make_the_servers_proxies() -> None:
-    disks = Disks((0, 0, 1), "n1")
-    assert observed(disks, disks.write) == [NEVER] * 2
 
 
 @pytest.mark.parametrize(
@@ -95,7 +111,7 @@ def test_a_busy_neighbour_does_not_make_the_servers_proxies() -> None:
     ids=["syncs-a-log-file", "syncs-too-seldom", "replies-too-early"],
 )
 def test_the_storage_of_a_server_that_syncs_beside_a_tmpfs(period: int, writes_first: bool, storage: str) -> None:
-    disks = Disks((period,), "n1", writes_first=writes_first)
+    disks = Disks(Program("n1", period), storing="n1", writes_first=writes_first)
     node = SystemNode("n1", container=Container("image", (Mount("/data", "data", temporary=True),)))
     servers = replace(Deployment().servers, system=System((node,)), cluster=SimpleNamespace(disks=disks))
     facts = virtually(facts_of(servers, {"n1": SelfReport("etcd")}, lambda: nullcontext(disks.write)))
@@ -106,5 +122,5 @@ def test_nothing_is_concluded_from_failed_writes_or_real_disks() -> None:
     async def fail(_number: int) -> None:
         raise Indeterminate({"type": "timeout"})
 
-    assert observed(Disks((0, 0, 0)), fail) == []
-    assert observed(object(), Disks(()).write) == []
+    assert observed(Disks(), fail) == []
+    assert observed(object(), Disks().write) == []

@@ -94,7 +94,7 @@ def test_the_weakest_server_decides() -> None:
 def test_only_the_absence_of_all_syncs_excuses_etcd_and_never_silently() -> None:
     assert not Terms.assumed(ETCD, {SYNCS: FEWER_THAN_WRITES}).unsafe
     terms = Terms({"n1": ETCD.facts({SYNCS: NEVER})})
-    assert terms.unsafe == {"power", "disk"}
+    assert terms.damaging == {"power", "disk"}
     assert terms.reasons[0].startswith(IN_DOUBT)
     assert "a defect unless `--unsafe-no-fsync` is set" in terms.reasons[0]
 

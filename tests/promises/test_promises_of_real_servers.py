@@ -18,6 +18,7 @@ from tests.promises.harms import HARMS
 from tests.promises.running import Probed
 from tests.supervised import needs_namespaces
 from tests.targets.runs import applied
+from tests.tiers import needs
 
 pytestmark = [needs_namespaces, pytest.mark.timeout(900)]
 
@@ -44,6 +45,7 @@ def assert_verdict(outcome: Outcome, verdict: Verdict) -> None:
 
 def assert_named(row: Row, server: Probed) -> None:
     assert any(row.says in reason for reason in server.reasons), server.reasons
+    assert not row.excuse or any(reason.startswith(IN_DOUBT) for reason in server.reasons)
 
 
 @cases(lambda row: row.keeps)
@@ -60,7 +62,7 @@ def test_a_promise_is_claimed_and_kept(tmp_path: Path, name: str) -> None:
 def test_a_documented_loss_is_measured_and_explained(tmp_path: Path, name: str) -> None:
     row, server = ROWS[name], Probed(CASES[name], tmp_path)
     assert_named(row, server)
-    assert any(reason.startswith(IN_DOUBT) for reason in server.reasons) == bool(row.excuse)
+    assert not any(reason.startswith(IN_DOUBT) for reason in server.reasons)
     outcome = server.run("power" if _loses_only_unsynced_files(name) else "kill")
     assert_verdict(outcome, Verdict.PASS)
     assert outcome.impact.to_json()["lost_writes"], outcome.impact.to_json()
@@ -146,6 +148,19 @@ def test_a_failed_default_claim_names_its_settings(tmp_path: Path, name: str) ->
 @case("etcd-no-fsync")
 def test_a_stated_claim_fails_although_no_sync_was_observed(tmp_path: Path, name: str) -> None:
     assert_verdict(Probed(CASES[name], tmp_path).run("power", expect=["set-final"]), Verdict.FAIL)
+
+
+_AGENT = "import os, time; f = os.open('metrics', os.O_CREAT | os.O_WRONLY)\nwhile True: os.fsync(f); time.sleep(0.002)"
+
+
+@needs("redis-server", "python3")
+@pytest.mark.parametrize("name", ["redis-observed-always", "redis-observed-otherwise"])
+def test_the_syncs_of_a_child_of_the_server_do_not_count(tmp_path: Path, name: str) -> None:
+    alone = CASES[name]
+    command = ["sh", "-c", 'python3 -c "$0" & exec "$@"', _AGENT, *alone.fields["command"]]
+    server = Probed(servers.Server({**alone.fields, "command": command}, ()), tmp_path)
+    assert ("linearizable" in server.claimed("register", "kill")) == (name == "redis-observed-always")
+    assert "observed syncs = " + ("for each write" if name == "redis-observed-always" else "none") in server.basis
 
 
 @case("mariadb-replica-without-gtids")

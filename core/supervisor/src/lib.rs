@@ -115,6 +115,7 @@
 //! | `{"do": "hits", "fault": "f4"}`, `disarm` | Returns the file at which each node was paused. `disarm` also removes the fault, but leaves the nodes paused. |
 //! | `{"do": "impair", "fault": "f3", "node": "n1", "kind": "slow", "delay_ms": 200}` | Injects a disk fault: `full`, `filling`, `read-only`, `hang`, `slow`, `failed-call`, or `error` with `"error": "EIO"`. A disk can have one fault at a time. |
 //! | `{"do": "repair", "fault": "f3"}` | Removes a disk fault. Returns `{"hits": 3}`, the number of affected calls. |
+//! | `{"do": "syncs"}` | Returns the `count` of syncs since the previous such command, for each process and `file`, with its `node` and the `ports` that the process serves. The first such command begins the counting. |
 //! | `{"do": "capacity", "nodes": {"db": 50}}` | Sets the number of requests that each node answers in a second; null removes the limit. Returns the nanoseconds for which each has been busy. From then on, replies are counted. The optional `rejections` maps nodes to lists of texts that mark a reply as a rejection. See `engine::capacity`. |
 //! | `{"do": "traffic"}` | Returns `dependencies`, each with a `caller`, a `callee` and its `sent`, `answered`, `late` and `rejected` requests, and the `busy_ns` of each node with a capacity. All are objects whose keys are seconds since the wall-clock time `origin_ns`. `assumed` names the assumptions behind each node's prices. |
 //! | `{"do": "reseed", "seed": 7}` | Derives all later random choices from this seed. |

@@ -13,7 +13,7 @@ from splitbrain.harness.clusters.linux.disks import files
 from splitbrain.harness.clusters.supervised.control import Control
 from splitbrain.harness.clusters.supervised.nodes import Node
 from splitbrain.harness.clusters.supervised.processes import PAUSED, STOPPED, Processes
-from splitbrain.harness.contracts._abilities.simulated_disks import FILLING, Aim
+from splitbrain.harness.contracts._abilities.simulated_disks import FILLING, Aim, SyncCount
 from splitbrain.harness.contracts._abilities.volumes import Volumes
 from splitbrain.harness.contracts._draws.outcomes import FAILED_CALL
 from splitbrain.harness.contracts.cluster import IMPAIRMENTS, Corruption, Impairment
@@ -62,6 +62,10 @@ class Disks:
     async def sync_all(self) -> None:
         """See `harness.contracts._abilities.simulated_disks.SimulatedDisks`."""
         self._control.ask("sync")
+
+    def take_sync_counts(self) -> Sequence[SyncCount]:
+        """See `harness.contracts._abilities.simulated_disks.CountsSyncs`."""
+        return [SyncCount(**counted) for counted in self._control.ask("syncs")]
 
     def _cut_power(self, nodes: Sequence[str], *, loses: str) -> dict[str, Evidence]:
         evidence: dict[str, Evidence] = {}

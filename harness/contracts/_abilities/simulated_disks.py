@@ -74,3 +74,25 @@ class SimulatedDisks(Protocol):
         Returns the file involved in the event for each paused node. The result is empty if the wait timed out.
         """
         ...
+
+
+@dataclass(frozen=True, slots=True)
+class SyncCount:
+    """How often one process has synced one file.
+
+    `ports` are those on which the process listens. A worker that a server has forked has the ports of that server.
+    """
+
+    node: str
+    ports: Sequence[int]
+    file: str
+    count: int
+
+
+@runtime_checkable
+class CountsSyncs(Protocol):
+    """Disks that know which process has synced which file."""
+
+    def take_sync_counts(self) -> Sequence[SyncCount]:
+        """Returns the syncs since the previous call. The first call begins the counting."""
+        ...

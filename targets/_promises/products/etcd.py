@@ -25,8 +25,8 @@ ETCD = Product(
         Row(
             id="no-fsync",
             when={SYNCS: NEVER},
-            loses=("power", "disk"),
-            says="`--unsafe-no-fsync` disables `fsync`, and will cause data loss",
+            damages=("power", "disk"),
+            says="`--unsafe-no-fsync` disables `fsync`, also for the database file, and will cause data loss",
             source="https://etcd.io/docs/v3.6/op-guide/configuration/",
             excuse="`--unsafe-no-fsync`",
         ),

@@ -80,6 +80,7 @@ impl Engine {
             self.schedule.forget(tid);
             (thread.state, thread.wait, thread.clear_on_exit) = (State::Running, WaitFor::Time(0), 0);
         }
+        self.processes[process].has_executed = true;
         self.processes[process].files.clear();
         self.processes[process].timers.exec();
         if let Some(identity) = self.processes[process].next_identity.take() {

@@ -184,6 +184,8 @@ pub struct Process {
     pub program: String,
     /// Whether this is the first process of `program`.
     pub is_main: bool,
+    /// Whether the process has loaded a program since it was forked.
+    pub has_executed: bool,
     pub descriptors: BTreeMap<i32, Descriptor>,
     /// The files that the process has written to, by descriptor. `None` marks a file that is not on the node's disk.
     pub files: BTreeMap<i32, Option<Rc<OpenFile>>>,
@@ -231,6 +233,7 @@ impl Process {
             node,
             program: program.into(),
             is_main: false,
+            has_executed: false,
             descriptors: BTreeMap::new(),
             files: BTreeMap::new(),
             hints: 0,

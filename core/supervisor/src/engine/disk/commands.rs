@@ -1,4 +1,4 @@
-//! The control commands that concern disks: `power`, `sync`, `impair`, `repair`, `aim`, `hits` and `disarm`.
+//! The control commands that concern disks: `power`, `sync`, `syncs`, `impair`, `repair`, `aim`, `hits` and `disarm`.
 use super::aim::{Aim, Moment};
 use super::faults::Impairment;
 use super::power::Loses;
@@ -31,6 +31,7 @@ impl Engine {
                 }
                 Ok(json!({}))
             }
+            "syncs" => Ok(self.take_sync_counts()),
             "impair" => self.impair_disk(command),
             "repair" => self.repair_disks(command),
             "aim" => self.aim(command),

@@ -22,6 +22,7 @@ mod pages;
 mod power;
 mod sharing;
 mod start_scripts;
+mod sync_counts;
 #[cfg(test)]
 mod tests;
 mod write_back;
@@ -98,6 +99,8 @@ pub struct Disk {
     aiming: aim::Aiming,
     scripts: start_scripts::StartScripts,
     log: Option<call_log::CallLog>,
+    /// `None` until the harness has asked for the counts.
+    sync_counts: Option<sync_counts::SyncCounts>,
 }
 
 impl Disk {

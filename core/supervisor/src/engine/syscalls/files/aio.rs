@@ -8,7 +8,7 @@ use super::waits::retry_at;
 use super::writes::{access_for, Write, KNOWN_FLAGS};
 use crate::engine::clock::{code, MILLISECOND};
 use crate::engine::collections::VecMap;
-use crate::engine::disk::{Access, Moment, Scope, Sync};
+use crate::engine::disk::{Moment, Scope, Sync};
 use crate::engine::kernel::memory::{self, u32_at, u64_at};
 use crate::engine::kernel::{procfs, sys::errno};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
@@ -251,7 +251,7 @@ impl Engine {
     }
     fn start_sync(&mut self, c: Caller, descriptor: i32, scope: Scope, result: u64) -> Result<Started, Answer> {
         self.reach(c.node, Moment::BeforeSync, scope.path());
-        match self.disk_effect(c, Access::Sync) {
+        match self.sync_effect(c, scope.path()) {
             Ok(delay) => Ok((Ok(result), Some((scope, delay)))),
             Err(Err(error)) => {
                 self.fail_sync(c, descriptor, scope, error);

@@ -61,7 +61,7 @@ impl Engine {
         if self.reach(c.node, Moment::BeforeSync, &site) {
             return retry_at(Some(self.clock.now()));
         }
-        let delay = match self.disk_effect(c, Access::Sync) {
+        let delay = match self.sync_effect(c, &site) {
             Ok(delay) => delay,
             Err(Err(error)) => {
                 scopes.into_iter().for_each(|scope| self.fail_sync(c, number as i32, scope, error));

@@ -38,6 +38,10 @@ impl Engine {
             Effect::Wait => Err(retry_at(None)),
         }
     }
+    /// Like `disk_effect`, for a sync of `file`.
+    pub(super) fn sync_effect(&mut self, c: Caller, file: &Path) -> Result<u64, Answer> {
+        self.disk_effect(c, Access::Sync).inspect(|_| self.count_sync(c, file))
+    }
     /// Returns the answer to a write or a sync that fails by itself, or at which the node is held so that it can fail.
     pub(super) fn failure_of_call(&mut self, c: Caller, event: &str, path: &Path) -> Option<Answer> {
         if c.number == libc::SYS_sync {

@@ -126,7 +126,7 @@ impl Engine {
                 return limit.map_or(Ok(Kernel), |limit| self.execute_then(move |_| drop(limit)));
             }
             // The kernel cannot be stopped after it has written, so a synchronous write waits first.
-            return match self.disk_effect(c, Access::Sync) {
+            return match self.sync_effect(c, &file.path) {
                 Ok(delay) => self.wait_for_disk(c, delay, Work::Write(write)),
                 Err(Err(error)) => {
                     self.fail_synchronous_write(c, &write, error);
