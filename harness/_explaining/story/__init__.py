@@ -29,6 +29,7 @@ loss_steps.py     what faults did to files
 disk_steps.py     what a node wrote, synced, removed and opened again
 race_steps.py     the calls that acted on outdated data
 message_steps.py  the calls that went wrong, and the usual ones
+holder_steps.py   the calls that passed a missed value by
 comparison.py     the stage that usually follows one of those calls
 log_steps.py      the log lines
 

@@ -100,6 +100,7 @@ def _concurrent_writes(case: Case) -> Iterator[Step]:
     pairs = [(missed, other) for other in writes if other.value != missed.value] if missed else pairwise(writes)
     for first, second in pairs:
         if second.start_ns < first.end_ns and first.start_ns < second.end_ns:
-            sentence = f"{second.node} acknowledges {change_of(second)}, which overlapped {change_of(first)}."
+            overlap = f"which began at {seconds(second.start_ns)} and overlapped {change_of(first)}"
+            sentence = f"{second.node} acknowledges {change_of(second)}, {overlap}."
             yield Step(second.end_ns, sentence, second.node, CLIENT)
             return

@@ -8,6 +8,7 @@ from collections.abc import Collection, Iterator, Sequence
 from splitbrain.harness._explaining.story.case import Case
 from splitbrain.harness._explaining.story.disk_steps import disk_steps
 from splitbrain.harness._explaining.story.fault_steps import fault_step, other_faults_step
+from splitbrain.harness._explaining.story.holder_steps import holder_steps
 from splitbrain.harness._explaining.story.log_steps import log_steps
 from splitbrain.harness._explaining.story.loss_steps import fault_losses, subject_losses
 from splitbrain.harness._explaining.story.message_steps import answer_steps, path_steps, troubled_steps
@@ -115,8 +116,11 @@ def _details(case: Case) -> Iterator[Step]:
         unexplained = [] if storage and storage.copies else stops
         for fault in (*case.faults, *unexplained):
             yield from fault_losses(case, fault, losses, storage)
-    yield from race_steps(case)
+    races = list(race_steps(case))
+    yield from races
     yield from troubled
+    if not (losses or races or troubled):
+        yield from holder_steps(case)
     yield from answer_steps(case)
     yield from other_faults_step(case, told)
     yield from log_steps(case)

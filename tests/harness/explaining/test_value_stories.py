@@ -398,9 +398,26 @@ def test_a_recording_with_gaps_shows_no_absence(tmp_path: Path) -> None:
 
 def test_a_write_that_overlapped_the_lost_one_is_told_only_in_a_run_without_faults(tmp_path: Path) -> None:
     script = stale().op(5.005, f="write", key="4", value=58).op(0.1, f="write", key="4", value=1)
-    overlap = "n1 acknowledges the write of 58 to key 4, which overlapped the write of 57 to key 4."
+    overlap = "n1 acknowledges the write of 58 to key 4, which began at 5.005 s and overlapped the write of 57"
     assert overlap in text(told(tmp_path, script))
     assert "overlapped" not in text(told(tmp_path, script.fault("pause-1", 6, 7, ["n1"])))
+
+
+def test_the_requests_that_passed_a_missed_value_by_are_told(tmp_path: Path) -> None:
+    copying = [message(4.9, "n2 n1", "GET /copy", "[31]"), message(5.1, "n2 n1", "GET /position", "8")]
+    polls = [message(at_s, "n2 n1", "GET /changes/8", "[]") for at_s in (5.2, 5.3)]
+    story = text(told(tmp_path, stale("n2"), messages=[*copying, message(5.1, "n3 n1", "GET /health"), *polls]))
+    assert [story.count(path) for path in ("/copy", "/position", "/changes", "/health")] == [1, 1, 1, 0]
+
+
+def test_each_nodes_next_change_of_the_place_that_got_a_lost_value_is_told(tmp_path: Path) -> None:
+    trims = [
+        message(at_s, f"{node} db", f"LTRIM inbox {at_s} -1") for at_s, node in ((5.2, "w1"), (5.3, "w1"), (6, "w2"))
+    ]
+    others = [message(5.1, "n1 db", "RPUSH inbox 4 58"), message(5.15, "w1 db", "DEL other")]
+    story = text(told(tmp_path, stale(), messages=[message(5.001, "n1 db", "RPUSH inbox 4 57"), *others, *trims]))
+    assert "w1 sends db `LTRIM inbox 5.2 -1`" in story and "w2 sends db `LTRIM inbox 6 -1`" in story
+    assert not any(part in story for part in ("5.3 -1", "58", "DEL"))
 
 
 def differing(**copies: str | None) -> Anomaly:
