@@ -96,8 +96,8 @@ class NothingLost(JudgesEveryNode):
         for id, entry in acknowledged.items():
             if lacking := vanished(id, final[entry.key], may_lag=may_lag):
                 message = (
-                    f"{self.noun} {id} in {entry.key} was acknowledged at {at(entry.end_ns)}, but is missing in the "
-                    f"end (read on {lacking.node} at {at(lacking.end_ns)})"
+                    f"{self.noun} {id} of key {entry.key} was acknowledged at {at(entry.end_ns)}, but is missing in "
+                    f"the end (read on {lacking.node} at {at(lacking.end_ns)})"
                 )
                 findings.add(f"lost-{self.noun}", message, [entry, lacking], entry.key)
         reads = sum(map(len, final.values()))

@@ -131,18 +131,18 @@ def _search_in_words(cause: Cause) -> str:
     fewest, injected = len(cause["fewest"]), cause["injected"]
     if fewest == injected:
         return replays
-    if injected == 1:
-        return f"{replays} removed the only fault"
-    return f"{replays} reduced the {injected} faults to {fewest or 'none'}"
+    if fewest == 0:
+        return f"in {replays}, it also failed without {'the fault' if injected == 1 else f'the {injected} faults'}"
+    return f"{replays} reduced the {injected} faults to {fewest}"
 
 
 def _comparison_in_words(cause: Cause) -> Iterator[str]:
     if "rate" not in cause:
         return
-    with_faults = "with one or more such faults" if cause.get("fewest") else "with other seeds"
+    with_faults = "with such faults" if cause.get("fewest") else "with other seeds"
     controls = {family: share for family, share in cause.get("without", {}).items() if share["runs"]}
     has_one_family = len(set(map(family_of, cause.get("fewest", ())))) == 1
-    counts = [f"{_share(cause['rate'])} failed {with_faults}"]
+    counts = [f"{_share(cause['rate'])} runs failed {with_faults}"]
     for family, share in controls.items():
         counts.append(f"{_share(share)} without {'them' if has_one_family else f'the {family} faults'}")
     if _needed_conditions(cause):

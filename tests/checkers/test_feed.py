@@ -34,7 +34,7 @@ def read(at: int, who: int, *ids: int, key: int = 3) -> Did:
 def test_a_message_is_lost() -> None:
     result = judged(NoLostMessage(), add(0, 1, 7), read(60, 2, 7), read(70, 4), final_at=50)
     assert only(result).message == (
-        "message 7 in 3 was acknowledged at 0.005 s, but is missing in the end (read on n4 at 0.075 s)"
+        "message 7 of key 3 was acknowledged at 0.005 s, but is missing in the end (read on n4 at 0.075 s)"
     )
     assert (only(result).type, only(result).key, only(result).ops) == ("lost-message", "3", (0, 1, 6, 7))
 

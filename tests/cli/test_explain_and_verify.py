@@ -92,7 +92,7 @@ def test_verify_tells_a_fix_from_another_change_and_the_gate_keeps_watching(spli
     build(splitbrain, "")
     hurried = splitbrain.json("verify", run, "--budget", "0s")
     assert hurried["conclusion"] == "not enough evidence"
-    assert "new build: no variation has ended" in hurried["lines"]
+    assert "new build: no run has ended" in hurried["lines"]
     claims = splitbrain.folder / "claims.yaml"
     claims.write_text("# Ours\ndefaults: {time: 1s}\nclaims:\n- {id: mine, target: raft, expect: linearizable}\n")
     fixed = splitbrain.json("verify", run, "--budget", "1h", "--add-to", "claims.yaml")
@@ -110,7 +110,7 @@ def test_without_the_old_build_or_its_rate_nothing_is_called_fixed(splitbrain: S
     build(splitbrain, "")
     told = splitbrain("verify", run, "--budget", "20s")
     assert told.returncode == 3, told.stderr
-    assert "mine.py has changed since the run, so the rate of the old build is unknown" in told.stdout
+    assert "mine.py has changed since the run, so the old build's failure rate is unknown" in told.stdout
     assert not (splitbrain.folder / run / "failures.json").exists(), "the new build is not measured as the old one"
 
 

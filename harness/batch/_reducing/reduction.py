@@ -112,7 +112,8 @@ class Reduction:
     def status(self) -> str:
         """What is going on, for a progress line."""
         left, all_faults = len(self.smallest.faults), len(self.recorded.faults)
-        faults = f"{left} of {all_faults} faults left, " if left < all_faults else ""
+        remaining = f"{left} of {all_faults} faults left, " if left else "no fault is needed, "
+        faults = remaining if left < all_faults else ""
         return f"{_ACTIVITIES[self._stage]} ({faults}replay {self.replays + 1})"
 
     @property

@@ -181,7 +181,7 @@ class Verification:
         if not (is_larger or recorded.nemeses != reduced.nemeses):
             return
         wanted = _AS_RECORDED_IF_UNREACHED if runs["has_substitutes"] else _AS_RECORDED
-        self.obstacle = f"{wanted} variations with all faults of the recorded run must pass too"
+        self.obstacle = f"{wanted} runs with all faults of the recorded run must pass too"
         if self._run_as_recorded(pool, recorded, runs, wanted) or self.failing:
             self.obstacle = ""
         elif not pool.budget.within():
@@ -311,7 +311,7 @@ class Verification:
         earlier = "the stored rate was measured with an earlier version of splitbrain"
         if self.folder.inputs.exists() and not self.changed_files:
             self.obstacle = (
-                f"{earlier}, and must be measured again, but none of {rate.runs} variations of the old build failed: "
+                f"{earlier}, and must be measured again, but none of {rate.runs} runs of the old build failed: "
                 "give it a larger budget, or find the failure again"
             )
         else:

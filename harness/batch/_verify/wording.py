@@ -28,25 +28,26 @@ def _measurements(verification: Verification) -> Iterator[str]:
     failed, runs = (old.failed, old.runs) if old else (0, 0)
     tried, undecided = verification.tried, verification.undecided
     if failed:
-        yield f"{'old' if tried or not verification.failing else 'this'} build: {failed} of {runs} variations failed"
+        build = "old" if tried or not verification.failing else "this"
+        yield f"{build} build: {failed} of {runs} runs failed, with the same faults and other seeds"
     elif verification.changed_files:
         change = builds.change_in_words(verification.changed_files)
-        yield f"{change} since the run, so the rate of the old build is unknown"
+        yield f"{change} since the run, so the old build's failure rate is unknown"
     else:
-        yield f"none of {runs} variations of the recorded plan failed, so the rate of the old build is unknown"
+        yield f"none of {runs} runs with other seeds failed, so the old build's failure rate is unknown"
         undecided += old.tried - runs if old else 0
     if verification.violation:
-        yield f"new build: variation {tried} violated {verification.violation}"
+        yield f"new build: run {tried} violated {verification.violation}"
     elif decided := tried - verification.undecided:
-        yield f"new build: {decided - verification.passed} of {decided} variations failed"
+        yield f"new build: {decided - verification.passed} of {decided} runs failed"
     elif verification.stage == "new build" and not tried:
-        yield "new build: no variation has ended"
+        yield "new build: no run has ended"
     if verification.has_substitutes:
-        yield "the new build did not always do what a fault waits for, so that fault also came at another moment"
+        yield "the new build did not always make the call that a fault was aimed at, so the fault also hit other calls"
     if passes := verification.passes_of_larger_plans:
         yield f"new build: {passes} more passed with more faults or a longer load"
     if undecided:
-        which = f"new build: {undecided} of {tried} variations" if tried else f"{undecided} more"
+        which = f"new build: {undecided} of {tried} runs" if tried else f"{undecided} more"
         yield f"{which} neither passed nor failed; the last: {verification.why_undecided}"
 
 
@@ -58,17 +59,17 @@ def consequences(verification: Verification) -> Iterator[str]:
         yield from (f"in a passing run: {sentence}" for sentence in dict.fromkeys(verification.assumptions))
     elif verification.failing:
         if not verification.tried:
-            yield "the rate is stored; change the system, and run this command again"
+            yield "these counts are stored; fix the system, and run this command again"
     elif verification.obstacle:
         yield verification.obstacle
     elif verification.old is None or not verification.old.failed:
         remedy = "restore the old build" if verification.changed_files else "give it a larger budget"
         yield f"to measure the old build, {remedy} and run this command again"
     elif verification.excess_undecided:
-        yield "more runs are undecided than with the old build, and they may hide the failure"
-        yield f"{verification.needed} variations must therefore pass for {confidence}"
+        yield "more runs are inconclusive than with the old build, and they may hide the failure"
+        yield f"{verification.needed} runs must therefore pass for {confidence}"
     else:
-        yield f"{verification.needed} variations must pass for {confidence}"
+        yield f"{verification.needed} runs must pass for {confidence}"
         if verification.old.failed < FAILURES_ENOUGH:
             yield "fewer will do once the old build has failed more often: verify it with a larger budget"
 

@@ -160,8 +160,8 @@ def test_the_cpu_budget_ends_a_verification(tmp_path: Path) -> None:
 def test_a_rate_of_an_earlier_simulator_is_measured_again(tmp_path: Path) -> None:
     failing = verified(tmp_path / "failing", "fail", revision=3)
     assert list(failing.lines()) == [
-        "this build: 12 of 12 variations failed",
-        "the rate is stored; change the system, and run this command again",
+        "this build: 12 of 12 runs failed, with the same faults and other seeds",
+        "these counts are stored; fix the system, and run this command again",
     ]
     assert failure_rate.FailureRate.read(failing.folder, FAILURE).revision > 3
     unreachable = verified(tmp_path / "unreachable", "pass", revision=3)

@@ -94,7 +94,7 @@ def test_exact_replays_find_the_last_fault_and_other_seeds_confirm_it() -> None:
     recorded = faults_of(PLAN)
     assert all(faults_of(plan) == recorded[: len(faults_of(plan))] and not plan.load_seed for plan in system.plans[:6])
     assert replays_in_words(cause) == (
-        "19 replays reduced the 24 faults to 1; 6 of 6 failed with one or more such faults, and 0 of 4 without them"
+        "19 replays reduced the 24 faults to 1; 6 of 6 runs failed with such faults, and 0 of 4 without them"
     )
 
 
@@ -195,7 +195,7 @@ def test_the_rate_of_a_plan_with_other_faults_is_kept_but_not_presented() -> Non
     system, reduction = System(lambda plan, ids: bool(ids) or plan.load_seed is not None), reduction_of(plan_with(1))
     reduction.run(system, lambda _share: reduction.cause["standing"] != "no-fault")
     assert reduction.rate.failed == 6 and not reduction.smallest.faults
-    assert replays_in_words(reduction.cause).endswith("replays removed the only fault")
+    assert replays_in_words(reduction.cause).endswith("it also failed without the fault")
 
 
 def test_a_fault_that_only_shifts_the_timing_is_not_blamed() -> None:
@@ -288,7 +288,7 @@ def test_a_doubtful_replay_neither_acquits_nor_convicts(always_fails: bool) -> N
     system = System(lambda _, ids: always_fails or bool(ids), doubt=lambda ids: "" if ids else "hung")
     cause = reduced(system, reduction_of(plan_with(1))).cause
     assert (cause["standing"], cause["faults"]) == ("unknown", [])
-    assert replays_in_words(cause).endswith("6 of 6 failed with one or more such faults; 3 replays without faults hung")
+    assert replays_in_words(cause).endswith("6 of 6 runs failed with such faults; 3 replays without faults hung")
 
 
 def test_the_faults_that_a_test_injects_itself_are_not_acquitted() -> None:
