@@ -13,7 +13,8 @@ from pathlib import Path
 from types import FrameType
 from typing import Any, ClassVar, TypeVar
 
-from splitbrain.harness.clusters._capacity import NO_CPU, Cpus, SimulatedLimits
+from splitbrain.harness.clusters._capacity.limits import NO_CPU, SimulatedLimits
+from splitbrain.harness.clusters._capacity.stores import Cpus
 from splitbrain.harness.clusters.sim.clock import SimClocks
 from splitbrain.harness.clusters.sim.connection import SimConnection
 from splitbrain.harness.clusters.sim.cpu_watchdog import Pulse, Stuck

@@ -18,7 +18,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
 
-from splitbrain.harness.clusters._capacity import NO_CPU, SimulatedLimits
+from splitbrain.harness.clusters._capacity.limits import NO_CPU, SimulatedLimits
 from splitbrain.harness.clusters.linux import dialing, logs, sdk_output
 from splitbrain.harness.clusters.linux.client_programs import FOLDER as CLIENTS
 from splitbrain.harness.clusters.linux.client_programs import ClientPrograms
