@@ -11,7 +11,7 @@ import pytest
 from typing_extensions import is_typeddict
 
 from splitbrain.harness.batch._overload import TippingPoint
-from splitbrain.harness.batch.campaign._costs.model import USUAL
+from splitbrain.harness.batch.campaign._costs import USUAL
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._recording.observations import Derivation, Observations
 from splitbrain.harness.batch.campaign._recording.record import CHARS_MAX, Record, Run

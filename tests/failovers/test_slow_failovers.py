@@ -14,7 +14,7 @@ from click.testing import CliRunner
 from splitbrain.harness.batch._gate import claims_file, gate_scheduler
 from splitbrain.harness.batch._gate.case_status import CaseStatus
 from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
-from splitbrain.harness.batch.campaign._costs.model import Costs
+from splitbrain.harness.batch.campaign._costs import Costs
 from splitbrain.harness.batch.campaign._profiling import stored_profiles
 from splitbrain.harness.batch.campaign._profiling.measuring import measure
 from splitbrain.harness.batch.campaign._profiling.profile import Profile

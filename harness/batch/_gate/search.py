@@ -16,7 +16,7 @@ from splitbrain.harness.batch._gate.runs import PlannedRun, Purpose
 from splitbrain.harness.batch._gate.stated import Stated
 from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun
 from splitbrain.harness.batch._workers.worker_processes import Done
-from splitbrain.harness.batch.campaign._costs.sizing import cost_s
+from splitbrain.harness.batch.campaign._costs import cost_s
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._recording.run_summary import summary
 from splitbrain.harness.batch.campaign._search.chooser import Chooser

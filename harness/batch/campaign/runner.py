@@ -18,7 +18,7 @@ from splitbrain.harness.batch._reducing import automatic
 from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.batch._workers.parallel import processors
 from splitbrain.harness.batch._workers.worker_processes import Done, Pool, WorkerPool
-from splitbrain.harness.batch.campaign._costs.sizing import cost_s, overrun_s
+from splitbrain.harness.batch.campaign._costs import cost_s, overrun_s
 from splitbrain.harness.batch.campaign._isolation import SURVEY_SCHEDULE, Level, Survey
 from splitbrain.harness.batch.campaign._profiling.first_plans import Intent
 from splitbrain.harness.batch.campaign._profiling.profile import Profile

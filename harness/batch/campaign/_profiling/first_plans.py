@@ -7,7 +7,7 @@ from dataclasses import replace
 from itertools import product
 from typing import NamedTuple
 
-from splitbrain.harness.batch.campaign._costs.sizing import as_burst
+from splitbrain.harness.batch.campaign._costs import as_burst
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._schedules import failover_probes, probe
 from splitbrain.harness.batch.campaign._schedules.probe import early_power_loss, rehearsal_of

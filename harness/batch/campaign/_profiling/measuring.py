@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 from splitbrain.harness.batch._experiments import conduct
 from splitbrain.harness.batch._judged_runs.judged_run import Observe
-from splitbrain.harness.batch.campaign._costs.sizing import MEASURING_MAX, cost_s
+from splitbrain.harness.batch.campaign._costs import MEASURING_MAX, cost_s
 from splitbrain.harness.batch.campaign._profiling import disk_trial, first_plans
 from splitbrain.harness.batch.campaign._profiling.first_plans import FirstPlan, Intent
 from splitbrain.harness.batch.campaign._profiling.profile import Profile

@@ -7,7 +7,7 @@ from typing import Annotated, cast
 
 from pydantic import BaseModel, ConfigDict, Field, ValidationError
 
-from splitbrain.harness.batch.campaign._costs.model import Costs
+from splitbrain.harness.batch.campaign._costs import Costs
 from splitbrain.harness.batch.campaign._profiling.services import Service
 from splitbrain.harness.contracts._documents.experiments import ProfileDocument
 from splitbrain.harness.contracts._documents.fields import Json

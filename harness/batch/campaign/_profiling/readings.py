@@ -9,8 +9,19 @@ from dataclasses import dataclass, field, replace
 from itertools import compress
 from typing import Literal
 
-from splitbrain.harness.batch.campaign._costs import counting, timing
-from splitbrain.harness.batch.campaign._costs.model import Costs
+from splitbrain.harness.batch.campaign._costs import (
+    PERIOD_NS,
+    PROGRAMS,
+    PYTHON,
+    Activity,
+    Costs,
+    Spent,
+    Timing,
+    corrected,
+    costs_of,
+    spent_by,
+    timing_of,
+)
 from splitbrain.harness.batch.campaign._profiling.admitted_clients import admitted_per_node
 from splitbrain.harness.batch.campaign._profiling.profile import Profile, RoleDependency
 from splitbrain.harness.batch.campaign._profiling.services import services_of
@@ -78,7 +89,7 @@ class Readings:
     timers_s: Mapping[float, int] = field(default_factory=dict)
     durations_s: Mapping[str, float] = field(default_factory=dict)
     """Values for the fields of `Profile` that have the same names."""
-    spent: counting.Spent | None = None
+    spent: Spent | None = None
     commands: Sequence[str] = ()
     has_clients: bool = True
     knows_primary: bool = False
@@ -89,7 +100,7 @@ class Readings:
     has_cached_disks: bool = False
     can_reuse_disks: bool = False
     """Whether a trial has shown that other runs can do without this run's first start (see `disk_trial`)."""
-    timed: timing.Timing = field(default_factory=timing.Timing)
+    timed: Timing = field(default_factory=Timing)
     admitted_clients: int | None = None
 
 
@@ -107,7 +118,7 @@ class Instruments:
     def _counted_cluster(self, run_id: str) -> Cluster:
         cluster = self._make_cluster(run_id)
         if isinstance(cluster, SimCluster):
-            self._events = cluster.count_activity(counting.PERIOD_NS, _PERIODS_MAX)
+            self._events = cluster.count_activity(PERIOD_NS, _PERIODS_MAX)
         return cluster
 
     async def _inspect(self, cluster: Cluster) -> None:
@@ -144,21 +155,21 @@ class Instruments:
             admitted_clients=_admitted_clients(self.experiment, outcome.history),
         )
 
-    def _spent(self, outcome: Outcome, history: History, calls: Sequence[int] | None) -> counting.Spent | None:
+    def _spent(self, outcome: Outcome, history: History, calls: Sequence[int] | None) -> Spent | None:
         """Returns the costs of the run's phases, or None if no simulator counted its work."""
         epoch = outcome.folder.epoch()
         if epoch is None or not (calls or self._events):
             return None
-        counts, prices = (calls, counting.PROGRAMS) if calls else (self._events, counting.PYTHON)
-        activity = counting.Activity(counts, prices, epoch.cluster_ns)
-        return counting.spent_by(self.experiment.plan, len(self.experiment.system.nodes), history, activity)
+        counts, prices = (calls, PROGRAMS) if calls else (self._events, PYTHON)
+        activity = Activity(counts, prices, epoch.cluster_ns)
+        return spent_by(self.experiment.plan, len(self.experiment.system.nodes), history, activity)
 
 
-def _timed(outcome: Outcome, history: History, report: MeasuringReport) -> timing.Timing:
+def _timed(outcome: Outcome, history: History, report: MeasuringReport) -> Timing:
     epoch = outcome.folder.epoch()
     if epoch is None or "cpu_samples" not in report:
-        return timing.Timing()
-    return timing.timing_of(history, [(int(ns) - epoch.cluster_ns, cpu_s) for ns, cpu_s in report["cpu_samples"]])
+        return Timing()
+    return timing_of(history, [(int(ns) - epoch.cluster_ns, cpu_s) for ns, cpu_s in report["cpu_samples"]])
 
 
 def _admitted_clients(experiment: Experiment, history: History) -> int | None:
@@ -326,8 +337,8 @@ def profile_of(readings: Sequence[Readings], first_seed: int) -> Profile:
 
 
 def _costs(readings: Sequence[Readings]) -> Costs | None:
-    counted = counting.costs_of([run.spent for run in readings if run.spent])
-    return counted and timing.corrected(counted, [run.timed for run in readings])
+    counted = costs_of([run.spent for run in readings if run.spent])
+    return counted and corrected(counted, [run.timed for run in readings])
 
 
 def _start_calls(run: Readings, grouped: Collection[str]) -> int:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from splitbrain.harness.batch.campaign._costs.sizing import Allowance
+from splitbrain.harness.batch.campaign._costs import Allowance
 from splitbrain.harness.batch.campaign._schedules.scripts import Step, divided, duration_s, in_turn, within
 from splitbrain.harness.batch.campaign._schedules.subject import USUAL_NODES, Subject
 from splitbrain.harness.batch.campaign._search.schedule import Conditions, Load, Schedule, ScriptedSchedule, fault

@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from random import Random
 
-from splitbrain.harness.batch.campaign._costs.model import USUAL
-from splitbrain.harness.batch.campaign._costs.sizing import MEASURING_MAX
+from splitbrain.harness.batch.campaign._costs import MEASURING_MAX, USUAL
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._schedules import links
 from splitbrain.harness.batch.campaign._schedules.scripts import Step, duration_s, in_turn, within

@@ -8,7 +8,7 @@ from functools import cached_property
 from random import Random
 from typing import TypeVar
 
-from splitbrain.harness.batch.campaign._costs.sizing import Allowance
+from splitbrain.harness.batch.campaign._costs import Allowance
 from splitbrain.harness.batch.campaign._profiling.profile import Profile, RoleDependency
 from splitbrain.harness.batch.campaign._search.failover_waits import pacing_failover_s
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace

@@ -9,7 +9,7 @@ from functools import lru_cache
 from random import Random
 from statistics import median
 
-from splitbrain.harness.batch.campaign._costs.sizing import cost_s
+from splitbrain.harness.batch.campaign._costs import cost_s
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._schedules import catalogue
 from splitbrain.harness.batch.campaign._search import priors

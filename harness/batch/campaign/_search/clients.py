@@ -8,7 +8,7 @@ from math import ceil
 from random import Random
 from typing import Any
 
-from splitbrain.harness.batch.campaign._costs.sizing import final_reads_max
+from splitbrain.harness.batch.campaign._costs import final_reads_max
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._search.drafting import Draft
 from splitbrain.harness.batch.campaign._search.schedule import (

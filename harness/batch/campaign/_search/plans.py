@@ -7,7 +7,7 @@ from math import ceil
 from random import Random
 from typing import Any
 
-from splitbrain.harness.batch.campaign._costs.sizing import Allowance, fitted
+from splitbrain.harness.batch.campaign._costs import Allowance, fitted
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._search import clients, failover_waits, loss_windows
 from splitbrain.harness.batch.campaign._search.drafting import Draft

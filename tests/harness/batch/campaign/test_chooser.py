@@ -10,7 +10,7 @@ from random import Random
 
 import pytest
 
-from splitbrain.harness.batch.campaign._costs.model import Costs
+from splitbrain.harness.batch.campaign._costs import Costs
 from splitbrain.harness.batch.campaign._profiling.profile import Profile, RoleDependency
 from splitbrain.harness.batch.campaign._recording.record import Record, Run
 from splitbrain.harness.batch.campaign._schedules import catalogue

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
-from splitbrain.harness.batch.campaign._costs.counting import PROGRAMS, Spent
+from splitbrain.harness.batch.campaign._costs import PROGRAMS, Spent
 from splitbrain.harness.batch.campaign._profiling import disk_trial
 from splitbrain.harness.batch.campaign._profiling.measuring import measuring_runs
 from splitbrain.harness.batch.campaign._profiling.profile import Profile

@@ -10,9 +10,7 @@ from random import Random
 import pytest
 
 from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
-from splitbrain.harness.batch.campaign._costs.model import Costs
-from splitbrain.harness.batch.campaign._costs.sizing import RUN_MAX, cost_s, overrun_s
-from splitbrain.harness.batch.campaign._costs.timing import Period, Timing, corrected
+from splitbrain.harness.batch.campaign._costs import RUN_MAX, Costs, Period, Timing, corrected, cost_s, overrun_s
 from splitbrain.harness.batch.campaign._profiling.admitted_clients import admitted_per_node
 from splitbrain.harness.batch.campaign._profiling.first_plans import contended, first_start, rehearsal
 from splitbrain.harness.batch.campaign._profiling.measuring import first_runs

@@ -11,7 +11,7 @@ from random import Random
 import pytest
 
 from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
-from splitbrain.harness.batch.campaign._costs.model import Costs
+from splitbrain.harness.batch.campaign._costs import Costs
 from splitbrain.harness.batch.campaign._profiling.profile import Profile, RoleDependency
 from splitbrain.harness.batch.campaign._schedules import catalogue
 from splitbrain.harness.batch.campaign._search.candidates import Candidates

@@ -13,8 +13,7 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
-from splitbrain.harness.batch.campaign._costs.model import Costs
-from splitbrain.harness.batch.campaign._costs.sizing import cost_s
+from splitbrain.harness.batch.campaign._costs import Costs, cost_s
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.batch.campaign._results.findings import verdict

@@ -11,8 +11,7 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
-from splitbrain.harness.batch.campaign._costs.model import Costs
-from splitbrain.harness.batch.campaign._costs.sizing import MEASURING_MAX, RUN_MAX, cost_s, fitted
+from splitbrain.harness.batch.campaign._costs import MEASURING_MAX, RUN_MAX, Costs, cost_s, fitted
 from splitbrain.harness.batch.campaign._profiling.measuring import measure
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._search.chooser import Chooser
