@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from splitbrain.harness._explaining.headline import plain
-from splitbrain.harness.batch.campaign._overview.coverage import Coverage, one_line
+from splitbrain.harness.batch.campaign._overview import Coverage, one_line
 from splitbrain.harness.batch.campaign._situations.text import unclaimed_loss
 from splitbrain.harness.contracts._checker_names import printed
 from splitbrain.harness.contracts._documents.campaign import CampaignDocument, CampaignFailure

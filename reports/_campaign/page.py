@@ -18,9 +18,14 @@ from splitbrain.harness.batch.campaign._isolation import (
     phenomena_by_target,
     tables_by_target,
 )
-from splitbrain.harness.batch.campaign._overview import coverage
-from splitbrain.harness.batch.campaign._overview.crash_points import points_tried
-from splitbrain.harness.batch.campaign._overview.sentences import advice, caveats, describe, impossible
+from splitbrain.harness.batch.campaign._overview import (
+    advice,
+    caveats,
+    coverage_rows,
+    describe,
+    impossible,
+    points_tried,
+)
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._results.undisturbed import WHY_UNDISTURBED
 from splitbrain.harness.batch.campaign._situations import text as situation_text
@@ -108,7 +113,7 @@ def context(document: CampaignDocument, profiles: JsonObject) -> dict[str, objec
         "situations": _situations(document),
         "has_unclaimed_loss": any(map(situation_text.unclaimed_loss, document.get("situations", ()))),
         "situation_headings": situation_text.HEADINGS,
-        "coverage": list(coverage.rows(document)) if "essentials" in document and not leading else [],
+        "coverage": list(coverage_rows(document)) if "essentials" in document and not leading else [],
         "caveats": list(caveats(document)),
         "undisturbed": [{"target": name, "why": WHY_UNDISTURBED} for name in document.get("undisturbed", ())],
         "isolation": tables_by_target(rows),

@@ -10,7 +10,7 @@ from random import Random
 import pytest
 import yaml
 
-from splitbrain.harness.batch.campaign._overview.sentences import missing_failovers
+from splitbrain.harness.batch.campaign._overview import missing_failovers
 from splitbrain.harness.batch.campaign._recording.record import Call, Record, Run
 from splitbrain.harness.batch.campaign._results.findings import document
 from splitbrain.harness.batch.campaign._search.search_space import Bounds, menu

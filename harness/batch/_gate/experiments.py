@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from splitbrain.harness.batch._gate.runs import PlannedRun, Purpose
-from splitbrain.harness.batch.campaign._overview import crash_points
+from splitbrain.harness.batch.campaign._overview import counted_points, points_in_words
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance
 from splitbrain.harness.contracts._documents.experiments import CrashPoints
 
@@ -46,7 +46,7 @@ class Experiments:
 
     @property
     def crash_outcomes(self) -> CrashPoints | None:
-        return crash_points.counted(self.sweep_hits)
+        return counted_points(self.sweep_hits)
 
     def add_seen(self, run: PlannedRun) -> None:
         self.sweep_hits.update(dict.fromkeys(run.sweep_hits, 0))
@@ -82,7 +82,7 @@ class Experiments:
             noun = "fault pattern" if len(with_faults) == 1 else "fault patterns"
             clauses.append(f"tried {len(with_faults.intersection(self.tried))} of {len(with_faults)} {noun}")
         if outcomes := self.crash_outcomes:
-            clauses.append(crash_points.in_words(outcomes))
+            clauses.append(points_in_words(outcomes))
         if self.no_failover:
             clauses.append(self.no_failover)
         elif lacking := len(set(self.searched) - self.whole):

@@ -10,8 +10,17 @@ from pathlib import Path
 from splitbrain.harness._explaining import finding_text
 from splitbrain.harness._explaining.cause import is_ready_for_a_fix
 from splitbrain.harness.batch._reducing import record
-from splitbrain.harness.batch.campaign._overview import coverage, fault_names
-from splitbrain.harness.batch.campaign._overview.sentences import caveats, changes, missing_failovers, with_own_options
+from splitbrain.harness.batch.campaign._overview import (
+    NAMES_MAX,
+    caveats,
+    changes,
+    coverage_rows,
+    in_words,
+    listed,
+    missing_failovers,
+    one_line,
+    with_own_options,
+)
 from splitbrain.harness.batch.campaign._results.uninjected import is_impossible
 from splitbrain.harness.cli import show
 from splitbrain.harness.cli._campaign import fixes, summary, tables, wording
@@ -89,7 +98,7 @@ def _runs(found: CampaignDocument) -> str:
 
 def _of_failures(found: CampaignDocument, failures: Sequence[CampaignFailure], runs_root: Path) -> Iterator[_Row]:
     failure, *others = failures
-    faults = ", ".join(map(fault_names.in_words, failure["nemeses"]))
+    faults = ", ".join(map(in_words, failure["nemeses"]))
     under = f"under {faults}" if faults else "without any fault"
     again = "again " if failure["times"] > failure["here"] else ""
     if "finding" not in failure:
@@ -97,7 +106,7 @@ def _of_failures(found: CampaignDocument, failures: Sequence[CampaignFailure], r
     yield "found", f"{again}with the workload {failure['workload']}, {under}, in {_runs(found)}"
     symptoms = (f"{printed(other['claim'])}: {other['anomaly']}" for other in (*failure.get("also", ()), *others))
     if also := list(dict.fromkeys(symptoms)):
-        yield "also", coverage.listed(also, "; ")
+        yield "also", listed(also, "; ")
     if not failure["run"]:
         return
     folder = runs_root / failure["run"]
@@ -135,13 +144,13 @@ def _obstacles(found: CampaignDocument) -> Iterator[str]:
     yield from summary.obstacles(found)
     for essential in [essential for essential in missing if essential["obstacle"]][:1]:
         why = with_own_options(essential["obstacle"], is_test=True).partition("\n")[0]
-        yield f"no run with {coverage.one_line([(essential['text'], essential['role'])])} has passed: {why}"
+        yield f"no run with {one_line([(essential['text'], essential['role'])])} has passed: {why}"
 
 
 def _coverage(found: CampaignDocument) -> Iterator[_Row]:
     if not found["failures"]:  # after a fix, the change is no news
         yield from (("changed", sentence) for sentence in changes(found).values())
-    yield from coverage.rows(found)
+    yield from coverage_rows(found)
     yield from (("load", item["text"]) for item in found["overload"])
     yield from (("failover", sentence) for sentence in missing_failovers(found).values())
-    yield from ((caveat.label, caveat.text) for caveat in caveats(found, coverage.NAMES_MAX))
+    yield from ((caveat.label, caveat.text) for caveat in caveats(found, NAMES_MAX))

@@ -6,8 +6,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Mapping
 
-from splitbrain.harness.batch.campaign._overview.crash_points import points_tried
-from splitbrain.harness.batch.campaign._overview.sentences import advice, describe, impossible
+from splitbrain.harness.batch.campaign._overview import advice, describe, impossible, points_tried
 from splitbrain.harness.contracts._documents.campaign import CampaignCoverage, CampaignDocument
 from splitbrain.harness.contracts._documents.experiments import AccountDocument
 

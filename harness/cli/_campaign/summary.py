@@ -7,9 +7,7 @@ import shlex
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from splitbrain.harness.batch.campaign._overview.crash_points import points_tried
-from splitbrain.harness.batch.campaign._overview.document import ONLY_MEASURED
-from splitbrain.harness.batch.campaign._overview.sentences import missing_failovers
+from splitbrain.harness.batch.campaign._overview import ONLY_MEASURED, missing_failovers, points_tried
 from splitbrain.harness.cli import show
 from splitbrain.harness.cli._campaign import tables, wording
 from splitbrain.harness.contracts._checker_names import printed

@@ -7,7 +7,7 @@ import shlex
 from collections.abc import Sequence
 from pathlib import Path
 
-from splitbrain.harness.batch.campaign._overview.sentences import caveats, changes
+from splitbrain.harness.batch.campaign._overview import caveats, changes
 from splitbrain.harness.batch.campaign._results.undisturbed import WHY_UNDISTURBED
 from splitbrain.harness.cli import show
 from splitbrain.harness.contracts._checker_names import printed

@@ -13,7 +13,7 @@ from signal import SIGTERM
 from splitbrain.harness.batch.campaign._essentials import plans
 from splitbrain.harness.batch.campaign._essentials.essential import FIRST_RUNS, Essential
 from splitbrain.harness.batch.campaign._essentials.evidence import CONTENTION, has_place
-from splitbrain.harness.batch.campaign._overview.fault_names import in_words
+from splitbrain.harness.batch.campaign._overview import in_words
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.batch.campaign._schedules.crash_points import CRASH_POINTS

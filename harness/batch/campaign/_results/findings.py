@@ -18,8 +18,7 @@ from splitbrain.harness.batch._known_failures.identity import OUTAGES, fingerpri
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch.campaign._essentials import evidence
 from splitbrain.harness.batch.campaign._isolation import isolation_table, system_of
-from splitbrain.harness.batch.campaign._overview.document import experiments, untried_faults
-from splitbrain.harness.batch.campaign._overview.sentences import with_own_options
+from splitbrain.harness.batch.campaign._overview import experiments, untried_faults, with_own_options
 from splitbrain.harness.batch.campaign._recording.builds import latest_changes, of_build
 from splitbrain.harness.batch.campaign._recording.record import FORMAT, ClaimKey, Failure, Record, Run, without_repeats
 from splitbrain.harness.batch.campaign._results import caveats, own_evidence

@@ -11,7 +11,7 @@ from random import Random
 import pytest
 
 from splitbrain.harness.batch.campaign._essentials.essential import Essential
-from splitbrain.harness.batch.campaign._overview.fault_names import in_words
+from splitbrain.harness.batch.campaign._overview import in_words
 from splitbrain.harness.batch.campaign._recording.builds import of_build
 from splitbrain.harness.batch.campaign._recording.record import Call, NamedFault, Record, Run
 from splitbrain.harness.batch.campaign._results.findings import document

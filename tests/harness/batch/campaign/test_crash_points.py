@@ -13,7 +13,7 @@ import pytest
 
 from splitbrain.harness.batch._gate.search import Search, space_of
 from splitbrain.harness.batch._gate.stated import Stated
-from splitbrain.harness.batch.campaign._overview.crash_points import counted
+from splitbrain.harness.batch.campaign._overview import counted_points
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._recording.record import Run
 from splitbrain.harness.batch.campaign._search import sweeping
@@ -142,7 +142,7 @@ def test_a_heavier_load_follows_unless_a_compaction_was_seen(tmp_path: Path, see
     sweeps = [plan for plan, run in runs.values() if run.schedule == "crash-points"]
     written = max(plan.value_size * plan.workload.options["rate"] * plan.time for plan in sweeps)
     assert written == pytest.approx(30e6 if has_compacted else 200e6, rel=0.05)
-    count = counted(sweeping.point_hits([point(seen, power=1)], [""]))
+    count = counted_points(sweeping.point_hits([point(seen, power=1)], [""]))
     assert count and count["has_compaction"] is has_compacted
 
 
@@ -397,5 +397,5 @@ def test_the_power_losses_of_a_single_server_stay_short_when_its_kills_are_remov
 
 def test_the_random_outcomes_of_an_earlier_release_are_not_counted_beside_named_ones() -> None:
     rows = [point("after-sync wal", power=0, kill=1), point("after-sync wal", power=1) | {"outcome": "everything"}]
-    count = counted(sweeping.point_hits(rows, [""]))
+    count = counted_points(sweeping.point_hits(rows, [""]))
     assert count and count["tried"] == count["total"] == 2

@@ -17,7 +17,7 @@ from splitbrain.harness.batch.campaign._essentials import evidence, plans
 from splitbrain.harness.batch.campaign._essentials.checklist import checklist
 from splitbrain.harness.batch.campaign._essentials.essential import FIRST_RUNS, Essential
 from splitbrain.harness.batch.campaign._essentials.work import do_essentials
-from splitbrain.harness.batch.campaign._overview.coverage import one_line
+from splitbrain.harness.batch.campaign._overview import one_line
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._recording.record import Call, Record, Recorder, Run
 from splitbrain.harness.batch.campaign._results.findings import verdict_of
