@@ -9,7 +9,7 @@ from hashlib import sha256
 from pathlib import Path
 
 from splitbrain.harness.batch._selftest.selftest import APART
-from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.batch.campaign._recording.run import Run
 
 SHOP, QUEUES, LEDGER, CLOCKS = "shop", "queues", "ledger", "clocks"
 DISKS, STORES, LOCKS = "disks", "stores", "locks"

@@ -16,7 +16,7 @@ import yaml
 from benchmarks.common import SPLITBRAIN
 from benchmarks.searching.case import DEFECTS, Case, Subject, Workplace, digest
 from benchmarks.searching.circumstances import RESTARTS, Circumstances
-from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.published import catalog
 from splitbrain.harness.running.execution._starting.installing import download
 from splitbrain.harness.running.planning._resolving.experiment import resolve

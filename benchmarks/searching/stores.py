@@ -9,7 +9,7 @@ from pathlib import Path
 
 from benchmarks.searching.case import CONTROLS, LOCKS, STORES, Case, Subject, Workplace, digest, has_failed
 from splitbrain.harness.batch._selftest.selftest import subjects
-from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.target import Bug, Target
 

@@ -13,7 +13,7 @@ from pathlib import Path
 from benchmarks import task_clock
 from benchmarks.searching.case import Case
 from splitbrain.harness.batch.campaign._recording import record
-from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.clusters.linux.client_programs import ending_with_this_process
 
 NAME = "search"

@@ -12,7 +12,8 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 
-from splitbrain.harness.batch.campaign._recording.record import FILE, FOLDER, Record, Run, lines
+from splitbrain.harness.batch.campaign._recording.record import FILE, FOLDER, Record, lines
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._results.findings import document, findings, verdict_of
 from splitbrain.harness.contracts._documents import reading
 from splitbrain.harness.contracts._documents.campaign import CampaignDocument, CampaignFailure

@@ -19,7 +19,7 @@ from benchmarks.searching.installation import Installation
 from benchmarks.searching.outcomes import by_bug
 from benchmarks.searching.watching import Watched
 from benchmarks.systems.jepsen.findings import FINDINGS
-from splitbrain.harness.batch.campaign._recording.record import Failure, Run
+from splitbrain.harness.batch.campaign._recording.run import Failure, Run
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._impact.impact import Impact
 from splitbrain.harness.judging._isolation import Reading

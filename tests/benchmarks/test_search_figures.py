@@ -19,7 +19,7 @@ from benchmarks.searching.orders import Sample
 from benchmarks.searching.rows import CAMPAIGN, MEASURING, SCHEDULE, UNFINISHED, Row
 from benchmarks.searching.summary import cross_validation, summary
 from benchmarks.searching.watching import Watched
-from splitbrain.harness.batch.campaign._recording.record import Failure, Run
+from splitbrain.harness.batch.campaign._recording.run import Failure, Run
 from splitbrain.harness.batch.campaign._search.tallies import TALLIES
 from splitbrain.harness.contracts.verdict import Verdict
 

@@ -13,8 +13,10 @@ from typing_extensions import is_typeddict
 from splitbrain.harness.batch._overload import TippingPoint
 from splitbrain.harness.batch.campaign._costs import USUAL
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
+from splitbrain.harness.batch.campaign._recording.entries import CHARS_MAX
 from splitbrain.harness.batch.campaign._recording.observations import Derivation, Observations
-from splitbrain.harness.batch.campaign._recording.record import CHARS_MAX, Record, Run
+from splitbrain.harness.batch.campaign._recording.record import Record
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._results.findings import document
 from splitbrain.harness.batch.campaign._search.caveats import Exits
 from splitbrain.harness.batch.campaign._search.search_space import Bounds

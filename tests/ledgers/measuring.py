@@ -6,7 +6,8 @@ from dataclasses import asdict, replace
 from pathlib import Path
 
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
-from splitbrain.harness.batch.campaign._recording.record import Call, Record
+from splitbrain.harness.batch.campaign._recording.call import Call
+from splitbrain.harness.batch.campaign._recording.record import Record
 from splitbrain.harness.batch.campaign._search.search_space import Bounds, menu
 from splitbrain.harness.batch.campaign._situations.catalogue import BY_NAME
 from splitbrain.harness.batch.campaign._situations.observation import Observation

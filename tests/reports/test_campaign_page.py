@@ -9,7 +9,8 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch.campaign._recording.record import Failure, Record
+from splitbrain.harness.batch.campaign._recording.record import Record
+from splitbrain.harness.batch.campaign._recording.run import Failure
 from splitbrain.harness.batch.campaign._results.cells import NOT_MEASURED, NOT_TESTED, Cell
 from splitbrain.harness.batch.campaign._results.findings import document
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Place, PlaceKind

@@ -8,7 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.harness.batch.campaign._recording.record import Call, Record, Run
+from splitbrain.harness.batch.campaign._recording.call import Call
+from splitbrain.harness.batch.campaign._recording.record import Record
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._results.findings import document
 from splitbrain.harness.batch.campaign._situations import text
 from splitbrain.harness.batch.campaign._situations.catalogue import situation_of

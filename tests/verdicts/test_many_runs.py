@@ -9,7 +9,7 @@ from typing import Any
 
 from splitbrain.harness.batch._judged_runs.judged_run import Keep
 from splitbrain.harness.batch._known_failures.run_results import Judged
-from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._results.findings import verdict
 from splitbrain.harness.contracts.verdict import Verdict
 from tests.harness.batch.gate.test_case_status import CLEAN, UNSURE, after, standing

@@ -26,7 +26,8 @@ from splitbrain.harness.batch._selftest import selftest
 from splitbrain.harness.batch._selftest.scorecard import Scorecard
 from splitbrain.harness.batch._verify.verification import Verification
 from splitbrain.harness.batch._workers.worker_processes import Done
-from splitbrain.harness.batch.campaign._recording.record import Record, Run
+from splitbrain.harness.batch.campaign._recording.record import Record
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._recording.run_summary import summary
 from splitbrain.harness.batch.campaign._results import findings
 from splitbrain.harness.batch.published import reproduce

@@ -11,7 +11,7 @@ from benchmarks.searching.circumstances import Circumstances
 from benchmarks.searching.defects import CIRCUMSTANCES, symptoms
 from benchmarks.systems.jepsen import deployments
 from benchmarks.systems.jepsen.deployments import Deployment
-from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.judging._isolation import LOST_WRITE, notable_anomalies
 
 

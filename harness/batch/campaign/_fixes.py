@@ -18,7 +18,8 @@ from splitbrain.harness.batch._reducing import automatic
 from splitbrain.harness.batch._reducing.failure_rate import FailureRate
 from splitbrain.harness.batch._verify.verification import SECOND_FAULTS, Verification
 from splitbrain.harness.batch._workers.budget import Budget
-from splitbrain.harness.batch.campaign._recording.record import Record, Run
+from splitbrain.harness.batch.campaign._recording.record import Record
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._search import last_failures
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.contracts.errors import SplitbrainError, UsageError

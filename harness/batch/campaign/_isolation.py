@@ -16,7 +16,9 @@ from typing import NamedTuple
 
 from splitbrain.harness.batch import _contention
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
-from splitbrain.harness.batch.campaign._recording.record import ClaimKey, Record, Run
+from splitbrain.harness.batch.campaign._recording.call import ClaimKey
+from splitbrain.harness.batch.campaign._recording.record import Record
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._results.cells import NOT_MEASURED, NOT_TESTED, Cell, Proof
 from splitbrain.harness.batch.campaign._search.candidates import claimed_families
 from splitbrain.harness.batch.campaign._search.drafting import Draft, drafts

@@ -20,7 +20,8 @@ from functools import partial
 from typing import NamedTuple
 
 from splitbrain.harness._explaining.story.words import joined
-from splitbrain.harness.batch.campaign._recording.record import Record, Run
+from splitbrain.harness.batch.campaign._recording.record import Record
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._search.account import Account, Outcome, State, Tally, accounts, outcomes
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Experiment, PlaceKind
 from splitbrain.harness.batch.campaign._search.scope import TOO_HARSH

@@ -13,7 +13,8 @@ from splitbrain.harness.batch.campaign._isolation import Survey
 from splitbrain.harness.batch.campaign._profiling import stored_profiles
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._recording.builds import of_build
-from splitbrain.harness.batch.campaign._recording.record import Record, Recorder, Run, without_repeats
+from splitbrain.harness.batch.campaign._recording.record import Record, Recorder
+from splitbrain.harness.batch.campaign._recording.run import Run, without_repeats
 from splitbrain.harness.batch.campaign._results.own_evidence import LAST_FAILURE
 from splitbrain.harness.batch.campaign._search.chooser import Chooser
 from splitbrain.harness.batch.campaign._search.overloading import Overloading

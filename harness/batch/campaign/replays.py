@@ -17,7 +17,8 @@ from splitbrain.harness.batch._reducing.findings import inherit, record_messages
 from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.batch._workers.parallel import CLEANUP_S
 from splitbrain.harness.batch._workers.worker_processes import WorkerPool
-from splitbrain.harness.batch.campaign._recording.record import Record, Run
+from splitbrain.harness.batch.campaign._recording.record import Record
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._results.findings import findings
 from splitbrain.harness.contracts._cost import Cost, process_cpu_s
 from splitbrain.harness.contracts.explaining import explaining

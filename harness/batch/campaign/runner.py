@@ -25,7 +25,8 @@ from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._recording.builds import KnownFiles, of_build
 from splitbrain.harness.batch.campaign._recording.observations import Derivation, Observations
 from splitbrain.harness.batch.campaign._recording.proofs import KeepProofs, proven_by
-from splitbrain.harness.batch.campaign._recording.record import Recorder, Run
+from splitbrain.harness.batch.campaign._recording.record import Recorder
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._recording.run_summary import MESSAGE_CHARS_MAX as MESSAGE_CHARS_MAX
 from splitbrain.harness.batch.campaign._recording.run_summary import study, summary, without_verdicts
 from splitbrain.harness.batch.campaign._results import mistakes

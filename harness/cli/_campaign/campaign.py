@@ -24,7 +24,8 @@ from splitbrain.harness.batch.campaign._isolation import Survey
 from splitbrain.harness.batch.campaign._phases import Agenda, run_phases
 from splitbrain.harness.batch.campaign._profiling import stored_profiles
 from splitbrain.harness.batch.campaign._recording import builds
-from splitbrain.harness.batch.campaign._recording.record import ITEMS_MAX, Record, Recorder, Run
+from splitbrain.harness.batch.campaign._recording.record import ITEMS_MAX, Record, Recorder
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._results import findings
 from splitbrain.harness.batch.campaign._search import last_failures, overloading
 from splitbrain.harness.batch.campaign._search.candidates import any_plan

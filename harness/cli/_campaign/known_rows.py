@@ -13,7 +13,8 @@ from splitbrain.harness.batch.campaign._isolation import (
     isolation_table,
     tables_by_target,
 )
-from splitbrain.harness.batch.campaign._recording.record import Record, Run
+from splitbrain.harness.batch.campaign._recording.record import Record
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._results.cells import Cell
 from splitbrain.harness.batch.campaign._situations import table as situation_table
 from splitbrain.harness.batch.campaign._situations import text as situation_text

@@ -16,7 +16,7 @@ from splitbrain.harness.batch._judged_runs.judged_run import ANOMALIES_MAX, _ret
 from splitbrain.harness.batch._known_failures.identity import fingerprint
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure, subject_of
 from splitbrain.harness.batch._known_failures.run_results import Judged, Violation
-from splitbrain.harness.batch.campaign._recording.record import Failure
+from splitbrain.harness.batch.campaign._recording.run import Failure
 from splitbrain.harness.batch.campaign._results.findings import findings
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.judging._failures.causes import causes_of

@@ -9,7 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.harness.batch.campaign._recording.record import FILE, FOLDER, Failure, Recorder, Run
+from splitbrain.harness.batch.campaign._recording.record import FILE, FOLDER, Recorder
+from splitbrain.harness.batch.campaign._recording.run import Failure, Run
 from splitbrain.harness.batch.campaign._results.own_evidence import LAST_FAILURE
 from splitbrain.harness.contracts._documents.campaign_record import CallEntry
 from splitbrain.reports.serve import campaign_chart

@@ -15,7 +15,7 @@ from splitbrain.harness.batch.campaign._essentials.essential import FIRST_RUNS, 
 from splitbrain.harness.batch.campaign._essentials.evidence import CONTENTION, has_place
 from splitbrain.harness.batch.campaign._overview import in_words
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
-from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._schedules.crash_points import CRASH_POINTS
 from splitbrain.harness.batch.campaign._schedules.failover_probe import UNTIL_A_FAILOVER
 from splitbrain.harness.batch.campaign._schedules.subject import Subject

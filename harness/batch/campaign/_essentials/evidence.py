@@ -12,7 +12,8 @@ from collections.abc import Iterable, Sequence
 
 from splitbrain.harness.batch.campaign._essentials.essential import Essential
 from splitbrain.harness.batch.campaign._recording.builds import of_build
-from splitbrain.harness.batch.campaign._recording.record import Record, Run
+from splitbrain.harness.batch.campaign._recording.record import Record
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._search.account import Outcome, outcomes
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, PlaceKind
 from splitbrain.harness.contracts._documents.campaign import EssentialDocument

@@ -9,7 +9,7 @@ from dataclasses import replace
 from splitbrain.harness.batch.campaign._essentials.essential import Essential
 from splitbrain.harness.batch.campaign._profiling import first_plans
 from splitbrain.harness.batch.campaign._profiling.first_plans import FirstPlan, Intent
-from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._schedules import any_system, crash_points, failover_probes, links, sweeps
 from splitbrain.harness.batch.campaign._schedules.groups import UNSYNCED
 from splitbrain.harness.batch.campaign._schedules.scripts import Step, in_turn, within

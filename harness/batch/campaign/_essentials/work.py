@@ -12,7 +12,8 @@ from splitbrain.harness.batch.campaign._essentials.checklist import checklist
 from splitbrain.harness.batch.campaign._essentials.essential import FIRST_RUNS, Essential
 from splitbrain.harness.batch.campaign._essentials.evidence import hits_needed, is_done
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
-from splitbrain.harness.batch.campaign._recording.record import ITEMS_MAX, Recorder, Run
+from splitbrain.harness.batch.campaign._recording.record import ITEMS_MAX, Recorder
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._schedules.subject import Subject
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
 from splitbrain.harness.batch.campaign.runner import Runner

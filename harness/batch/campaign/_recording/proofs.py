@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from splitbrain.harness.batch._judged_runs.judged_run import Keep
 from splitbrain.harness.batch._known_failures.run_results import Judged
 from splitbrain.harness.batch.campaign._isolation import system_of
-from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._situations.observation import Observation
 from splitbrain.harness.batch.campaign._situations.table import weight_of_loss, weight_of_refusals
 from splitbrain.harness.judging._isolation import LOST_WRITE, Reading

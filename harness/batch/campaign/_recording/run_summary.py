@@ -12,7 +12,9 @@ from pathlib import Path
 from splitbrain.harness.batch._known_failures.identity import OUTAGES, fingerprint, is_general_outage
 from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun, Violation
 from splitbrain.harness.batch._workers.worker_processes import Done
-from splitbrain.harness.batch.campaign._recording.record import CHARS_MAX, ITEMS_MAX, Failure, Run
+from splitbrain.harness.batch.campaign._recording.entries import CHARS_MAX
+from splitbrain.harness.batch.campaign._recording.record import ITEMS_MAX
+from splitbrain.harness.batch.campaign._recording.run import Failure, Run
 from splitbrain.harness.batch.campaign._results.log_notes import logged_errors
 from splitbrain.harness.contracts._load.learning import tell_once
 from splitbrain.harness.contracts.verdict import Verdict

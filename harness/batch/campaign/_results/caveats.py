@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from splitbrain.harness.batch.campaign._isolation import system_of
-from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.contracts._documents.campaign import ExcusedExits, RefusedFeatures
 
 

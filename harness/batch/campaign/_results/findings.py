@@ -20,7 +20,9 @@ from splitbrain.harness.batch.campaign._essentials import evidence
 from splitbrain.harness.batch.campaign._isolation import isolation_table, system_of
 from splitbrain.harness.batch.campaign._overview import experiments, untried_faults, with_own_options
 from splitbrain.harness.batch.campaign._recording.builds import latest_changes, of_build
-from splitbrain.harness.batch.campaign._recording.record import FORMAT, ClaimKey, Failure, Record, Run, without_repeats
+from splitbrain.harness.batch.campaign._recording.call import ClaimKey
+from splitbrain.harness.batch.campaign._recording.record import FORMAT, Record
+from splitbrain.harness.batch.campaign._recording.run import Failure, Run, without_repeats
 from splitbrain.harness.batch.campaign._results import caveats, own_evidence
 from splitbrain.harness.batch.campaign._results.log_notes import log_notes
 from splitbrain.harness.batch.campaign._results.mistakes import first_mistake

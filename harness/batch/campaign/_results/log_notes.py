@@ -12,7 +12,8 @@ from hashlib import sha256
 from pathlib import Path
 
 from splitbrain.harness.batch._known_failures import error_lines
-from splitbrain.harness.batch.campaign._recording.record import ITEMS_MAX, Run
+from splitbrain.harness.batch.campaign._recording.record import ITEMS_MAX
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.contracts._documents.campaign import LogNote
 
 _PATTERNS_MAX = 64

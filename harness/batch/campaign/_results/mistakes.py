@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterable
 from dataclasses import replace
 
-from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.contracts._described_requests import BLAMED_FIELD
 from splitbrain.harness.contracts._documents.campaign import UndecidedRun
 from splitbrain.harness.running.planning._suitability.origins import descriptions_of_targets

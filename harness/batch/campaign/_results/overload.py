@@ -7,7 +7,8 @@ from collections.abc import Iterable
 from math import sqrt
 
 from splitbrain.harness.batch._overload import TippingPoint
-from splitbrain.harness.batch.campaign._recording.record import Record, Run
+from splitbrain.harness.batch.campaign._recording.record import Record
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.contracts._documents.campaign import Amplification, OverloadResult, OverloadSummary
 from splitbrain.harness.judging._overload import AMPLIFIED, Ratio
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable
 
-from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.contracts._documents.gate import NeverHit
 from splitbrain.harness.contracts.observations import MUST_BE_HIT, Properties, Property
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Hashable, Iterable, Sequence
 
-from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.contracts.verdict import Verdict
 
 _RATE_IF_EXACT, _RATE_IF_TIMED = 0.9, 0.2

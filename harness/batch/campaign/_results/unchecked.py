@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from splitbrain.harness.batch.campaign._recording.record import ClaimKey, Run
+from splitbrain.harness.batch.campaign._recording.call import ClaimKey
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._search.account import has_held
 from splitbrain.harness.contracts.verdict import Verdict
 

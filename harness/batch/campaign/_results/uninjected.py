@@ -5,7 +5,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from splitbrain.harness.batch.campaign._recording.record import NamedFault, Record, Run
+from splitbrain.harness.batch.campaign._recording.call import NamedFault
+from splitbrain.harness.batch.campaign._recording.record import Record
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._search.account import has_held
 from splitbrain.harness.batch.campaign._search.stored import Scope
 from splitbrain.harness.contracts._documents.campaign import MissingFault

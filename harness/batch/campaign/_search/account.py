@@ -12,7 +12,8 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from itertools import product
 
-from splitbrain.harness.batch.campaign._recording.record import Record, Run
+from splitbrain.harness.batch.campaign._recording.record import Record
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Experiment, Place
 from splitbrain.harness.batch.campaign._search.stored import Impossible
 from splitbrain.harness.contracts.observations import DEFAULT_CLAIMS

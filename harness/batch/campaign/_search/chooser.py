@@ -17,7 +17,7 @@ from itertools import chain
 from typing import Any
 
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
-from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._results.unchecked import unchecked
 from splitbrain.harness.batch.campaign._schedules.crash_points import CRASH_POINTS
 from splitbrain.harness.batch.campaign._schedules.sweeps import RARE_REQUESTS, SWEEP

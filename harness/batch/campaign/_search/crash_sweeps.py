@@ -16,7 +16,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
-from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._schedules.crash_points import CRASH_POINTS
 from splitbrain.harness.batch.campaign._search import clients, crash_loads, sweeping
 from splitbrain.harness.batch.campaign._search.candidates import Candidate

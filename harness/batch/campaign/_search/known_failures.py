@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Collection, Sequence
 
-from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.batch.campaign._recording.run import Run
 
 _TIMES_MIN = 2
 _SHARE_MIN = 0.75

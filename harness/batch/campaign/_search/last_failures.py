@@ -8,7 +8,8 @@ from contextlib import suppress
 from pathlib import Path
 
 from splitbrain.harness.batch.campaign._isolation import at_level, system_of
-from splitbrain.harness.batch.campaign._recording.record import Record, Run
+from splitbrain.harness.batch.campaign._recording.record import Record
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._results.findings import Finding, findings
 from splitbrain.harness.batch.campaign._results.own_evidence import LAST_FAILURE, has_passed_since, may_repeat
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 from math import fsum
 
-from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._search.account import Outcome, outcomes
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Experiment
 from splitbrain.harness.batch.campaign._search.stored import Attempt

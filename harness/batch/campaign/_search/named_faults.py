@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 
 from splitbrain.harness.batch._overload import Subject
-from splitbrain.harness.batch.campaign._recording.record import NamedFault
+from splitbrain.harness.batch.campaign._recording.call import NamedFault
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace, expanded_families, nodes_min
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 

@@ -9,7 +9,9 @@ from functools import partial
 from math import isinf
 
 from splitbrain.harness.batch._overload import Gauge, Reading, Search, Step, Subject, Trigger, share_claims
-from splitbrain.harness.batch.campaign._recording.record import ClaimKey, Recorder, Run
+from splitbrain.harness.batch.campaign._recording.call import ClaimKey
+from splitbrain.harness.batch.campaign._recording.record import Recorder
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Place, PlaceKind
 from splitbrain.harness.batch.campaign._search.search_space import Bounds, expanded_families, has_capacity
 from splitbrain.harness.batch.campaign._search.stored import Attempt, FaultCount

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from splitbrain.harness.batch.campaign._profiling.first_plans import workloads_of
-from splitbrain.harness.batch.campaign._recording.record import ClaimKey, Run
+from splitbrain.harness.batch.campaign._recording.call import ClaimKey
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace, measures_time
 from splitbrain.harness.contracts.verdict import Verdict
 

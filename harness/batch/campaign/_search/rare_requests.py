@@ -10,7 +10,7 @@ from collections import Counter, defaultdict, deque
 from math import fsum
 from typing import NamedTuple
 
-from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._schedules.sweeps import RARE_REQUESTS, SWEEP
 from splitbrain.harness.batch.campaign._search import sweeping
 from splitbrain.harness.batch.campaign._search.candidates import Candidate

@@ -21,7 +21,8 @@ import yaml
 from splitbrain.harness.batch._judged_runs import severity
 from splitbrain.harness.batch.campaign._isolation import SURVEY_SCHEDULE
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
-from splitbrain.harness.batch.campaign._recording.record import Record, Run
+from splitbrain.harness.batch.campaign._recording.record import Record
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._search.loads import CLIENTS
 from splitbrain.harness.batch.campaign._situations import survey, table
 from splitbrain.harness.batch.campaign._situations.catalogue import NO_FAULT, OTHER, ROWS, Situation

@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from math import ceil
 
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
-from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._search import failover_waits
 from splitbrain.harness.batch.campaign._search.candidates import claimed_families
 from splitbrain.harness.batch.campaign._search.loads import CLIENTS, by_sight_of_losses, is_accepted

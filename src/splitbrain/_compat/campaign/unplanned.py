@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 from splitbrain._compat.campaign.scheduled_plan import scheduled_plan
-from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._results.unchecked import unchecked
 from splitbrain.harness.batch.campaign._search.owed_claims import required_claims
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace

@@ -49,6 +49,11 @@ RENAMED: dict[str, dict[str, str]] = {
         "Seen": "harness.batch.campaign._recording.observations:Observations",
         "Varied": "harness.batch.campaign._recording.observations:Derivation",
     },
+    "harness.batch.campaign._recording.record": {
+        "CHARS_MAX": "harness.batch.campaign._recording.entries:CHARS_MAX",
+        "ClaimKey": "harness.batch.campaign._recording.call:ClaimKey",
+        "Failure": "harness.batch.campaign._recording.run:Failure",
+    },
     "harness.batch.campaign._results.unchecked": {"Unplanned": "_compat.campaign.unplanned:Unplanned"},
     "harness.batch.campaign.runner": {
         "Begun": "harness.batch.campaign.runner:StartedRun",

@@ -6,7 +6,9 @@ from collections.abc import Iterable, Sequence
 from random import Random
 from typing import Any
 
-from splitbrain.harness.batch.campaign._recording.record import Call, Record, Run
+from splitbrain.harness.batch.campaign._recording.call import Call
+from splitbrain.harness.batch.campaign._recording.record import Record
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._results.findings import document
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Place, PlaceKind
 from splitbrain.harness.batch.campaign._search.stored import Attempt, FaultCount, Impossible, Planned, Scope

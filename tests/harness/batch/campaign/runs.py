@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from splitbrain.harness.batch.campaign._recording.record import Failure, Run
+from splitbrain.harness.batch.campaign._recording.run import Failure, Run
 from splitbrain.harness.contracts.verdict import Verdict
 
 PASS, FAIL, UNSURE, ERROR = Verdict.PASS, Verdict.FAIL, Verdict.INCONCLUSIVE, Verdict.ERROR

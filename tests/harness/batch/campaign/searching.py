@@ -8,7 +8,7 @@ from random import Random
 from typing import Any
 
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
-from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._search.candidates import Candidate
 from splitbrain.harness.batch.campaign._search.chooser import Chooser
 from splitbrain.harness.batch.campaign._search.effects import AppliedFault, Effects

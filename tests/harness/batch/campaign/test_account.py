@@ -11,7 +11,8 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
-from splitbrain.harness.batch.campaign._recording.record import Record, Recorder, Run, lines
+from splitbrain.harness.batch.campaign._recording.record import Record, Recorder, lines
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._search import sweeping
 from splitbrain.harness.batch.campaign._search.account import State, accounts
 from splitbrain.harness.batch.campaign._search.aims import Aims

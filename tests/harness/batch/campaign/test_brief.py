@@ -12,7 +12,9 @@ import pytest
 
 from splitbrain.harness.batch.campaign._essentials.essential import Essential
 from splitbrain.harness.batch.campaign._recording import builds
-from splitbrain.harness.batch.campaign._recording.record import Call, NamedFault, Record, Run
+from splitbrain.harness.batch.campaign._recording.call import Call, NamedFault
+from splitbrain.harness.batch.campaign._recording.record import Record
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._recording.run_summary import _shortened
 from splitbrain.harness.batch.campaign._results.findings import document
 from splitbrain.harness.batch.campaign._search import caveats

@@ -12,7 +12,8 @@ import pytest
 
 from splitbrain.harness.batch.campaign._costs import Costs
 from splitbrain.harness.batch.campaign._profiling.profile import Profile, RoleDependency
-from splitbrain.harness.batch.campaign._recording.record import Record, Run
+from splitbrain.harness.batch.campaign._recording.record import Record
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._schedules import catalogue
 from splitbrain.harness.batch.campaign._schedules.groups import OF_A_GROUP
 from splitbrain.harness.batch.campaign._search.account import State, accounts

@@ -13,7 +13,9 @@ import pytest
 from splitbrain.harness.batch.campaign._essentials.essential import Essential
 from splitbrain.harness.batch.campaign._overview import in_words
 from splitbrain.harness.batch.campaign._recording.builds import of_build
-from splitbrain.harness.batch.campaign._recording.record import Call, NamedFault, Record, Run
+from splitbrain.harness.batch.campaign._recording.call import Call, NamedFault
+from splitbrain.harness.batch.campaign._recording.record import Record
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._results.findings import document
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Place
 from splitbrain.harness.batch.campaign._situations.catalogue import ROWS

@@ -16,7 +16,9 @@ from splitbrain.harness.batch.campaign._isolation import (
     phenomena_by_target,
     tables_by_target,
 )
-from splitbrain.harness.batch.campaign._recording.record import Call, Record, Run
+from splitbrain.harness.batch.campaign._recording.call import Call
+from splitbrain.harness.batch.campaign._recording.record import Record
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._search.search_space import Bounds, menu
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._isolation import ISOLATION_MODELS, Reading

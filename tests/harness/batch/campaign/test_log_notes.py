@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._results.log_notes import Examples, log_notes, logged_errors
 from tests.harness.batch.campaign.runs import FAIL, PASS, ran
 

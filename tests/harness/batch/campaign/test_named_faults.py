@@ -7,7 +7,9 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch.campaign._recording.record import Call, NamedFault, Record, Run
+from splitbrain.harness.batch.campaign._recording.call import Call, NamedFault
+from splitbrain.harness.batch.campaign._recording.record import Record
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._results.findings import document
 from splitbrain.harness.batch.campaign._search.named_faults import named_faults
 from splitbrain.harness.batch.campaign._search.search_space import Bounds, menu

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch.campaign._recording.record import Failure
+from splitbrain.harness.batch.campaign._recording.run import Failure
 from splitbrain.harness.batch.campaign._search.experiments import Place, PlaceKind
 from splitbrain.harness.batch.campaign._search.stored import Attempt, FaultCount
 from splitbrain.harness.cli._campaign.table import show_answer

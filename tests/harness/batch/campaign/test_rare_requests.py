@@ -11,7 +11,7 @@ import pytest
 
 from splitbrain.harness.batch.campaign._costs import Costs
 from splitbrain.harness.batch.campaign._profiling.profile import Profile, RoleDependency
-from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._search import sweeping
 from splitbrain.harness.batch.campaign._search.candidates import Candidate
 from splitbrain.harness.batch.campaign._search.chooser import Chooser

@@ -6,7 +6,8 @@ from pathlib import Path
 
 from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun, Violation
 from splitbrain.harness.batch._workers.worker_processes import Done
-from splitbrain.harness.batch.campaign._recording.record import Failure, Recorder
+from splitbrain.harness.batch.campaign._recording.record import Recorder
+from splitbrain.harness.batch.campaign._recording.run import Failure
 from splitbrain.harness.batch.campaign._recording.run_summary import summary
 from splitbrain.harness.batch.campaign._results import findings
 from splitbrain.harness.batch.campaign._results.reached import NEWS_MAX, Reached

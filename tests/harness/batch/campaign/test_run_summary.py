@@ -7,7 +7,7 @@ from types import SimpleNamespace
 from typing import Any
 
 from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun, Violation
-from splitbrain.harness.batch.campaign._recording.record import Failure
+from splitbrain.harness.batch.campaign._recording.run import Failure
 from splitbrain.harness.batch.campaign._recording.run_summary import summary
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.verdict import Verdict

@@ -15,7 +15,7 @@ import pytest
 from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
 from splitbrain.harness.batch.campaign._costs import Costs, cost_s
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
-from splitbrain.harness.batch.campaign._recording.record import Run
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._results.findings import verdict
 from splitbrain.harness.batch.campaign._search.effects import EffectsObserver
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace

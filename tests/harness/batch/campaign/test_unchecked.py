@@ -6,7 +6,9 @@ import json
 from dataclasses import replace
 from typing import Any
 
-from splitbrain.harness.batch.campaign._recording.record import Call, Record, Run
+from splitbrain.harness.batch.campaign._recording.call import Call
+from splitbrain.harness.batch.campaign._recording.record import Record
+from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._results.findings import document
 from splitbrain.harness.batch.campaign._results.unchecked import Unplanned
 from splitbrain.harness.batch.campaign._search.search_space import Bounds, menu
