@@ -19,26 +19,21 @@ from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.batch._workers.parallel import processors
 from splitbrain.harness.batch._workers.worker_processes import Done, Pool, WorkerPool
 from splitbrain.harness.batch.campaign._costs import cost_s, overrun_s
-from splitbrain.harness.batch.campaign._isolation import SURVEY_SCHEDULE, Level, Survey
+from splitbrain.harness.batch.campaign._isolation import Level, Survey
 from splitbrain.harness.batch.campaign._profiling.first_plans import Intent
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
-from splitbrain.harness.batch.campaign._recording.builds import KnownFiles, of_build
+from splitbrain.harness.batch.campaign._recording.builds import of_build
 from splitbrain.harness.batch.campaign._recording.observations import Derivation, Observations
-from splitbrain.harness.batch.campaign._recording.proofs import KeepProofs, proven_by
+from splitbrain.harness.batch.campaign._recording.proofs import KeepProofs
 from splitbrain.harness.batch.campaign._recording.record import Recorder
 from splitbrain.harness.batch.campaign._recording.run import Run
+from splitbrain.harness.batch.campaign._recording.run_log import MEASURING, RunLog, effects_of
 from splitbrain.harness.batch.campaign._recording.run_summary import MESSAGE_CHARS_MAX as MESSAGE_CHARS_MAX
-from splitbrain.harness.batch.campaign._recording.run_summary import study, summary, without_verdicts
-from splitbrain.harness.batch.campaign._results import mistakes
-from splitbrain.harness.batch.campaign._results.log_notes import Examples
-from splitbrain.harness.batch.campaign._results.reached import Reached
-from splitbrain.harness.batch.campaign._search.aims import Aims
+from splitbrain.harness.batch.campaign._recording.run_summary import study
 from splitbrain.harness.batch.campaign._search.chooser import Chooser
 from splitbrain.harness.batch.campaign._search.deadline import with_deadline
-from splitbrain.harness.batch.campaign._search.effects import Effects, EffectsObserver
-from splitbrain.harness.batch.campaign._search.experiments import USUAL_LOAD
+from splitbrain.harness.batch.campaign._search.effects import EffectsObserver
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
-from splitbrain.harness.batch.campaign._search.stored import Attempt
 from splitbrain.harness.batch.campaign._situations import survey as situation_survey
 from splitbrain.harness.batch.campaign._situations.survey import SituationSurvey
 from splitbrain.harness.batch.campaign.replays import _reduce_failures, _reserve, replay_smallest
@@ -63,9 +58,6 @@ _REPLACEMENTS_MAX = 3
 
 _ONE_RUN = Cost(wall_s=600, cpu_s=600)
 """The overtime for the one run that an invocation must finish. It only guards against a run that never ends."""
-
-_MEASURING = "measuring"
-"""What the record calls the schedule of a measuring run, and the variant of its faults."""
 
 _Seen = TypeVar("_Seen")
 
@@ -204,18 +196,11 @@ class Runner:
         self, menus: Sequence[SearchSpace], recorder: Recorder, settings: Settings, watch: Watch, workers: Pool
     ) -> None:
         self._menus = menus
-        self._recorder = recorder
         self._settings = settings
         self._watch = watch
         self._workers = workers
-        record = recorder.read()
-        earlier = record.runs
-        self._with_situations = set(record.calls[-1].tours) if record.calls else set()
-        self._examples = Examples(earlier)
-        self._proven = proven_by(of_build(record).runs, settings.runs_root)
-        self._files = KnownFiles(record)
-        self._reached = Reached()
-        self.ended: list[Run] = []
+        self._run_log = RunLog(recorder, settings.runs_root)
+        self.ended = self._run_log.ended
         self.to_replay: list[Run] = []
         """The saved simulations that have failed."""
         self.profiles: Mapping[str, Profile] = {}
@@ -227,11 +212,13 @@ class Runner:
         self.runs_left = settings.runs_max
         self._replacements_left = _REPLACEMENTS_MAX
         self._errors = 0
-        self._has_violation = False
-        self.has_mistake = False
-        """Whether a run has shown a mistake in a target file."""
         self._overtime_s = settings.overtime_s
         self._allow_overtime()
+
+    @property
+    def has_mistake(self) -> bool:
+        """Whether a run has shown a mistake in a target file."""
+        return self._run_log.has_mistake
 
     def end_overtime(self) -> None:
         """Makes the usual budget apply to all further runs."""
@@ -244,7 +231,7 @@ class Runner:
 
     @property
     def _is_stopped(self) -> bool:
-        return self.has_mistake or (self._settings.stop_on_violation and self._has_violation)
+        return self.has_mistake or (self._settings.stop_on_violation and self._run_log.has_violation)
 
     @property
     def _is_over(self) -> bool:
@@ -264,26 +251,15 @@ class Runner:
         """
         seen: list[_Seen | None] = [None] * len(plans)
         for done in self._each(plans, observe, self._settings):
-            self._record_measuring(done, _MEASURING, intents[done.tag.seed] if intents else None)
+            intent = intents[done.tag.seed] if intents else None
+            self._record(self._run_log.measuring_run_of(done, MEASURING, intent), done)
             seen[done.tag.seed] = _seen_by(observe, done)
         return seen
 
     def measure_for(self, schedule: str, plans: Sequence[Plan]) -> None:
         """Executes plans that use up no seed, and records their runs under the name of a schedule."""
         for done in self._each(plans, None, self._settings):
-            self._record_measuring(done, schedule)
-
-    def _record_measuring(self, done: Done, schedule: str, intent: Intent | None = None) -> None:
-        run = replace(self._summary(done), seed=done.tag.plan.seed, is_measuring=True, schedule=schedule)
-        if done.tag.expects:
-            run = without_verdicts(run, done)
-        if intent:
-            attempt = Attempt.of(0, intent.claims, intent.aims.counted(_effects(done)), _effects(done).rare)
-            run = replace(run, schedule=intent.schedule, attempt=attempt)
-        elif run.failures:
-            aims = Aims(() if run.nemeses else (USUAL_LOAD,), default=_MEASURING)
-            run = replace(run, attempt=Attempt.of(0, (), aims.counted(_effects(done))))
-        self._record(run, done)
+            self._record(self._run_log.measuring_run_of(done, schedule), done)
 
     def try_out(self, plans: Sequence[Plan], observe: Observe[_Seen]) -> list[_Seen | None]:
         """Like `measure`, but the runs are neither recorded nor saved, and do not wait for a recovery."""
@@ -305,12 +281,12 @@ class Runner:
         waiting = [StartedRun(plan.seed, plan, None, expects=plan.expect)]
         seen = None
         for done in self._results(lambda: bool(waiting) and self._begin(waiting.pop(), observe, settings)):
-            run, seen = self._summary(done), _seen_by(observe, done)
+            run, seen = self._run_log.run_of(done), _seen_by(observe, done)
             if accounted:
                 self.runs_left -= 1
                 self._record(accounted(run), done)
             elif run.verdict is Verdict.ERROR:
-                self._record(replace(run, is_measuring=True, schedule=_MEASURING), done)
+                self._record(replace(run, is_measuring=True, schedule=MEASURING), done)
             else:
                 self.unrecorded += 1
         return seen
@@ -342,7 +318,7 @@ class Runner:
             return True
 
         for done in self._results(begin_next):
-            self._record(self._summary(done), done)
+            self._record(self._run_log.run_of(done), done)
 
     def _begin_level(self, survey: Survey, level: Level, seed: int) -> bool:
         plan = survey.plan(level, seed)
@@ -396,9 +372,9 @@ class Runner:
         for done in self._results(begin_next):
             started: StartedRun = done.tag
             if started.is_measuring:
-                self._record_measuring(done, situation_survey.SCHEDULE)
+                self._record(self._run_log.measuring_run_of(done, situation_survey.SCHEDULE), done)
                 continue
-            run, effects = self._summary(done), _effects(done)
+            run, effects = self._run_log.run_of(done), effects_of(done)
             if started.is_searched and isinstance(choice, Chooser):
                 run = choice.accounted(run, effects)
             observed = _seen_by(choice.observe, done)
@@ -421,14 +397,14 @@ class Runner:
             return False
         recovery_s = self._recovery_s(plan) if settings.recovery_s is None else _after_quiet(plan, settings.recovery_s)
         fields: dict[str, float | None] = {"value_size": settings.value_size or plan.value_size, "recovery": recovery_s}
-        has_situations = (started.level.name if started.level else plan.target.name) in self._with_situations
+        has_situations = (started.level.name if started.level else plan.target.name) in self._run_log.with_situations
         # Only the runs of a table wait for writes that no claim protects. The time of the others is for finding bugs.
         measures_situation = has_situations and started.is_measuring
         fills_table = measures_situation or started.level is not None
         fields["patience"] = recovery_s if fills_table or not recovery_s else None
         plan = plan.with_quotas(settings.quotas).model_copy(update=fields)
         observer = partial(EffectsObserver, observe, measures_models=measures_situation)
-        keeping = KeepProofs(settings.keeping, self._proven, has_situations)
+        keeping = KeepProofs(settings.keeping, self._run_log.proven, has_situations)
         arguments = plan, started.expects, settings.runs_root, keeping, observer, study, None
         execute = judged_run.measure_and_judge if started.is_measuring else judged_run.run_and_judge
         if not self.budget.admits(plan, self._workers):
@@ -461,34 +437,9 @@ class Runner:
             if self._is_stopped:
                 return
 
-    def _summary(self, done: Done) -> Run:
-        level = done.tag.level
-        run = summary(done.tag.seed, done.tag.plan, done, self._settings.runs_root, level.name if level else "")
-        run = replace(
-            mistakes.with_place(run), schedule=SURVEY_SCHEDULE if level else "", isolation=_effects(done).isolation
-        )
-        news = self._reached.news(run.target, run.properties)
-        logged, effects = self._examples.news(run.logged), _effects(done)
-        if run.target in self._with_situations:
-            run = replace(run, **effects.costs._asdict())
-        if run.verdict is Verdict.INCONCLUSIVE:
-            run = replace(run, has_missed_load=effects.has_missed_load)
-        run = replace(run, exits=effects.exits, refused=effects.refused)
-        return replace(run, properties=news, logged=logged, calls=effects.calls, ratios=effects.ratios)
-
     def _record(self, run: Run, done: Done, seen: Observations | None = None) -> None:
-        entry = run.to_json()
-        if seen:
-            entry["seen"] = seen.to_json()
-        for files in self._files.news(done.tag.plan.target.name, _effects(done).files):
-            self._recorder.append({"profile": files})
-        is_uneventful = run.is_measuring and run.verdict not in (Verdict.FAIL, Verdict.ERROR)
-        self._recorder.append({"measuring": entry} if is_uneventful else {"run": entry})
-        self.ended.append(run)
+        self._run_log.add(run, done, seen)
         self._allow_overtime()
-        self._proven = proven_by([run], self._settings.runs_root, self._proven)
-        self._has_violation |= bool(run.failures)
-        self.has_mistake |= bool(mistakes.mistake_in(run))
         if run.failures and run.folder and done.tag.plan.cluster.name == "sim":
             self.to_replay.append(run)
             if not automatic.budget_cpu_s():
@@ -513,12 +464,6 @@ def _after_quiet(plan: Plan, recovery_s: float) -> float:
     return recovery_s + plan.settle if is_outlasted else recovery_s
 
 
-def _effects(done: Done) -> Effects:
-    """Returns what a run showed. Nothing is known of one that raised an exception."""
-    seen = done.result.seen if done.result else None
-    return seen if isinstance(seen, Effects) else Effects(seen=seen)
-
-
 def _seen_by(_observe: Observe[_Seen] | None, done: Done) -> _Seen | None:
     """Returns the result of a run's observer, whose type was lost on the way from the worker."""
-    return cast("_Seen | None", _effects(done).seen)
+    return cast("_Seen | None", effects_of(done).seen)
