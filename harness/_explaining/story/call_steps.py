@@ -105,5 +105,5 @@ def _has_result(case: Case, call: Call) -> bool:
     if call.is_read or call.is_rejected or _brings_subject(case, call):
         return bool(call.reply)
     result = call.reply.removeprefix("200 OK ")
-    is_echo = len(result) > 1 and result in call.text
+    is_echo = len(result) > 1 and result in quoted(call.text, _REQUEST_CHARS_MAX, case.wanted)
     return call.reply not in _EMPTY_REPLIES and not is_echo and (result[:1] in "[{" or len(result) <= _REPLY_CHARS_MAX)

@@ -9,6 +9,7 @@ from itertools import islice
 from splitbrain.harness._explaining.story.call_steps import call_step
 from splitbrain.harness._explaining.story.calls import CONNECT, CUT, LATE_NS, TASK_NS, Call, between, with_key
 from splitbrain.harness._explaining.story.case import Case
+from splitbrain.harness._explaining.story.clues import values_in
 from splitbrain.harness._explaining.story.comparison import comparison_steps
 from splitbrain.harness._explaining.story.fault_names import nodes_of
 from splitbrain.harness._explaining.story.steps import Step
@@ -53,7 +54,7 @@ def answer_steps(case: Case) -> Iterator[Step]:
 def path_steps(case: Case) -> Iterator[Step]:
     """Yields the other calls of the subject, the closest to the trouble first, and what usually follows."""
     troubled = _troubled(case)
-    calls = [*case.trail.calls] if case.name or case.subject.is_test else []
+    calls = _own_calls(case) if case.name or case.subject.is_test else []
     unnamed = [call for call in troubled if call not in case.trail.carriers and not call.is_among_replicas]
     calls += (other for call in unnamed for other in _same_task(case, call))
     focus_ns = troubled[0].time_ns if troubled else case.begun_ns
@@ -68,6 +69,15 @@ def path_steps(case: Case) -> Iterator[Step]:
     yield from (*first_changes, *islice(comparisons, 1), *others)
 
 
+def _own_calls(case: Case) -> list[Call]:
+    """Returns the subject's calls. If a disturbed request wrote an unwanted value, other disturbed ones only saw it."""
+    calls = list(case.trail.calls)
+    if not case.name or case.subject.is_missed or case.subject.is_test:
+        return calls
+    writing = [call for call in calls if call.is_disturbed and case.wanted[0] in values_in(call.text)]
+    return [call for call in calls if call in writing or not call.is_disturbed] if writing else calls
+
+
 def _calls_of_kind_max(case: Case, call: Call) -> int:
     """A second change may be a duplicate. For a missed value, it is only another message that contains the value."""
     if call.is_read:
@@ -79,7 +89,7 @@ def _troubled(case: Case) -> list[Call]:
     """Returns the call that each fault met, and then the subject's first disturbed call of each other kind."""
     met = [call for fault in case.faults if (call := _met_by(case, fault))]
     first = {call.kind: call for call in reversed(met)}
-    disturbed = [call for call in case.trail.calls if call.is_disturbed and call.time_ns <= case.subject.bad_ns]
+    disturbed = [call for call in _own_calls(case) if call.is_disturbed and call.time_ns <= case.subject.bad_ns]
     for call in sorted(disturbed, key=lambda call: _remoteness(case, call)):
         first.setdefault(call.kind, call)
     return list(dict.fromkeys([*met, *(call for call in islice(first.values(), _DISTURBED_MAX))]))

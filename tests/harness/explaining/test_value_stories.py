@@ -267,9 +267,11 @@ def test_a_counter_that_is_too_high_shows_a_repeated_request(tmp_path: Path, sec
 def test_a_doubled_value_shows_the_lost_reply_and_the_repeat_whatever_its_type(tmp_path: Path, f: str) -> None:
     script = Script().op(9, key="4", value=[57, 57]).op(3, f=f, key="4", value=57, took=2)
     messages = [message(3.001, "n1 db", "ADD 4 57", **LOST), message(4, "n1 db", "ADD 4 57")]
+    messages += [message(6, "n1 db", "LIST 4", "57 57", **LOST)]
     story = told(tmp_path, script, messages=messages, anomaly=citing(script, 0, says="57 appears 2 times"))
     assert story.headline == "The value 57 of key 4 was written once, but returned twice."
     assert "but n1 does not get that.\nn1 sends db `ADD 4 57`; it is the same request as at 3.001 s." in text(story)
+    assert not any(step.is_trouble and "LIST" in step.sentence for step in story.steps)
 
 
 def test_a_message_to_two_replicas_is_no_repeated_request(tmp_path: Path) -> None:
