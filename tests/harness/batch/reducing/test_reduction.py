@@ -94,7 +94,7 @@ def test_exact_replays_find_the_last_fault_and_other_seeds_confirm_it() -> None:
     recorded = faults_of(PLAN)
     assert all(faults_of(plan) == recorded[: len(faults_of(plan))] and not plan.load_seed for plan in system.plans[:6])
     assert replays_in_words(cause) == (
-        "19 replays reduced the 24 faults to 1; 6 of 6 failed with one or more such faults, and 0 of 4 without them"
+        "19 replays reduced the 24 faults to 1; 6 of 6 runs failed with such faults, and 0 of 4 without them"
     )
 
 
@@ -153,6 +153,39 @@ def test_a_failure_without_faults_blames_none() -> None:
     assert cause["rate"] == {"failed": 6, "runs": 6}
 
 
+SLOW = PluginSpec(name="sim", options={"latency_ms_min": 1, "latency_ms_max": 40, "sync_ms_max": 10, "stall_reads": 0})
+SLOW_DISK, SLOW_NETWORK = "a slow disk (syncs take up to 10 ms)", "a slow network (messages take up to 40 ms)"
+
+
+@pytest.mark.parametrize(
+    ("options", "guilty", "sentence"),
+    [
+        ([], [], "No fault is needed: the failure also occurs without any."),
+        (["sync_ms_max"], [], f"Cause: {SLOW_DISK}. No other fault is needed."),
+        (["sync_ms_max", "latency_ms_max"], [], f"Cause: {SLOW_NETWORK} and {SLOW_DISK}. No other fault is needed."),
+        ([], ["kill-1"], "Cause: kill-1."),
+        (["latency_ms_max"], ["kill-1"], f"Cause: kill-1, with {SLOW_NETWORK}."),
+    ],
+)
+def test_only_the_conditions_that_a_failure_needs_are_named(options, guilty, sentence) -> None:
+    system = System(lambda plan, ids: set(guilty) <= set(ids) and set(options) <= set(plan.cluster.options))
+    cause = reduced(system, reduction_of(plan_with(1).model_copy(update={"cluster": SLOW}))).cause
+    assert conclusion(cause, [], []) == sentence
+    assert replays_in_words(cause).endswith("0 of 4 at the usual speed") == bool(options)
+    assert all(plan.cluster.options["stall_reads"] == 0 for plan in system.plans)
+
+
+def test_a_condition_that_no_replay_has_left_out_is_neither_blamed_nor_hidden() -> None:
+    cause = reduced(needing(), reduction_of(plan_with(1).model_copy(update={"cluster": SLOW})), replays=3).cause
+    assert conclusion(cause, [], []).startswith(f"No fault is needed. The run had {SLOW_NETWORK} and {SLOW_DISK}; ")
+
+
+def test_a_fault_that_must_meet_a_request_gets_a_busier_load() -> None:
+    system = System(lambda plan, ids: bool(ids) and (plan.load_seed is None or "rate" in plan.workload.options))
+    cause = reduced(system, reduction_of(plan_with(1))).cause
+    assert (cause["faults"], cause["rate"]) == (["kill-1"], {"failed": 6, "runs": 6})
+
+
 def test_one_passing_replay_without_faults_convicts_no_fault() -> None:
     cause = reduced(System(lambda plan, ids: bool(ids) or plan.load_seed is not None)).cause
     assert (cause["standing"], cause["faults"]) == ("no-fault", [])
@@ -162,7 +195,7 @@ def test_the_rate_of_a_plan_with_other_faults_is_kept_but_not_presented() -> Non
     system, reduction = System(lambda plan, ids: bool(ids) or plan.load_seed is not None), reduction_of(plan_with(1))
     reduction.run(system, lambda _share: reduction.cause["standing"] != "no-fault")
     assert reduction.rate.failed == 6 and not reduction.smallest.faults
-    assert replays_in_words(reduction.cause).endswith("replays removed the only fault")
+    assert replays_in_words(reduction.cause).endswith("it also failed without the fault")
 
 
 def test_a_fault_that_only_shifts_the_timing_is_not_blamed() -> None:
@@ -255,7 +288,7 @@ def test_a_doubtful_replay_neither_acquits_nor_convicts(always_fails: bool) -> N
     system = System(lambda _, ids: always_fails or bool(ids), doubt=lambda ids: "" if ids else "hung")
     cause = reduced(system, reduction_of(plan_with(1))).cause
     assert (cause["standing"], cause["faults"]) == ("unknown", [])
-    assert replays_in_words(cause).endswith("6 of 6 failed with one or more such faults; 3 replays without faults hung")
+    assert replays_in_words(cause).endswith("6 of 6 runs failed with such faults; 3 replays without faults hung")
 
 
 def test_the_faults_that_a_test_injects_itself_are_not_acquitted() -> None:
