@@ -87,6 +87,10 @@ class Attempt(NamedTuple):
     def has_hung(self) -> bool:
         return self.reply is Reply.TIMED_OUT or self._field("status") in _GATEWAY_FAILURES
 
+    @property
+    def has_given_up_early(self) -> bool:
+        return self.reply is Reply.TIMED_OUT and self.completed_ns - self.invoked_ns < PATIENCE_NS
+
     def _field(self, name: str) -> Any:
         return self.error.get(name) if isinstance(self.error, Mapping) else None
 

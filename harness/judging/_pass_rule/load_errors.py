@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from fractions import Fraction
 from itertools import pairwise
@@ -11,7 +11,7 @@ from math import exp, lgamma, log
 from typing import Any, NamedTuple
 
 from splitbrain.harness.judging._pass_rule import contention
-from splitbrain.harness.judging._pass_rule.attempts import PATIENCE_NS, Attempt, Reply, function_of
+from splitbrain.harness.judging._pass_rule.attempts import Attempt, Reply, function_of
 from splitbrain.harness.judging._pass_rule.recovery import Shortfall
 from splitbrain.harness.judging.common_errors import error_text
 
@@ -34,6 +34,8 @@ _NEIGHBOURS = 20
 """The requests on each side of a conflict among which a concurrent one is sought."""
 
 _KEYS_NAMED_MAX = 3
+
+_UNIQUE = "unique"
 
 _VARYING = re.compile(r"[\w-]*\d[\w-]*")
 """Matches a word with a digit, such as a key, a node or the ID of a request."""
@@ -134,13 +136,17 @@ class OpenError(NamedTuple):
         return f", with errors only on key {' and '.join(sorted(failing))}"
 
 
-def open_errors(before: Sequence[Request], now: Sequence[Request], window: int, quiet: int = 0) -> Iterator[OpenError]:
+def open_errors(
+    before: Sequence[Request], now: Sequence[Request], window: int, quiet: int = 0, *, blames_load: bool = True
+) -> Iterator[OpenError]:
     """Yields the errors that are more frequent `now` than `before`. The requests are in the order of their ends.
 
     An error that did not occur in the second half of `before` must be absent from at least the last `window` requests
-    of its kinds, and from the last `quiet` requests of any kind.
+    of its kinds, and from the last `quiet` requests of any kind. The caller `blames_load` if it accepts the failures
+    that the load itself may have caused.
     """
-    now = _judged(before, _with_total_refusals(before, now))
+    before, now = _with_unique_errors_pooled(before, _with_total_refusals(before, now))
+    now = _without_roles(before, _without_own_failures(now) if blames_load else now)
     kinds: defaultdict[str, set[str]] = defaultdict(set)
     for request in now:
         if request.error:
@@ -174,32 +180,45 @@ def _with_total_refusals(before: Sequence[Request], now: Sequence[Request]) -> l
     ]
 
 
-def _judged(before: Sequence[Request], now: Sequence[Request]) -> list[Request]:
-    """Leaves out the failures that a node's role, a concurrent request or a short timeout explains.
+def _with_unique_errors_pooled(*loads: Sequence[Request]) -> Iterator[list[Request]]:
+    """Yields the loads, in which the errors that occur only once are one error. Their texts may have a random ID."""
+    counts = Counter(request.error for load in loads for request in load)
+    for load in loads:
+        yield [one._replace(error=_UNIQUE) if one.error and counts[one.error] == 1 else one for one in load]
+
+
+def _without_own_failures(requests: Sequence[Request]) -> list[Request]:
+    """Leaves out the failures that a short timeout or a concurrent request explains."""
+
+    def is_explained(place: int, failure: Attempt) -> bool:
+        if failure.reply is Reply.TIMED_OUT:
+            return failure.has_given_up_early
+        return _is_concurrent(requests, place) and contention.is_conflict(failure.error)
+
+    return [one for place, one in enumerate(requests) if not (one.error and is_explained(place, one.attempt))]
+
+
+def _without_roles(before: Sequence[Request], now: Sequence[Request]) -> list[Request]:
+    """Leaves out the refusals that a node's role explains.
 
     A client repeats the release of a lock on the node that granted it, even if the lock's shard has moved away. An
-    operation with a condition may therefore keep failing with any error that occurred before.
+    operation with a condition may therefore keep failing with an earlier error, if its node does not serve its key.
     """
     errors_before = {request.error for request in before}
     refused_before = {request.attempt.kind for request in before if request.error}
     node_errors_before = {(request.attempt.node, request.error) for request in before}
-    served_before, serving = _serving_nodes(before), _serving_nodes(now[len(now) // 2 :])
+    latest = now[len(now) // 2 :]
+    served_before, serving = _serving_nodes(before), _serving_nodes(latest)
+    served_keys = {(one.attempt.node, *one.attempt.keys) for one in latest if one.attempt.reply is Reply.SERVED}
 
-    def is_standby(request: Request) -> bool:
+    def is_explained(request: Request) -> bool:
         kind, node = request.attempt.kind, request.attempt.node
+        has_moved = request.error in errors_before and (node, *request.attempt.keys) not in served_keys
         was_standby = node not in served_before[kind] and (node, request.error) in node_errors_before
         is_replaced = kind in refused_before and bool(serving[kind])
-        return node not in serving[kind] and (was_standby or is_replaced)
+        return (request.has_condition and has_moved) or (node not in serving[kind] and (was_standby or is_replaced))
 
-    def is_explained(place: int, request: Request) -> bool:
-        failure = request.attempt
-        if failure.reply is Reply.TIMED_OUT:
-            return failure.completed_ns - failure.invoked_ns < PATIENCE_NS
-        if request.has_condition and request.error in errors_before:
-            return True
-        return is_standby(request) or (_is_concurrent(now, place) and contention.is_conflict(failure.error))
-
-    return [one for place, one in enumerate(now) if not (one.error and is_explained(place, one))]
+    return [one for one in now if not one.error or one.attempt.reply is Reply.TIMED_OUT or not is_explained(one)]
 
 
 def _serving_nodes(requests: Iterable[Request]) -> defaultdict[str, set[str]]:

@@ -16,7 +16,7 @@ from splitbrain.harness.contracts.faults import FaultSpan, Status
 from splitbrain.harness.contracts.observations import PROBE, command_requests, markers
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging._pass_rule import attempts, outcomes
-from splitbrain.harness.judging._pass_rule.attempts import PATIENCE_NS, Attempt, Reply, function_of
+from splitbrain.harness.judging._pass_rule.attempts import Attempt, Reply, function_of
 from splitbrain.harness.judging._pass_rule.rule import TRIED
 from splitbrain.harness.judging.answers import client_answers
 
@@ -105,7 +105,7 @@ def _of_operations(history: History, first_fault_ns: int, end_ns: int) -> Iterat
         if _is_service(attempt, unconditional):
             servers.add((attempt.kind, attempt.node))
             failures[attempt.kind].clear()
-        elif (attempt.kind, attempt.node) in servers and not _gave_up_early(attempt):
+        elif (attempt.kind, attempt.node) in servers and not attempt.has_given_up_early:
             failures[attempt.kind].append(attempt)
     later = [
         *attempts.of_rows(history, answers.between(end_ns, None)),
@@ -122,10 +122,6 @@ def _of_operations(history: History, first_fault_ns: int, end_ns: int) -> Iterat
 def _is_service(attempt: Attempt, unconditional: Collection[str]) -> bool:
     has_condition = function_of(attempt.kind) not in unconditional
     return attempt.reply is Reply.SERVED or (attempt.reply is Reply.DECLINED and has_condition)
-
-
-def _gave_up_early(attempt: Attempt) -> bool:
-    return attempt.reply is Reply.TIMED_OUT and attempt.completed_ns - attempt.invoked_ns < PATIENCE_NS
 
 
 def _of_commands(history: History) -> Iterator[_Tail]:

@@ -11,7 +11,7 @@ from splitbrain.harness.contracts._load.arrivals import PROBING
 from splitbrain.harness.contracts._probe import probed
 from splitbrain.harness.contracts.faults import Status, load_end_ns, spans
 from splitbrain.harness.contracts.generators import Answer, Context, Generator, Pending
-from splitbrain.harness.contracts.generators.protocol import node
+from splitbrain.harness.contracts.generators.protocol import PENDING, node
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.judging._pass_rule import attempts, calm
@@ -94,10 +94,11 @@ class LoadSoFar:
         errors = (error for error in self.open_errors(requests) if not error.is_unjudged)
         return requests if any(error.may_be_outage and _is_stuck(error) for error in errors) else []
 
-    def open_errors(self, requests: Sequence[Request], quiet: int = 0) -> list[OpenError]:
+    def open_errors(self, requests: Sequence[Request], quiet: int = 0, *, blames_load: bool = True) -> list[OpenError]:
         """Returns the errors of later requests that have not ended."""
-        is_compared = self.window and any(request.error or request.is_unjudged for request in requests)
-        return list(open_errors(self.before, requests, self.window, quiet)) if is_compared else []
+        if not (self.window and any(request.error or request.is_unjudged for request in requests)):
+            return []
+        return list(open_errors(self.before, requests, self.window, quiet, blames_load=blames_load))
 
     def quiet_needed(self, healed_ns: int, end_ns: int) -> int:
         """Returns the requests that must be free of errors, if one has returned after quiet spells since the heal."""
@@ -171,6 +172,12 @@ class Continuation:
             end_ns += round(_GRACE_S * 1e9)
         return self.wait.journal.now() >= end_ns
 
+    @property
+    def has_new_conflicts(self) -> bool:
+        """Whether an error has grown, and is no outage only because other requests were in flight."""
+        errors = [] if self._suspect else self._load.open_errors(self._requests, blames_load=False)
+        return any(error.may_be_outage for error in errors)
+
     def take(self, attempt: Attempt, is_served: bool) -> None:
         f = function_of(attempt.kind)
         self._await_functions(f, is_served=is_served)
@@ -216,9 +223,13 @@ class Continuation:
 
 @node
 class Continued(Generator):
-    """A generator that runs `load` until its `continuation` is over. Whoever records the events must report them."""
+    """A generator that runs `load` until its `continuation` is over. Whoever records the events must report them.
+
+    If it `is_serial`, it sends one request at a time.
+    """
 
     continuation: Continuation
+    is_serial: bool
     load: Generator
 
     def op(self, ctx: Context) -> Answer:
@@ -226,11 +237,13 @@ class Continued(Generator):
             return None, None
         if ctx.time < self.continuation.resumes_ns:
             return Pending(self.continuation.resumes_ns), self
+        if self.is_serial and ctx.free != ctx.threads:
+            return PENDING, self
         op, load = self.load.op(ctx)
-        return op, None if load is None else Continued(self.continuation, load)
+        return op, None if load is None else Continued(self.continuation, self.is_serial, load)
 
     def update(self, ctx: Context, event: Operation) -> Generator:
-        return Continued(self.continuation, self.load.update(ctx, event))
+        return Continued(self.continuation, self.is_serial, self.load.update(ctx, event))
 
 
 @node

@@ -176,7 +176,7 @@ class Probes:
         self._stuck = Continuation(load, wait, requests, fewest=0)
         replies = Replies(self._experiment.workload, history)
         replies.on_attempt = self._stuck.take
-        return Reporting(replies, Continued(self._stuck, self.remembering(self._load.resumed(ctx))))
+        return Reporting(replies, Continued(self._stuck, False, self.remembering(self._load.resumed(ctx))))
 
     def _until_served(self, kinds_of: Callable[[History], Collection[str]], limit_s: float) -> Generator:
         def continued(ctx: Context) -> Liftable:
@@ -272,21 +272,30 @@ class Probes:
         load, healed_ns = LoadSoFar(history, self._experiment.workload), _healed_ns(history)
         wait = Wait.from_now(self._journal, self._allowed_s)
         since_heal = load.since(healed_ns, phases(history)["settle"].time)
-        is_shown = len(since_heal) >= load.window and not load.open_errors(since_heal)
+        is_shown = len(since_heal) >= load.window and not load.open_errors(since_heal, blames_load=False)
         awaited = _not_served_since(history, healed_ns if self._bound_s or spans(history) else 0)
         fewest = max(0 if is_shown else load.window, load.quiet_needed(healed_ns, self._journal.now()))
         continuation = Continuation(load, wait, (), fewest, awaited)
+        has_requests = await self._perform(continuation, log, is_serial=False)
+        # A request that blocks would wait for another, which a serial load does not send.
+        if has_requests and continuation.has_new_conflicts and not OfWorkload(self._experiment.workload).blocking:
+            continuation = Continuation(load, wait, (), load.window)
+            has_requests = await self._perform(continuation, log, is_serial=True)
+        return continuation.errors if has_requests else []
+
+    async def _perform(self, continuation: Continuation, log: ProbeLog, *, is_serial: bool) -> bool:
+        """Runs the load until the continuation is over, and records that. Returns False if the load ends first."""
         log.on_attempt = continuation.take
         plan, nodes = self._experiment.plan, self._experiment.system.serving
         while not continuation.is_over:  # the requests that were in flight at the end may have failed since
             resumed = Deferred(lambda ctx: self.remembering(self._load.resumed(ctx)))
-            taken = continuation.taken
-            await self._late_clients.perform(Continued(continuation, resumed), nodes, plan.concurrency, log.take)
+            continued, taken = Continued(continuation, is_serial, resumed), continuation.taken
+            await self._late_clients.perform(continued, nodes, plan.concurrency, log.take)
             continuation.check()
-            if continuation.taken == taken:  # a finite workload has no operation left
-                return []
+            if continuation.taken == taken:
+                return False
         self._record(continuation)
-        return continuation.errors
+        return True
 
     def _not_probed(self, history: History) -> Iterator[str]:
         """Says what only a probe could have compared."""
