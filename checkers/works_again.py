@@ -28,7 +28,7 @@ from splitbrain.checkers.no_crash import FAMILIES
 from splitbrain.checkers.recovery import down_at_the_end
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.contracts.faults import FaultSpan, Status, phases, spans
+from splitbrain.harness.contracts.faults import FaultSpan, phases
 from splitbrain.harness.contracts.observations import (
     COMMAND,
     PROBE,
@@ -107,12 +107,9 @@ class WorksAgain(CountsTrueRefusals):
         is_recorded = any(markers(history, PROBE)) or any(markers(history, recovery.RECOVERY))
         if settle is None or not (are_commands or is_recorded):
             return Result(Verdict.INCONCLUSIVE, WORKS_AGAIN, why="no operation was tried again after the faults")
-        faults = [fault for fault in spans(history) if fault.status is not Status.SKIPPED]
-        load_end = settle if are_commands else phases(history).get("heal", settle)
-        healed_ns = max((fault.healed_at_ns or settle.time for fault in faults), default=load_end.time)
-        healed_ns = min(healed_ns, settle.time)
+        faults, healed_ns = recovery.injected_faults(history), recovery.last_heal_ns(history)
         if are_commands:
-            found = self._of_commands(history, healed_ns, settle.time)
+            found = self._of_commands(history, healed_ns if faults else settle.time, settle.time)
         else:
             found = self._of_operations(history, answers, healed_ns)
         stats = {"works_after_s": found.works_after_s}

@@ -28,7 +28,7 @@ from splitbrain.harness.judging.answers import NO_NODE, OPEN, client_answers, re
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
-TXN, READING_TXN, WRITING_TXN = "txn", "read-only txn", "writing txn"
+TXN = "txn"
 
 _ADJECTIVES = {READ: "read-only", WRITE: "writing", CONSUME: "consuming", NONE: "auxiliary"}
 """The kind of an operation is its name, after one of these words if the name alone does not tell its effect."""

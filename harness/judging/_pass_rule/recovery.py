@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from splitbrain.harness.contracts.faults import FaultSpan, Status, load_end_ns, phases, spans
 from splitbrain.harness.contracts.observations import markers
 from splitbrain.harness.judging.common_errors import CHARS_MAX, error_text
 
@@ -16,6 +17,17 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
 SHORTFALL, RECOVERY = "shortfall", "recovery"
+
+
+def injected_faults(history: History) -> list[FaultSpan]:
+    return [fault for fault in spans(history) if fault.status is not Status.SKIPPED]
+
+
+def last_heal_ns(history: History) -> int:
+    """Returns the time from which a recovery counts: the last heal, or the end of a load without faults."""
+    heals_ns = (fault.healed_at_ns or fault.end_ns for fault in injected_faults(history))
+    healed_ns, settle = max(heals_ns, default=load_end_ns(history)), phases(history).get("settle")
+    return min(healed_ns, settle.time) if settle else healed_ns
 
 
 class Shortfall(NamedTuple):

@@ -9,7 +9,7 @@ from functools import cached_property
 from splitbrain.harness.contracts._conditions import HasConditions
 from splitbrain.harness.contracts._load.arrivals import PROBING
 from splitbrain.harness.contracts._probe import probed
-from splitbrain.harness.contracts.faults import Status, load_end_ns, spans
+from splitbrain.harness.contracts.faults import load_end_ns
 from splitbrain.harness.contracts.generators import Answer, Context, Generator, Pending
 from splitbrain.harness.contracts.generators.protocol import PENDING, node
 from splitbrain.harness.contracts.history import History
@@ -18,7 +18,7 @@ from splitbrain.harness.judging._pass_rule import attempts, calm
 from splitbrain.harness.judging._pass_rule.attempts import Attempt, Reply, function_of
 from splitbrain.harness.judging._pass_rule.load_errors import Conditions, OpenError, Request, open_errors
 from splitbrain.harness.judging._pass_rule.members import removed_nodes
-from splitbrain.harness.judging._pass_rule.recovery import Shortfall
+from splitbrain.harness.judging._pass_rule.recovery import Shortfall, injected_faults
 from splitbrain.harness.judging._true_refusals import true_refusals
 from splitbrain.harness.judging.answers import client_answers
 from splitbrain.harness.running.execution._probes.recording import Replies
@@ -56,7 +56,7 @@ class LoadSoFar:
         self._history = history
         self._workload = workload
         self._answers = client_answers(history)
-        self._faults = [fault for fault in spans(history) if fault.status is not Status.SKIPPED]
+        self._faults = injected_faults(history)
         self._end_ns = load_end_ns(history)
         self._first_fault_ns = min((fault.injected_at_ns for fault in self._faults), default=0)
         self._removed = removed_nodes(history)

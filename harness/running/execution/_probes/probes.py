@@ -18,7 +18,7 @@ from typing import Any
 from splitbrain.harness.contracts import generators
 from splitbrain.harness.contracts._data_effects import READ
 from splitbrain.harness.contracts._load.arrivals import PROBING, STAND_INS
-from splitbrain.harness.contracts.faults import Effect, Status, load_end_ns, phases, spans
+from splitbrain.harness.contracts.faults import Effect, load_end_ns, phases, spans
 from splitbrain.harness.contracts.generators import Context, Generator, concat, nemesis, sleep, time_limit
 from splitbrain.harness.contracts.generators.protocol import Liftable
 from splitbrain.harness.contracts.history import History
@@ -160,7 +160,7 @@ class Probes:
         plan = self._experiment.plan
         probes_begin_s = max(plan.settle, patience_s(self._experiment)) + PROBE_TIMEOUT_S
         early = [within_s for within_s in _claimed_bounds_s(self._experiment) if within_s < probes_begin_s]
-        in_time = [self._until_served(self._not_served_since_heal, max(early) + _OVERDUE_S)] if early else []
+        in_time = [self._until_served(_not_served_since_heal, max(early) + _OVERDUE_S)] if early else []
         waiting_s = self._bound_s or patience_s(self._experiment)
         under_load = [self._until_served(_collapsed, waiting_s), generators.clients(Deferred(self._while_stuck))]
         return [*in_time, *(under_load if waiting_s else []), self._until_served(_unlucky, _SECOND_CHANCE_S)]
@@ -172,7 +172,7 @@ class Probes:
         load = LoadSoFar(history, self._experiment.workload)
         if not (requests := load.stuck_requests()):
             return None
-        wait = Wait(self._journal, max(_healed_ns(history), load_end_ns(history)), self._allowed_s)
+        wait = Wait(self._journal, max(recovery.last_heal_ns(history), load_end_ns(history)), self._allowed_s)
         self._stuck = Continuation(load, wait, requests, fewest=0)
         replies = Replies(self._experiment.workload, history)
         replies.on_attempt = self._stuck.take
@@ -185,10 +185,6 @@ class Probes:
             return UntilServed(kinds, Remembering(self._load, self._load.resumed(ctx)))
 
         return time_limit(limit_s, generators.clients(Deferred(continued)))
-
-    def _not_served_since_heal(self, history: History) -> list[str]:
-        healed_ns = max((fault.healed_at_ns or 0 for fault in spans(history)), default=self._journal.now())
-        return [f for f in _not_served_since(history, healed_ns) if f not in _ONCE_PER_CLIENT]
 
     def final(self, thread: str) -> list[Generator]:
         """Returns the phases that follow all other checks. `thread` is the harness's thread."""
@@ -252,7 +248,7 @@ class Probes:
         allowed_s = 0 if _may_stop_for_good(history) else self._allowed_s
         has_recovered, keys = not recovery.lasting_shortfalls(history), 0
         if prober and has_recovered:
-            deadline = Wait(self._journal, _healed_ns(history), self._bound_s)
+            deadline = Wait(self._journal, recovery.last_heal_ns(history), self._bound_s)
             counting = Counting(self.baseline, prober, log, history, allowed_s, deadline)
             async with self._late_clients.session(log.take) as ask:
                 has_recovered = await counting.has_recovered(ask)
@@ -269,7 +265,7 @@ class Probes:
     async def _continue_load(self, log: ProbeLog) -> list[OpenError]:
         """Returns the errors that have not ended. The load since the last heal may already have shown enough."""
         history = self._history()
-        load, healed_ns = LoadSoFar(history, self._experiment.workload), _healed_ns(history)
+        load, healed_ns = LoadSoFar(history, self._experiment.workload), recovery.last_heal_ns(history)
         wait = Wait.from_now(self._journal, self._allowed_s)
         since_heal = load.since(healed_ns, phases(history)["settle"].time)
         is_shown = len(since_heal) >= load.window and not load.open_errors(since_heal, blames_load=False)
@@ -323,14 +319,12 @@ def _not_served_since(history: History, since_ns: int) -> list[str]:
     return [f for f, last in latest.items() if 0 <= last.served_ns < since_ns]
 
 
-def _healed_ns(history: History) -> int:
-    """Returns the time of the last heal, or the end of a load without faults."""
-    healed_ns = (fault.healed_at_ns or fault.end_ns for fault in spans(history) if fault.status is not Status.SKIPPED)
-    return max(healed_ns, default=load_end_ns(history))
+def _not_served_since_heal(history: History) -> list[str]:
+    return [f for f in _not_served_since(history, recovery.last_heal_ns(history)) if f not in _ONCE_PER_CLIENT]
 
 
 def _may_stop_for_good(history: History) -> bool:
-    return any(fault.has(Effect.DAMAGES) and fault.status is not Status.SKIPPED for fault in spans(history))
+    return any(fault.has(Effect.DAMAGES) for fault in recovery.injected_faults(history))
 
 
 def _keeps_failing(history: History) -> bool:

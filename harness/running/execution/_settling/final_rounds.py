@@ -21,7 +21,7 @@ from splitbrain.harness.contracts.generators import Context, Generator, phases, 
 from splitbrain.harness.contracts.generators.protocol import Liftable
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.observations import PROBE_TIMEOUT_S
-from splitbrain.harness.judging._pass_rule import outcomes
+from splitbrain.harness.judging._pass_rule import outcomes, recovery
 from splitbrain.harness.judging._stalls import Stalls
 from splitbrain.harness.judging.answers import client_answers
 from splitbrain.harness.running.execution._probes.resuming import Deferred
@@ -117,7 +117,8 @@ class FinalRounds:
         if awaited.has_failures(responses) and self._lacks_answers(history, began_ns):
             deadline_ns = began_ns + allowed_ns if progress.is_deciding else patience_ns
             if not progress.is_deciding and self._delays_probes(history, began_ns):
-                deadline_ns = _after_last_fault_ns(history, self._experiment.plan.recovery - PROBE_TIMEOUT_S)
+                wait_s = max(self._experiment.plan.recovery - PROBE_TIMEOUT_S, 0)
+                deadline_ns = Stalls.of(history).deadline_ns(recovery.last_heal_ns(history), round(wait_s * 1e9))
                 progress = replace(progress, cutoff_ns=deadline_ns + _LAST_PASS_NS)
             return self._after_pause(progress, deadline_ns - now_ns) if deadline_ns > pass_began_ns else None
         return self._confirmation(progress, is_overdue=now_ns >= patience_ns)
@@ -156,14 +157,6 @@ class FinalRounds:
         if awaited.lacks_answers(history, since_ns, self._servers, needs_every_node=False):
             return False
         return bool(outcomes.unconfirmed(history, client_answers(history)))
-
-
-def _after_last_fault_ns(history: History, wait_s: float) -> int:
-    """Counts from the same moment as `works-again`. The last fault may have been healed before the load ended."""
-    settle_ns = faults.phases(history)["settle"].time
-    injected = (fault for fault in faults.spans(history) if fault.status is not faults.Status.SKIPPED)
-    healed_ns = max((fault.healed_at_ns or settle_ns for fault in injected), default=settle_ns)
-    return Stalls.of(history).deadline_ns(healed_ns, round(max(wait_s, 0) * 1e9))
 
 
 def _bound_ns(claim: Claim, history: History) -> int | None:
