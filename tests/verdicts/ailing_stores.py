@@ -19,6 +19,8 @@ VALUES: dict[Any, Any] = {}
 
 RESTARTS_S: list[float] = []
 
+IN_FLIGHT: list[Body] = []
+
 
 class Store(Node):
     """The method that `ailment` names may refuse each request. It gets the time since the restart, or None before."""
@@ -93,6 +95,25 @@ class Store(Node):
     def slow_start_and_one_key(self, body: Body, since_s: float | None) -> None:
         self._fail(self.name == "n3" and len(VALUES) < 6, "loading")
         self.one_key_on_one_node(body, since_s)
+
+    def no_acquire_on_one_node(self, body: Body, since_s: float | None) -> None:
+        self._fail(since_s is not None and (self.name, body["from"]) == ("n3", None), "conflict", 22)
+
+    def false_conflicts(self, body: Body, since_s: float | None) -> None:
+        self._fail(0.5 * (since_s is not None and body["type"] == "cas" and body["from"] is None), "held", 22)
+
+    async def locked_database(self, body: Body, since_s: float | None) -> None:
+        await asyncio.sleep(0.3)
+        self._fail(0.5 * (since_s is not None and body["type"] == "write"), "database is locked")
+
+    async def true_conflicts(self, body: Body, since_s: float | None) -> None:
+        IN_FLIGHT.append(body)
+        has_rival = len(IN_FLIGHT) > 1
+        try:
+            await asyncio.sleep(0 if since_s is None else 0.05)
+        finally:
+            IN_FLIGHT.pop()
+        self._fail(has_rival and since_s is not None, "could not serialize access")
 
     def random_aborts(self, body: Body, since_s: float | None) -> None:
         self._fail(0.3, "aborted")

@@ -86,6 +86,7 @@ def test_an_earlier_error_may_grow_only_a_little(before: str, now: str, is_outag
 def test_an_error_is_known_by_its_code_and_its_words() -> None:
     random = Random(1)
     assert outages(CLEAN, load(".x" * 30, lambda _: f"request {UUID(int=random.getrandbits(128))} failed"))
+    assert outages(CLEAN, load(".x" * 30, lambda _: f"request {''.join(random.choices('abcdef', k=9))} failed"))
     opening, reopening = {"type": "no-client", "message": "full"}, {"type": "not-sent", "text": "full"}
     assert not outages(load(".x" * 100, opening), load(".x" * 30, reopening))
     assert outages(load(".x" * 100, {"status": 307}), load(".x" * 30, {"status": 503}))

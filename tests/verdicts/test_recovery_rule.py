@@ -23,6 +23,8 @@ from tests.verdicts import ailing_stores
 
 SEEDS = range(1, examples(2, 17))
 
+BOUND = {"works-again": {"within": 10}}
+
 
 def kill(at_s: float, lasts_s: float = 0.5, node: str = "n1") -> dict[str, Any]:
     return {"at": at_s, "lasts": lasts_s, "kill": {"targets": [node]}}
@@ -73,6 +75,32 @@ def test_a_lasting_partial_failure_is_an_outage(
 
 def test_the_load_goes_on_for_a_store_that_would_recover_when_idle(tmp_path: Path) -> None:
     assert_outage(run(tmp_path, "recovery-when-idle", time=9), "all served before, none now", "recovering")
+
+
+@pytest.mark.parametrize(
+    ("ailment", "workload", "fields", "words"),
+    [
+        ("locked-database", "read-write", {}, "database is locked"),
+        ("one-in-five-hangs", "read-write", {"timeout": 0.2, "time": 7}, "timeout"),
+        ("false-conflicts", {"name": "lock", "keys": 6, "rate": 60}, {}, "held"),
+    ],
+    ids=["a conflict without a rival", "a short timeout", "a refusal of a free lock"],
+)
+def test_an_excuse_of_the_load_is_tested(
+    tmp_path: Path, ailment: str, workload: Any, fields: dict[str, Any], words: str
+) -> None:
+    _, works_again = run(tmp_path, ailment, workload, expect=["linearizable", BOUND], patience=40, **fields).claims
+    assert works_again.verdict is Verdict.FAIL and "under load" in works_again.why and words in works_again.why
+
+
+def test_conflicts_that_need_a_rival_are_no_outage(tmp_path: Path) -> None:
+    assert_pass(run(tmp_path, "true-conflicts", time=7))
+
+
+def test_a_lock_of_the_load_is_released_for_its_probe(tmp_path: Path) -> None:
+    load = {"name": "lock", "keys": 1}
+    _, works_again = run(tmp_path, "no-acquire-on-one-node", load, script=[kill(3, node="n2")]).claims
+    assert works_again.verdict is Verdict.FAIL and "acquire of key 0: 3 nodes before, 2 now (n3: " in works_again.why
 
 
 def test_an_error_of_the_load_names_its_keys(tmp_path: Path) -> None:

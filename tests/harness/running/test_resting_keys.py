@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import replace
+from itertools import chain, repeat
 from pathlib import Path
 from typing import Any
 
@@ -41,6 +42,15 @@ class Dropping(Snapshots):
 
     async def on_write(self, source: str, body: dict[str, Any]) -> dict[str, Any]:
         return {"type": "write_ok"} if 90 < body["value"] <= 110 else await super().on_write(source, body)
+
+
+class Stalling(Snapshots):
+    """Loses nothing, but renews its snapshot often, except from the first to the third second."""
+
+    async def renew(self) -> None:
+        for pause_s in chain([0.1] * 10, [2], repeat(0.1)):
+            await asyncio.sleep(pause_s)
+            self.visible = dict(self.values)
 
 
 class Forgetful(Snapshots):
@@ -94,3 +104,15 @@ def test_writes_that_vanish_in_a_restart_are_not_overwritten(tmp_path: Path) -> 
     plan = Plan.build({**fields, "workload": {"name": "read-write", "rate": 50, "keys": 4}, "script": script})
     claim = execute(replace(resolve(plan), target=target), tmp_path, with_replay=False).claims[0]
     assert claim.verdict is Verdict.FAIL and "acknowledged writes were lost" in claim.why
+
+
+@pytest.mark.parametrize(("store", "keys"), [("Snapshots", 1), ("Snapshots", 3), ("Stalling", 2)])
+def test_a_snapshot_store_is_not_accused_of_losses(tmp_path: Path, store: str, keys: int) -> None:
+    """The snapshots of `Stalling` stand still only during the fault."""
+    target = Toy("store", NodeService(f"{__name__}:{store}", packages=()), (), ["read-write"])
+    script = [{"at": "1s", "lasts": "2s", "pause": {"targets": ["n2"]}}]
+    fields = planned("lost-writes", keys=keys, rate=30).model_dump(exclude_unset=True) | {"nodes": 2, "concurrency": 1}
+    experiment = replace(resolve(Plan.build(fields | {"script": script, "extra_reads": False})), target=target)
+    outcome = execute(experiment, tmp_path, with_replay=False)
+    assert outcome.impact.figures.lost_writes == 0
+    assert outcome.claims[0].verdict is not Verdict.FAIL, outcome.claims[0].why
