@@ -13,6 +13,7 @@ from splitbrain.harness.contracts._documents.run import FaultDocument
 from splitbrain.harness.contracts._draws.points import TRIGGER
 from splitbrain.harness.contracts.faults import Status
 from splitbrain.harness.running.planning._script import entries
+from splitbrain.harness.running.planning._script.single_hits import is_hit
 from splitbrain.harness.running.planning._script.trimming import within_load
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.planning.variations import timed
@@ -145,6 +146,16 @@ class FailingRun:
         whole_s = min(max(self.load_s, self.plan.time), self.plan.time + self.plan.extend)
         time_s = min(math.ceil(load_s * 10) / 10, round(whole_s, 3))
         return within_load(plan.model_copy(update={"time": time_s, "extend": 0.0}))
+
+    def awaiting(self, plan: Plan, ids: Collection[str]) -> Plan:
+        """Returns a plan whose load goes on until its faults have come, if they wait for a crash point or a request.
+
+        Without the earlier faults, periodic work such as a compaction comes at other times. This run has seen it within
+        its load, so no longer wait is needed.
+        """
+        if not any(is_hit(fault) for fault in self.faults if fault["id"] in ids):
+            return plan
+        return plan.model_copy(update={"extend": round(self.load_s, 3), "await_recovery": 0.0})
 
 
 def without_failover_waits(plan: Plan, wait_s: float) -> Plan:

@@ -130,7 +130,7 @@ class FaultSearch:
             short = run.ending_at(whole, run.end_of_faults_s(ids))
             whole = run.ending_at(whole, run.end_of_violation_s)
             forms = [short, whole] if short.time < whole.time else [whole]
-        return list(islice(_with_other_loads(forms), number))
+        return list(islice(_with_other_loads([run.awaiting(form, ids) for form in forms]), number))
 
     def _drop_triggers(self) -> None:
         """Tries each fault that waited for a crash point at a fixed time instead, so that no needless moment is named.

@@ -305,3 +305,10 @@ def test_a_claim_about_availability_keeps_the_length_of_its_load() -> None:
 @pytest.mark.parametrize(("failed", "runs", "controls"), [(6, 6, 4), (6, 12, 11), (2, 20, None), (0, 9, None)])
 def test_a_rarer_failure_needs_more_replays_without_its_fault(failed: int, runs: int, controls: int | None) -> None:
     assert controls_needed(failed, runs) == controls
+
+
+def test_a_lone_fault_at_a_crash_point_may_wait_for_it_as_long_as_the_recorded_load() -> None:
+    hits = [{**fault, "draw": {"when": "trigger"}} for fault in faults_of(PLAN)[:1]]
+    run = FailingRun.of(PLAN, [*hits, *faults_of(PLAN)[1:]], seen_by_final_reads(PLAN))
+    short = run.ending_at(PLAN, 2)
+    assert (run.awaiting(short, ["kill-1"]).extend, run.awaiting(short, ["pause-1"]).extend) == (PLAN.time, 0)
