@@ -14,8 +14,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from splitbrain.checkers._refusals.inserts import of_inserts
-from splitbrain.checkers._refusals.results import WRONG_REFUSAL, with_refusals
+from splitbrain.checkers._refusals import WRONG_REFUSAL, of_inserts, with_refusals
 from splitbrain.checkers.collection import CollectionChecker, count
 from splitbrain.harness import _core
 from splitbrain.harness.contracts.checker import Budget, Result

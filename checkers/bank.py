@@ -18,8 +18,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
-from splitbrain.checkers._refusals.quantities import of_bank
-from splitbrain.checkers._refusals.results import WRONG_REFUSAL, with_refusals
+from splitbrain.checkers._refusals import WRONG_REFUSAL, of_bank, with_refusals
 from splitbrain.checkers.collection import CollectionChecker, count
 from splitbrain.checkers.data_types import SUMMAND
 from splitbrain.checkers.prefixes import PrefixStream

@@ -19,8 +19,7 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from splitbrain.checkers._losses.elements import Dialect, Elements
 from splitbrain.checkers._losses.lag import JudgesEveryNode
-from splitbrain.checkers._refusals.quantities import of_item
-from splitbrain.checkers._refusals.results import with_refusals
+from splitbrain.checkers._refusals import of_item, with_refusals
 from splitbrain.checkers.collection import count
 from splitbrain.checkers.findings import Findings, at
 from splitbrain.checkers.requests import Request, requests

@@ -17,8 +17,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
-from splitbrain.checkers._refusals.fenced_locks import of_fenced_lock
-from splitbrain.checkers._refusals.results import with_refusals
+from splitbrain.checkers._refusals import of_fenced_lock, with_refusals
 from splitbrain.checkers.collection import count
 from splitbrain.checkers.findings import Findings, at
 from splitbrain.checkers.requests import Request, requests

@@ -14,7 +14,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar, TypeVar
 
-from splitbrain.checkers._refusals.results import WRONG_REFUSAL
+from splitbrain.checkers._refusals import WRONG_REFUSAL
 from splitbrain.checkers.core_results import key_result, proven, refusal
 from splitbrain.checkers.data_types import PERMITS, REFUSED_CAS, TYPES, Start, start_of
 from splitbrain.checkers.model import ILLEGAL, UNKNOWN, Model

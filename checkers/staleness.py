@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
-from splitbrain.checkers._refusals.results import WRONG_REFUSAL
+from splitbrain.checkers._refusals import WRONG_REFUSAL
 from splitbrain.checkers.core_results import ANOMALIES_MAX, proven, refusal
 from splitbrain.checkers.values import json_text
 from splitbrain.harness import _core

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from itertools import groupby
 from typing import Any, ClassVar
 
-from splitbrain.checkers._refusals.reasons import ROW_EXISTS
+from splitbrain.checkers._refusals import ROW_EXISTS
 from splitbrain.harness.contracts import payloads
 from splitbrain.harness.contracts.client import Failed
 from splitbrain.harness.contracts.errors import UnknownName

@@ -13,7 +13,7 @@ from functools import partial
 from itertools import count
 from typing import Any, TypeVar
 
-from splitbrain.checkers._refusals.reasons import ROW_EXISTS
+from splitbrain.checkers._refusals import ROW_EXISTS
 from splitbrain.harness.contracts.client import WrongAnswer
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.operation import Operation
