@@ -11,7 +11,7 @@ converged key.
 Without `within`, all final reads must agree. With `within`, the deadline is that long after the heal, and all reads
 invoked after the deadline must agree. If the nodes' last reads disagree but all differing reads precede the deadline,
 the result is inconclusive. So it is if a node first returned the expected value after the deadline: the harness reads
-at the deadline for that reason (`harness.running.execution._settling.deadline_reads`). A node without a client is
+at the deadline for that reason (`harness.running.execution._settling`). A node without a client is
 read only after the final reads, so it must agree by then. A node that is no longer a member is left out.
 
 A read-only transaction counts as a read of each of its keys. Clients may all be led to one primary, so the result also

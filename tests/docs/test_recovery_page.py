@@ -18,17 +18,17 @@ PACKAGES = (
     "harness.judging",
     "harness.judging._impact",
     "harness.judging._pass_rule",
+    "harness.running.execution",
     "harness.running.execution._faults",
     "harness.running.execution._observing",
     "harness.running.execution._probes",
-    "harness.running.execution._settling",
     "harness.running.planning._resolving",
 )
 
 
 def values_of(module_name: str, constant: str) -> list[float]:
     names = (f"splitbrain.{package}.{module_name}" for package in PACKAGES)
-    modules = [import_module(name) for name in names if find_spec(name)]
+    modules = {import_module(name) for name in names if find_spec(name)}  # an old name may lead to the same module
     return [getattr(module, constant) for module in modules if hasattr(module, constant)]
 
 

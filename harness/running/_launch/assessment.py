@@ -28,7 +28,7 @@ from splitbrain.harness.running._launch import corrections, default_claims, fata
 from splitbrain.harness.running._launch.recorded_run import RecordedRun, Verdicts
 from splitbrain.harness.running._unconnected import Unconnected, is_about_data
 from splitbrain.harness.running.execution._clients import sent_statements
-from splitbrain.harness.running.execution._settling.patience import patience_s
+from splitbrain.harness.running.execution._settling import patience_s
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.results import likely_mistakes, node_errors
 from splitbrain.harness.running.results.heal_failures import heal_failures

@@ -58,7 +58,7 @@ from splitbrain.harness.running._launch import promotions, weakened_checks
 from splitbrain.harness.running._launch.recorded_run import RecordedRun, Verdicts
 from splitbrain.harness.running.execution._clients import guessed_client, rehearsal
 from splitbrain.harness.running.execution._probes import probes
-from splitbrain.harness.running.execution._settling.waited import with_time_waited
+from splitbrain.harness.running.execution._settling import with_time_waited
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 
 _SUBJECTS = {

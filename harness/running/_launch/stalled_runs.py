@@ -24,8 +24,7 @@ from splitbrain.harness.judging._replies import with_replies
 from splitbrain.harness.judging._stalls import MATERIAL_SHARE, Stalls, WithoutStalls, is_about_time
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running._launch.recorded_run import RecordedRun, Verdicts, is_violated, withdrawn
-from splitbrain.harness.running.execution._settling.patience import patience_s
-from splitbrain.harness.running.execution._settling.waited import with_sentence
+from splitbrain.harness.running.execution._settling import patience_s, with_sentence
 from splitbrain.harness.running.planning._resolving.factories import checker_factory
 
 _ADVICE = "To change that, use a machine that is less busy"

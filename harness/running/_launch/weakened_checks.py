@@ -20,8 +20,7 @@ from splitbrain.harness.contracts.target import Replicated
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule import few_successes
 from splitbrain.harness.judging.judge import ClaimVerdict
-from splitbrain.harness.running.execution._settling.patience import patience_s
-from splitbrain.harness.running.execution._settling.waited import with_sentence
+from splitbrain.harness.running.execution._settling import patience_s, with_sentence
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 from splitbrain.harness.running.planning._resolving.factories import checker_factory
 from splitbrain.harness.running.planning.plan import Plan

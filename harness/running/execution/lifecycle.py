@@ -50,8 +50,7 @@ from splitbrain.harness.running.execution._observing.quotas import within
 from splitbrain.harness.running.execution._observing.replicas import compare_replicas
 from splitbrain.harness.running.execution._observing.stalls import is_in_real_time, perform_on_time, watch_timers
 from splitbrain.harness.running.execution._observing.watchdog import WATCHDOG, Watchdog
-from splitbrain.harness.running.execution._settling.deadline_reads import settle_time
-from splitbrain.harness.running.execution._settling.patience import patience_s, time_for_replicas_s
+from splitbrain.harness.running.execution._settling import patience_s, settle_time, time_for_replicas_s
 from splitbrain.harness.running.execution._starting.running_system import RunningSystem
 from splitbrain.harness.running.execution.background import Spawn, background
 from splitbrain.harness.running.execution.interpreter import interpret

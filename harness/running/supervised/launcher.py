@@ -29,7 +29,7 @@ from splitbrain.harness.contracts.service import system_of
 from splitbrain.harness.downloads.fetching import COMPLETE, cache
 from splitbrain.harness.running.execution._loads.clients import load_class
 from splitbrain.harness.running.execution._probes.probes import bound_s, longest_s
-from splitbrain.harness.running.execution._settling.final_rounds import longest_wait_s
+from splitbrain.harness.running.execution._settling import longest_wait_s
 from splitbrain.harness.running.execution._starting.installing import installed
 from splitbrain.harness.running.execution.lifecycle import Progress
 from splitbrain.harness.running.execution.live_checks import Stop

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from splitbrain.harness.contracts.generators import Generator, clients, phases
 from splitbrain.harness.running.execution._loads.load import mark_of
-from splitbrain.harness.running.execution._settling.final_rounds import FinalRounds
+from splitbrain.harness.running.execution._settling import FinalRounds
 from splitbrain.harness.running.execution.live_checks import Recorded
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 

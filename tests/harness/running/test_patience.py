@@ -21,7 +21,7 @@ from splitbrain.harness.contracts.operation import PHASE, Operation, Type
 from splitbrain.harness.contracts.target import NodeService
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running._launch.run import Outcome, record_and_judge
-from splitbrain.harness.running.execution._settling.patience import patience_s
+from splitbrain.harness.running.execution._settling import patience_s
 from splitbrain.harness.running.planning import command_line
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan

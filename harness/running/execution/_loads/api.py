@@ -19,7 +19,7 @@ from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.running.execution._loads.clients import ClientLoad
 from splitbrain.harness.running.execution._loads.load import SYSTEM_FIELDS, Rehearse
-from splitbrain.harness.running.execution._settling.patience import patience_s
+from splitbrain.harness.running.execution._settling import patience_s
 from splitbrain.harness.running.execution.live_checks import Standings
 from splitbrain.harness.running.planning._resolving.experiment import Experiment, resolve
 from splitbrain.harness.running.planning._targets import target_files

@@ -19,8 +19,8 @@ from splitbrain.harness.running.execution._loads.load import HARNESS, Load, Stag
 from splitbrain.harness.running.execution._loads.load_phase import after_first_starts, load_of
 from splitbrain.harness.running.execution._probes.opening import after_opening
 from splitbrain.harness.running.execution._probes.probes import Probes
-from splitbrain.harness.running.execution._settling.final_rounds import FinalRounds
-from splitbrain.harness.running.execution._settling.surviving_primary import SurvivingPrimary
+from splitbrain.harness.running.execution._settling import FinalRounds
+from splitbrain.harness.running.execution._surviving_primary import SurvivingPrimary
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 
 _FINAL_READERS_PER_NODE = 2

@@ -24,8 +24,7 @@ from splitbrain.harness.judging._pass_rule.attempts import TXN
 from splitbrain.harness.judging._pass_rule.members import removed_nodes, retired_nodes
 from splitbrain.harness.running.execution._clients.large_values import PayloadClient
 from splitbrain.harness.running.execution._observing.replicas import PAUSE_S, comparison, differing
-from splitbrain.harness.running.execution._settling.awaited import stated_bound_s
-from splitbrain.harness.running.execution._settling.patience import patience_s
+from splitbrain.harness.running.execution._settling import patience_s, stated_bound_s
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 
 _PAUSE_S_MAX = 8.0

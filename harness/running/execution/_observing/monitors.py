@@ -27,7 +27,7 @@ from splitbrain.harness.running.execution._observing.health import HealthObserve
 from splitbrain.harness.running.execution._observing.liveness import Liveness
 from splitbrain.harness.running.execution._observing.sdk_messages import POLL_S, SdkObserver
 from splitbrain.harness.running.execution._observing.watchdog import LOOK_S
-from splitbrain.harness.running.execution._settling.patience import patience_s
+from splitbrain.harness.running.execution._settling import patience_s
 from splitbrain.harness.running.execution.background import Spawn
 from splitbrain.harness.running.execution.journal import Journal
 from splitbrain.harness.running.planning._resolving.experiment import Experiment

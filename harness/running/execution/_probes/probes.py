@@ -40,7 +40,7 @@ from splitbrain.harness.running.execution._probes.recording import ProbeLog, Rep
 from splitbrain.harness.running.execution._probes.resuming import Deferred, Load, Remembering, UntilServed
 from splitbrain.harness.running.execution._probes.unread_nodes import UnreadNodes
 from splitbrain.harness.running.execution._probes.waiting import Wait
-from splitbrain.harness.running.execution._settling.patience import patience_s
+from splitbrain.harness.running.execution._settling import patience_s
 from splitbrain.harness.running.execution.background import Spawn
 from splitbrain.harness.running.execution.interpreter import OperationRecorder
 from splitbrain.harness.running.execution.journal import Journal

@@ -15,7 +15,7 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule import extra_reads
 from splitbrain.harness.judging._pass_rule.attempts import TXN
 from splitbrain.harness.judging.answers import client_answers
-from splitbrain.harness.running.execution._settling.patience import patience_s
+from splitbrain.harness.running.execution._settling import patience_s
 from splitbrain.harness.running.execution.journal import Journal
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 

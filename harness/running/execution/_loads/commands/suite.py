@@ -23,7 +23,7 @@ from splitbrain.harness.running.execution._loads.commands.selection import selec
 from splitbrain.harness.running.execution._observing.monitors import Monitors
 from splitbrain.harness.running.execution._observing.watchdog import WATCHDOG
 from splitbrain.harness.running.execution._probes import probes
-from splitbrain.harness.running.execution._settling.patience import patience_s
+from splitbrain.harness.running.execution._settling import patience_s
 from splitbrain.harness.running.execution.journal import Journal
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 

@@ -26,7 +26,7 @@ from splitbrain.harness.running.execution._loads.commands.generators import Unti
 from splitbrain.harness.running.execution._loads.load import HARNESS, Stage
 from splitbrain.harness.running.execution._observing.copies import copies_of, readers_of, stored_key
 from splitbrain.harness.running.execution._probes.resuming import Deferred
-from splitbrain.harness.running.execution._settling.patience import patience_s, time_for_replicas_s
+from splitbrain.harness.running.execution._settling import patience_s, time_for_replicas_s
 from splitbrain.harness.running.execution.interpreter import interpret
 
 _PAUSE_S, _PAUSE_S_MAX = 0.5, 8.0
