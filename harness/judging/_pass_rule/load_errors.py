@@ -142,11 +142,12 @@ def open_errors(
     """Yields the errors that are more frequent `now` than `before`. The requests are in the order of their ends.
 
     An error that did not occur in the second half of `before` must be absent from at least the last `window` requests
-    of its kinds, and from the last `quiet` requests of any kind. The caller `blames_load` if it accepts the failures
-    that the load itself may have caused.
+    of its kinds, and from the last `quiet` requests of any kind. With `blames_load`, the failures that the load
+    itself may have caused do not count.
     """
-    before, now = _with_unique_errors_pooled(before, _with_total_refusals(before, now))
-    now = _without_roles(before, _without_own_failures(now) if blames_load else now)
+    now = _with_total_refusals(before, _without_own_failures(now) if blames_load else now)
+    before, now = _with_unique_errors_pooled(before, now)
+    now = _without_roles(before, now)
     kinds: defaultdict[str, set[str]] = defaultdict(set)
     for request in now:
         if request.error:
@@ -189,13 +190,15 @@ def _with_unique_errors_pooled(*loads: Sequence[Request]) -> Iterator[list[Reque
 
 def _without_own_failures(requests: Sequence[Request]) -> list[Request]:
     """Leaves out the failures that a short timeout or a concurrent request explains."""
+    examples = {request.error: request.attempt.error for request in requests if request.error}
+    conflicts = {error for error, example in examples.items() if contention.is_conflict(example)}
 
-    def is_explained(place: int, failure: Attempt) -> bool:
-        if failure.reply is Reply.TIMED_OUT:
-            return failure.has_given_up_early
-        return _is_concurrent(requests, place) and contention.is_conflict(failure.error)
+    def is_explained(place: int, request: Request) -> bool:
+        if request.attempt.reply is Reply.TIMED_OUT:
+            return request.attempt.has_given_up_early
+        return request.error in conflicts and _is_concurrent(requests, place)
 
-    return [one for place, one in enumerate(requests) if not (one.error and is_explained(place, one.attempt))]
+    return [request for place, request in enumerate(requests) if not is_explained(place, request)]
 
 
 def _without_roles(before: Sequence[Request], now: Sequence[Request]) -> list[Request]:
