@@ -155,10 +155,10 @@ def test_hits_in_the_first_start_do_not_let_a_store_without_a_log_pass(tmp_path:
     assert "only the first start was hit" in outcome.claims[0].why
 
 
-def test_a_setup_that_fails_after_a_hit_in_the_first_start_is_an_error(tmp_path: Path, engine: Path) -> None:
+def test_a_setup_that_fails_after_a_hit_in_the_first_start_is_an_outage(tmp_path: Path, engine: Path) -> None:
     target = after_script(tmp_path, "echo >> starts", engine)
     step = {"command": ["sh", "-c", "test $(wc -l < starts) = 1"], "retry": False}
     target.write_text(json.dumps(json.loads(target.read_text()) | {"setup": [step]}))
     outcome = run(target, time=0.4, nemeses=[{"name": "kill", "interval": 0.2, "trigger": {"point": "any"}}])
-    assert outcome.verdict is Verdict.ERROR
-    assert "could not be set up after a crash in its first start" in outcome.problem
+    assert (outcome.verdict, outcome.problem) == (Verdict.INCONCLUSIVE, None)
+    assert all(claim.is_outage and "set up after a crash in its first start" in claim.why for claim in outcome.claims)

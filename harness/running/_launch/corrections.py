@@ -20,7 +20,14 @@ from splitbrain.harness.judging._failures.blocked_starts import why_blocked
 from splitbrain.harness.judging._pass_rule.tally import RunResult
 from splitbrain.harness.judging._replies import with_replies
 from splitbrain.harness.judging.judge import ClaimVerdict
-from splitbrain.harness.running._launch import clock_flaws, default_claims, fatal_refusals, promotions, stalled_runs
+from splitbrain.harness.running._launch import (
+    clock_flaws,
+    default_claims,
+    failed_setups,
+    fatal_refusals,
+    promotions,
+    stalled_runs,
+)
 from splitbrain.harness.running._launch.recorded_run import RecordedRun, Verdicts, withdrawn
 
 NEEDLESS_STOP = "Needless stop"
@@ -81,6 +88,7 @@ CORRECTIONS = (
     Correction("Clock flaw", clock_flaws.doubted),
     Correction("Stall", stalled_runs.doubted),
     Correction("Fatal refusal", fatal_refusals.doubted, fatal_refusals.outage),
+    Correction("Failed setup", failed_setups.doubted, failed_setups.outage),
     Correction(NEEDLESS_STOP, forbids_pass=_needless_stop),
     Correction("Blocked restart", _with_blocked_restart, _blocked_restart),
     Correction("Quota", forbids_pass=_exceeded_quota),

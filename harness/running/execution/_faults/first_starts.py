@@ -19,7 +19,6 @@ from splitbrain.harness.contracts._abilities.volumes import own_volumes
 from splitbrain.harness.contracts._draws.outcomes import FAILED_CALL
 from splitbrain.harness.contracts._draws.points import ANY, IN_FIRST_START, Trigger
 from splitbrain.harness.contracts.cluster import Cluster, Processes
-from splitbrain.harness.contracts.errors import HarnessError
 from splitbrain.harness.contracts.faults import Effect
 from splitbrain.harness.contracts.faults.description import description_of
 from splitbrain.harness.contracts.generators import Generator, sleep
@@ -77,7 +76,6 @@ class FirstStartInjector(TriggerInjector):
         self._waiting: deque[tuple[Order, Trigger]] = deque()
         self._needs_setup = False
         self._is_running = True
-        self._setup_error: HarnessError | None = None
 
     def opening(self) -> Generator:
         """Returns the operations that precede the load."""
@@ -87,11 +85,6 @@ class FirstStartInjector(TriggerInjector):
         steps = {"survey": self._survey, "reinstall": self._reinstall, "prepare": self._prepare}
         step = steps.get(op.f.partition("-")[0], partial(super().perform, op))
         return await step()
-
-    async def heal_all(self) -> None:
-        await super().heal_all()
-        if self._setup_error:
-            raise HarnessError(f"the system could not be set up after a crash in its first start: {self._setup_error}")
 
     def _step(self, name: str) -> Operation:
         return Operation(f"{name}-{self.nemesis.family}")
@@ -175,13 +168,9 @@ class FirstStartInjector(TriggerInjector):
         self._is_running = await self._is_alive()
 
     async def _prepare(self) -> dict[str, Any]:
-        """Repeats the setup. A failure ends the run with an error, because the load would test another system."""
+        """Repeats the setup. A failure is recorded, and makes the run inconclusive (`_launch.failed_setups`)."""
         self._needs_setup = False
-        try:
-            await self._set_up()
-        except HarnessError as problem:
-            self._setup_error = problem
-            raise
+        await self._set_up()
         for nemesis in self._experiment.nemeses:
             await nemesis.setup(self._cluster)
         return {}
