@@ -63,6 +63,8 @@ class ProfileDocument(TypedDict):
     """The first runs that did not end, and with which the next invocation begins."""
     admitted_clients: NotRequired[int | None]
     """The clients that one node answers at a time, if it was seen to shut others out."""
+    served_rate: NotRequired[float | None]
+    """The requests a second that the system has served, or that its latency allows. It may serve more."""
     reusing_nodes: NotRequired[int]
     """The number of nodes with which most runs begin with reused disks because a trial has succeeded, or 0."""
     lines: list[str]

@@ -14,7 +14,7 @@ from splitbrain.harness.batch.campaign._schedules.probe import early_power_loss,
 from splitbrain.harness.batch.campaign._schedules.subject import USUAL_NODES
 from splitbrain.harness.batch.campaign._search import scripts
 from splitbrain.harness.batch.campaign._search.aims import Aims, aims_of
-from splitbrain.harness.batch.campaign._search.clients import CLIENTS, CROWDS, in_bytes, within_limits
+from splitbrain.harness.batch.campaign._search.clients import CLIENTS, CROWDS, in_bytes, within_limits, without_backlog
 from splitbrain.harness.batch.campaign._search.drafting import Draft, drafts
 from splitbrain.harness.batch.campaign._search.loads import by_sight_of_losses
 from splitbrain.harness.batch.campaign._search.plans import plan_of
@@ -121,7 +121,7 @@ def contended(space: SearchSpace, workload: str, profile: Profile) -> FirstPlan 
     if profile.services:
         clients = max(CROWDS) if plan.concurrency in CROWDS else plan.concurrency
         plan = plan.model_copy(update={"concurrency": clients, "rehearse": False})
-    plan = as_burst(within_limits(space, profile, plan), profile)
+    plan = as_burst(without_backlog(profile, within_limits(space, profile, plan)), profile)
     return FirstPlan(plan, _intent(space, Profile(), draft))
 
 

@@ -65,6 +65,7 @@ class Profile(_Stored):  # type: ignore[explicit-any]
         timers_s: The fixed timeouts and timers that the members of a group use.
         latency_s: The time within which 95 % of the operations complete.
         admitted_clients: The clients that one node answers at a time, if it was seen to shut others out.
+        served_rate: The requests a second that the system has served, or that its latency allows. It may serve more.
         run_cost_s: The wall time of a short run. No plan depends on it.
         failover_s: The time from the loss of the primary until another node has taken over. If the target reports no
             primary, it is the time until the clients' writes succeed.
@@ -89,6 +90,7 @@ class Profile(_Stored):  # type: ignore[explicit-any]
     timers_s: tuple[_Seconds, ...] = Field(default=(), max_length=_ITEMS_MAX)
     latency_s: _Seconds | None = None
     admitted_clients: int | None = Field(default=None, ge=1)
+    served_rate: float | None = Field(default=None, gt=0)
     run_cost_s: _Seconds | None = None
     failover_s: _Seconds | None = None
     failover_ending: Ending | None = None
@@ -115,7 +117,9 @@ class Profile(_Stored):  # type: ignore[explicit-any]
             return observed.model_copy(update={"is_quiet": link.is_quiet})
 
         lacking = {name: getattr(later, name) for name in _SHOWN_LATER if not getattr(self, name)}
-        return self.model_copy(update={**lacking, "dependencies": tuple(map(with_timeout, self.dependencies))})
+        served_rate = max(filter(None, (self.served_rate, later.served_rate)), default=None)
+        dependencies = tuple(map(with_timeout, self.dependencies))
+        return self.model_copy(update={**lacking, "served_rate": served_rate, "dependencies": dependencies})
 
     @property
     def has_elections(self) -> bool:

@@ -22,7 +22,7 @@ from splitbrain.harness.batch.campaign._costs import (
     spent_by,
     timing_of,
 )
-from splitbrain.harness.batch.campaign._profiling.admitted_clients import admitted_per_node
+from splitbrain.harness.batch.campaign._profiling.capacity import admitted_per_node, served_rate
 from splitbrain.harness.batch.campaign._profiling.profile import Profile, RoleDependency
 from splitbrain.harness.batch.campaign._profiling.services import services_of
 from splitbrain.harness.clusters.sim.cluster import SimCluster
@@ -102,6 +102,7 @@ class Readings:
     """Whether a trial has shown that other runs can do without this run's first start (see `disk_trial`)."""
     timed: Timing = field(default_factory=Timing)
     admitted_clients: int | None = None
+    served_rate: float = 0
 
 
 class Instruments:
@@ -153,6 +154,7 @@ class Instruments:
             has_cached_disks=report.get("has_cached_disks", False),
             timed=_timed(outcome, outcome.history, report),
             admitted_clients=_admitted_clients(self.experiment, outcome.history),
+            served_rate=served_rate(outcome.history) if self.experiment.load.has_clients else 0,
         )
 
     def _spent(self, outcome: Outcome, history: History, calls: Sequence[int] | None) -> Spent | None:
@@ -309,6 +311,8 @@ def profile_of(readings: Sequence[Readings], first_seed: int) -> Profile:
     if "load_s" in readings[0].durations_s:
         durations_s["load_s"] = _rounded(readings[0].durations_s["load_s"])  # faults may hold a command up
 
+    rates = [run.served_rate for run in readings] + [1 / latency_s for latency_s in latencies_s if latency_s]
+
     def roles_that(event: str) -> list[str]:
         disks = [(node, counts) for one in readings for node, counts in (one.disks or {}).items()]
         return sorted({role[node] for node, counts in disks if node in role and counts[event]})
@@ -331,6 +335,7 @@ def profile_of(readings: Sequence[Readings], first_seed: int) -> Profile:
             "timers_s": sorted(fixed_s)[-_TIMERS_MAX:],
             "run_cost_s": _rounded(readings[0].wall_s),
             "admitted_clients": min(filter(None, (run.admitted_clients for run in readings)), default=None),
+            "served_rate": float(f"{max(rates):.2g}") or None,
             "costs": _costs(readings),
         }
     )

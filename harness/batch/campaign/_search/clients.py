@@ -32,6 +32,9 @@ CROWDS = (24, 48)
 _ADMITTED_SHARE = 0.75
 """The share of a node's connections that a load may use. The rest is for probes, health checks and reconnections."""
 
+_QUEUES_PER_TIMEOUT = 2
+"""A timeout lasts this many times as long as the system needs to serve one request of every client."""
+
 _CHURNED_KEYS, _CHURNED_LARGE_KEYS = 60, 40
 """The registers of a load that churns, with small and with large values. Every client reads each of them at the end."""
 
@@ -93,6 +96,18 @@ def within_limits(space: SearchSpace, profile: Profile, plan: Plan) -> Plan:
             workload = PluginSpec(name=workload.name, options=workload.options | {"keys": fewest})
         clients = min(clients, max(int(reads_max / _keys(workload, plan)), CLIENTS[0], nodes))
     return plan.model_copy(update={"workload": workload, "concurrency": clients})
+
+
+def without_backlog(profile: Profile, plan: Plan) -> Plan:
+    """Lengthens a timeout that would end while a request only waits for those of the other clients.
+
+    A client that gives up leaves its request in the server's queue, and adds another. That queue would keep growing,
+    and outlast the time to recover. Clients that wait for their replies keep it as short as their number.
+    """
+    if not profile.served_rate:
+        return plan
+    least_s = round(_QUEUES_PER_TIMEOUT * plan.concurrency / profile.served_rate, 3)
+    return plan.model_copy(update={"timeout": max(plan.timeout, least_s)})
 
 
 def _keys(workload: PluginSpec, plan: Plan) -> int:

@@ -97,6 +97,8 @@ def plan_of(space: SearchSpace, profile: Profile, draft: Draft, seed: int, depth
     needs_old_data = _needs_old_data(space, draft, plan)
     if traits_of(draft.workload).has_clients:
         plan = clients.within_limits(space, profile, plan)
+    if not (isinstance(draft.schedule, TrialSchedule) or any(map(measures_time, draft.checked))):
+        plan = clients.without_backlog(profile, plan)
     if needs_old_data:
         plan = clients.with_resting_keys(plan)
     return _without_overload(space, plan)

@@ -11,7 +11,7 @@ import pytest
 
 from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
 from splitbrain.harness.batch.campaign._costs import RUN_MAX, Costs, Period, Timing, corrected, cost_s, overrun_s
-from splitbrain.harness.batch.campaign._profiling.admitted_clients import admitted_per_node
+from splitbrain.harness.batch.campaign._profiling.capacity import admitted_per_node
 from splitbrain.harness.batch.campaign._profiling.first_plans import contended, first_start, rehearsal
 from splitbrain.harness.batch.campaign._profiling.measuring import first_runs
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
@@ -59,6 +59,7 @@ def test_a_costly_server_fails_its_rehearsal_and_gets_a_short_contention(tmp_pat
     run = run_and_judge(plan, [], tmp_path, Keep.NONE, Instruments)
     assert run.applied == ("kill",) and run.judged[0].verdict is Verdict.FAIL, "it keeps its data in memory"
     profile = profile_of([run.seen], 1)
+    assert 5 < run.seen.served_rate < 20 < profile.served_rate, "its latency allows more than the load has asked for"
     assert profile.costs.operation > 0.01 and contended(space, "read-write", profile).plan.time < 1.5
 
 
@@ -98,6 +99,14 @@ def test_clients_and_final_reads_follow_from_the_profile(seed: int) -> None:
     for name, plan in first_plans(SETS, profile, depth=1, seed=seed):
         assert plan.nodes <= plan.concurrency < admitted * plan.nodes, name
         assert plan.concurrency * resolve(plan).workload.keys * operation <= 3, name
+
+
+def test_no_client_of_a_slow_server_gives_up_while_it_waits_in_the_queue() -> None:
+    profile = Profile.model_validate({"served_rate": 4, "services": [{"role": "", "nodes": 3}]})
+    crowd = contended(SETS, "set", profile).plan
+    generated = [plan for _, plan in first_plans(SETS, profile)]
+    assert all(plan.timeout >= 2 * plan.concurrency / 4 for plan in (crowd, *generated))
+    assert contended(SETS, "set", profile.model_copy(update={"served_rate": 500})).plan.timeout < crowd.timeout
 
 
 def test_only_a_measured_target_has_a_limit_and_it_is_far_above_the_estimate() -> None:

@@ -1,12 +1,16 @@
-"""Finds out from a run without faults how many clients a system admits at a time."""
+"""Finds out from a load without faults how many clients a system admits, and how many requests it serves."""
 
 from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable
+from math import inf
 
 from splitbrain.harness.contracts._described_requests import is_unanswered
+from splitbrain.harness.contracts.faults import phases, spans
+from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.judging.answers import client_answers
 
 
 def admitted_per_node(history: Iterable[Operation], clients_per_node: int) -> int | None:
@@ -22,3 +26,17 @@ def admitted_per_node(history: Iterable[Operation], clients_per_node: int) -> in
             (unanswered if is_unanswered(event.error) else answered)[event.node].add(event.process)
     limits = [len(clients) for node, clients in answered.items() if unanswered[node] - clients]
     return min((limit for limit in limits if limit < clients_per_node), default=None)
+
+
+def served_rate(history: History) -> float:
+    """Returns the requests a second that the load got served before its first fault, or 0 if it got none."""
+    marks, answers = phases(history), client_answers(history)
+    if not {"load", "heal"} <= marks.keys():
+        return 0
+    since_ns = marks["load"].time
+    fault_ns = min((fault.injected_at_ns for fault in spans(history)), default=inf)
+    replies_ns = (
+        answers.completed_ns[row] for row in answers.between(since_ns, marks["heal"].time) if answers.served[row]
+    )
+    served_ns = [time_ns for time_ns in replies_ns if since_ns < time_ns <= fault_ns]
+    return len(served_ns) / (max(served_ns) - since_ns) * 1e9 if served_ns else 0
