@@ -8,7 +8,7 @@ from typing import Any
 import click
 
 from splitbrain.harness.cli._help import GroupedCommand
-from splitbrain.harness.cli._options.options import bug_option, json_option, runs_option
+from splitbrain.harness.cli._options.options import bug_option, json_option, quota_option, runs_option
 from splitbrain.harness.cli._options.repeated_options import CommaList
 from splitbrain.harness.cli.completion import names, names_with_commas
 
@@ -61,6 +61,7 @@ _BUDGET, _OVERTIME = "1m", "9m"
 @click.option("--from-seed", type=click.IntRange(0), help="First seed.  [default: the last seed used plus 1, or 1]")
 @click.option("--name", help="Name of the search. A new name starts afresh.  [default: the name of the target]")
 @click.option("--jobs", type=click.IntRange(1), help="Number of parallel runs.  [default: number of cores]")
+@quota_option
 @runs_option
 @json_option
 def command(target: str, runs_root: Path, as_json: bool, **given: Any) -> int:
