@@ -70,6 +70,8 @@ def run_phases(
         [space], earlier = spaces, counted_runs(record, call)
         is_new_build = not any(run.is_measuring and run.schedule != LAST_FAILURE for run in earlier)
         profiles = stored_profiles.completed(spaces, recorder, runner, first_seed, again=is_new_build)
+        if runner.has_mistake:
+            return
         if not do_essentials(space, profiles[space.target.name], earlier, runner, recorder, announce):
             _recorded_chooser(agenda, profiles, evidence, runner, recorder)  # its scope says what is untried
             return
