@@ -517,7 +517,7 @@ class Caveat(NamedTuple):
 
 
 def caveats(document: CampaignDocument, exits_max: int | None = None) -> Iterator[Caveat]:
-    """Yields the caveats of an invocation. The kinds of exit beyond `exits_max` are only counted."""
+    """Yields the caveats of the current build. The kinds of exit beyond `exits_max` are only counted."""
     exits = document.get("excused_exits", [])
     for item in exits[:exits_max]:
         times = "once" if item["exits"] == 1 else f"{item['exits']:,} times"

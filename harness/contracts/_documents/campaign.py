@@ -265,7 +265,7 @@ class CampaignDocument(RunCounts):
     never_hit: list[NeverHit]
     log_notes: list[LogNote]
     excused_exits: NotRequired[list[ExcusedExits]]
-    """Those of this call, as are `refused_features`."""
+    """Those of the current build, as are `refused_features`."""
     refused_features: NotRequired[list[RefusedFeatures]]
     overload: list[OverloadSummary]
     amplification: list[Amplification]

@@ -67,7 +67,8 @@ def counted_runs(record: Record, call: int) -> list[Run]:
 
 
 def _has_result(essentials: Iterable[Essential], runs: Sequence[Run]) -> bool:
-    return any(run.failures for run in runs) or all(is_done(essential, runs) for essential in essentials)
+    has_found_something = any(run.failures or run.is_unexplained_outage for run in runs)
+    return has_found_something or all(is_done(essential, runs) for essential in essentials)
 
 
 def is_done(essential: Essential, runs: Sequence[Run]) -> bool:

@@ -171,6 +171,11 @@ class Run:
         return self.searches and (self.verdict is Verdict.PASS or self.is_outage)
 
     @property
+    def is_unexplained_outage(self) -> bool:
+        """Whether the system never worked again, although no claim is known to be violated."""
+        return self.is_evidence and self.is_outage and self.verdict is Verdict.INCONCLUSIVE
+
+    @property
     def is_in_vain(self) -> bool:
         """Whether the run decided nothing because one of its faults had no effect. That says nothing of the system."""
         lacks_fault = not set(self.nemeses) <= set(self.applied) or bool(self.attempt and self.attempt.lacks_failover)

@@ -375,8 +375,8 @@ def document(
         "untried": [*untried_faults(tried), *impossible],
         "never_hit": never_hit(build.runs),
         "log_notes": log_notes(record.runs),
-        "excused_exits": caveats.excused_exits(here),
-        "refused_features": caveats.refused_features(here),
+        "excused_exits": caveats.excused_exits(without_repeats(build.runs)),
+        "refused_features": caveats.refused_features(build.runs),
         "overload": tipping_points(record),
         "amplification": amplification(build.runs),
         "isolation": isolation_table(build),
@@ -403,7 +403,7 @@ def _verdict_of_campaign(record: Record, call: int) -> Verdict:
     here = [run for run in record.runs if run.call == call]
     build = of_build(record, call)
     left = [*unchecked_in(build, call), *uninjected(build, call), *undisturbed(build, call)]
-    left += filter(None, [first_mistake(here)])
+    left += filter(None, [first_mistake(here), *own_evidence.earlier_outages(record, call)])
     return verdict(here, call, left, record.calls[call].claims if call < len(record.calls) else ())
 
 
@@ -419,9 +419,15 @@ def _doubts(record: Record, call: int) -> list[tuple[Run, str, str]]:
         return [(run, why, "") for run, why in own_evidence.doubts(record, call)]
     doubtful = _unproven(here) or [run for run in here if run.doubt and worst is Verdict.INCONCLUSIVE]
     gone = own_evidence.unrepeatable(record, call) if worst is Verdict.INCONCLUSIVE else []
+    earlier = own_evidence.earlier_outages(record, call) if worst is Verdict.INCONCLUSIVE else []
+
+    def why(run: Run) -> str:
+        return with_own_options(run.doubt, is_test=record.is_test(call))
+
     return [
         *((run, own_evidence.UNREPEATABLE, "") for run in gone),
-        *((run, with_own_options(run.doubt, is_test=record.is_test(call)), run.folder) for run in doubtful),
+        *((run, f"{own_evidence.EARLIER_OUTAGE}: {why(run)}", run.folder) for run in earlier),
+        *((run, why(run), run.folder) for run in doubtful),
     ]
 
 

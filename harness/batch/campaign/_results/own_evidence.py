@@ -1,10 +1,14 @@
 # mypy: disallow-any-explicit
-"""The earlier failures that keep `splitbrain test` from passing, until their plans have passed."""
+"""What earlier invocations have seen that keeps `splitbrain test` from passing.
+
+A failure does so until its plan has passed, and an outage until the system has changed.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from splitbrain.harness.batch.campaign._essentials.evidence import counted_runs
 from splitbrain.harness.batch.campaign._isolation import system_of
 from splitbrain.harness.batch.campaign._recording.record import Record
 from splitbrain.harness.batch.campaign._recording.run import Run
@@ -16,6 +20,14 @@ LAST_FAILURE = "last-failure"
 _NOT_REPEATED = "its earlier failure is not shown to be gone; repeat the command, or give a new --name to forget it"
 
 UNREPEATABLE = "its plan failed earlier, and cannot be repeated: the run was deleted, or no longer suits the target"
+
+EARLIER_OUTAGE = "in an earlier invocation, which counts until the system changes or you give a new --name"
+
+
+def earlier_outages(record: Record, call: int) -> list[Run]:
+    """Returns the inconclusive runs of the build that ended in an outage. Other seeds must not make up for them."""
+    runs = counted_runs(record, call) if record.is_test(call) else ()
+    return [run for run in runs if run.call < call and run.is_unexplained_outage]
 
 
 def unrepeatable(record: Record, call: int) -> list[Run]:

@@ -74,6 +74,20 @@ def test_no_budget_makes_up_for_a_deleted_failure(runs: tuple[Run, ...], capsys:
     assert "give a new --name" in output and "budget" not in output
 
 
+@pytest.mark.parametrize(
+    ("later", "is_passed"),
+    [({}, False), ({"changes": {"raft": "it has changed"}}, True)],
+    ids=["same build", "other build"],
+)
+def test_a_repetition_forgets_no_outage_and_no_exit(later: dict[str, Any], is_passed: bool, capsys: Capture) -> None:
+    exits = (caveats.Exits("n1", "TypeError", 1),)
+    outage = run_with([STEPS], verdict=UNSURE, is_outage=True, doubt="n1 keeps exiting", exits=exits, folder="raft/1")
+    output = printed(latest(outage, run_with([STEPS], seed=2, call=1), calls=[called(), called(**later)]), capsys)
+    assert output.startswith("✓ pass") is is_passed
+    for text in "n1 keeps exiting", "n1 exited once", "next     read runs/raft/1/report.html":
+        assert (text in output) is not is_passed
+
+
 def test_no_budget_injects_an_impossible_fault(capsys: Capture) -> None:
     call = called(faults=(NamedFault("raft", "disk", "it has no files"),))
     output = printed(latest(run_with([STEPS]), calls=[call]), capsys)

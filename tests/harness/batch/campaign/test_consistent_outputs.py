@@ -17,6 +17,7 @@ from splitbrain.harness.batch.campaign._recording.call import Call, NamedFault
 from splitbrain.harness.batch.campaign._recording.record import Record
 from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._results.findings import document
+from splitbrain.harness.batch.campaign._search.caveats import Exits
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Place
 from splitbrain.harness.batch.campaign._situations.catalogue import ROWS
 from splitbrain.harness.batch.campaign._situations.survey import SCHEDULE
@@ -53,7 +54,10 @@ def generated_run(random: Random, seed: int, call: int, has_table: bool) -> Run:
     if call == 0 and "held" in claims and random.random() < 0.1:
         return run_with(faults, claims, verdict=FAIL, **fields)
     run = run_with(faults, claims, is_measuring=random.random() < 0.5, **fields)
-    return replace(run, verdict=verdict, claims=verdicts, doubt="too few requests" * (verdict is UNSURE))
+    if verdict is UNSURE:
+        run = replace(run, doubt="too few requests", is_outage=random.random() < 0.3)
+    exits = (Exits(f"node{seed}", "TypeError", 1),) if random.random() < 0.15 else ()
+    return replace(run, verdict=verdict, claims=verdicts, exits=exits)
 
 
 def generated_record(random: Random) -> Record:
@@ -99,7 +103,7 @@ def section(page: str, heading: str) -> str:
 
 
 def test_the_summary_the_table_and_the_page_agree(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    for seed in range(examples(20, 1000)):
+    for seed in range(examples(60, 1000)):
         check_outputs(seed, tmp_path, capsys)
 
 
@@ -123,8 +127,14 @@ def check_outputs(seed: int, tmp_path: Path, capsys: pytest.CaptureFixture[str])
     assert not any(f"not injected: raft: {family}" in rows["because"] for family in tried)
     assert not any(f"some {in_words(family)}" not in rows["tried"] for family in tried & missing)
     assert not (screen.startswith("✓ pass") and (missing or rows["because"]))
+    assert not (screen.startswith("✓ pass") and any(run.is_outage for run in runs))
+    assert set(re.findall(r"(node\d+) exited", page)) == {exits.node for run in runs for exits in run.exits}
+    assert ("exits" in rows) == any(run.exits for run in runs)
 
-    assert faults_in(rows["untried"]).isdisjoint(family for row in found["situations"] for family in row["faults"])
+    in_table = {family for row in found["situations"] for family in row["faults"]}
+    assert faults_in(rows["untried"]).isdisjoint(in_table)
+    assert in_table <= {family for run in runs for family in run.applied}
+    assert all(claim["runs"] <= sum(claim["claim"] in run.claims for run in runs) for claim in found["claims"])
 
     assert all(
         escape(row.strip()) in re.sub(r"</bdi></li><li><bdi>", " ", page) for row in map(rows.get, ("held", "tried"))
