@@ -65,6 +65,8 @@ class ProfileDocument(TypedDict):
     """The clients that one node answers at a time, if it was seen to shut others out."""
     served_rate: NotRequired[float | None]
     """The requests a second that the system has served, or that its latency allows. It may serve more."""
+    drain_rate: NotRequired[float | None]
+    """The accepted writes a second that become visible after a load, if they were seen to queue up."""
     reusing_nodes: NotRequired[int]
     """The number of nodes with which most runs begin with reused disks because a trial has succeeded, or 0."""
     lines: list[str]

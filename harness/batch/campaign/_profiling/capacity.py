@@ -1,16 +1,20 @@
-"""Finds out from a load without faults how many clients a system admits, and how many requests it serves."""
+"""Finds out how many clients a system admits, how many requests it serves, and how fast it works off a backlog."""
 
 from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable
+from itertools import pairwise
 from math import inf
 
 from splitbrain.harness.contracts._described_requests import is_unanswered
 from splitbrain.harness.contracts.faults import phases, spans
 from splitbrain.harness.contracts.history import History
-from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.contracts.operation import PHASE, Operation, Type
 from splitbrain.harness.judging.answers import client_answers
+
+_DRAINED_MIN = 3
+"""The elements that must appear between two rounds of final reads. Fewer may be retries of what a fault has hit."""
 
 
 def admitted_per_node(history: Iterable[Operation], clients_per_node: int) -> int | None:
@@ -40,3 +44,30 @@ def served_rate(history: History) -> float:
     )
     served_ns = [time_ns for time_ns in replies_ns if since_ns < time_ns <= fault_ns]
     return len(served_ns) / (max(served_ns) - since_ns) * 1e9 if served_ns else 0
+
+
+def drain_rate(history: Iterable[Operation]) -> float:
+    """Returns the elements a second that appeared in the final reads while others were still due, or 0 if none did.
+
+    That is the pace of a queue's workers. The last growth does not count, because they may have been done early.
+    """
+    growths = [
+        (later_size - size, later_ns - time_ns)
+        for (time_ns, size), (later_ns, later_size) in pairwise(_final_sizes(history).items())
+        if later_size > size
+    ]
+    return max((count / took_ns * 1e9 for count, took_ns in growths[:-1] if count >= _DRAINED_MIN), default=0)
+
+
+def _final_sizes(history: Iterable[Operation]) -> dict[int, int]:
+    """Returns, by the time of each round of final reads, the elements that all rounds up to it have shown."""
+    sizes: dict[int, int] = {}
+    longest: dict[str, int] = {}
+    round_ns = None
+    for event in history:
+        if event.type is Type.INVOKE and (event.f, event.value) == (PHASE, "final"):
+            round_ns = event.time
+        elif round_ns is not None and event.type is Type.OK and isinstance(event.value, list):
+            longest[str(event.key)] = max(longest.get(str(event.key), 0), len(event.value))
+            sizes[round_ns] = sum(longest.values())
+    return sizes

@@ -20,7 +20,7 @@ _GUESSED_RESTART_S_MAX = 10
 _SERVED = "after the loss of a node, the first write succeeds within"
 
 _SHOWN_BY_FAULTS = ("failover_s", "failover_ending", "no_failover", "restart_s", "timers_s", "syncing", "renaming")
-_SHOWN_LATER = (*_SHOWN_BY_FAULTS, "admitted_clients")
+_SHOWN_LATER = (*_SHOWN_BY_FAULTS, "admitted_clients", "drain_rate")
 
 _Seconds = Annotated[float, Field(gt=0, le=86_400)]
 _Name = Annotated[str, Field(max_length=200)]
@@ -66,6 +66,7 @@ class Profile(_Stored):  # type: ignore[explicit-any]
         latency_s: The time within which 95 % of the operations complete.
         admitted_clients: The clients that one node answers at a time, if it was seen to shut others out.
         served_rate: The requests a second that the system has served, or that its latency allows. It may serve more.
+        drain_rate: The accepted writes a second that become visible after a load, if they were seen to queue up.
         run_cost_s: The wall time of a short run. No plan depends on it.
         failover_s: The time from the loss of the primary until another node has taken over. If the target reports no
             primary, it is the time until the clients' writes succeed.
@@ -91,6 +92,7 @@ class Profile(_Stored):  # type: ignore[explicit-any]
     latency_s: _Seconds | None = None
     admitted_clients: int | None = Field(default=None, ge=1)
     served_rate: float | None = Field(default=None, gt=0)
+    drain_rate: float | None = Field(default=None, gt=0)
     run_cost_s: _Seconds | None = None
     failover_s: _Seconds | None = None
     failover_ending: Ending | None = None
@@ -184,6 +186,7 @@ class Profile(_Stored):  # type: ignore[explicit-any]
         }
         lines += [f"{what} {format_duration(seconds)}" for what, seconds in durations.items() if seconds]
         lines += [f"a node admits {self.admitted_clients} of the clients at a time"] if self.admitted_clients else []
+        lines += [f"a backlog of writes shrinks by {self.drain_rate:g} a second"] if self.drain_rate else []
         lines += [] if self.reads_wall_clock else ["no node reads the wall clock"]
         lines += [self.costs.line()] if self.costs else []
         lines += [f"first runs that are still to come: {', '.join(self.pending)}"] if self.pending else []

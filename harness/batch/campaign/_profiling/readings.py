@@ -22,7 +22,7 @@ from splitbrain.harness.batch.campaign._costs import (
     spent_by,
     timing_of,
 )
-from splitbrain.harness.batch.campaign._profiling.capacity import admitted_per_node, served_rate
+from splitbrain.harness.batch.campaign._profiling.capacity import admitted_per_node, drain_rate, served_rate
 from splitbrain.harness.batch.campaign._profiling.profile import Profile, RoleDependency
 from splitbrain.harness.batch.campaign._profiling.services import services_of
 from splitbrain.harness.clusters.sim.cluster import SimCluster
@@ -103,6 +103,7 @@ class Readings:
     timed: Timing = field(default_factory=Timing)
     admitted_clients: int | None = None
     served_rate: float = 0
+    drain_rate: float = 0
 
 
 class Instruments:
@@ -155,6 +156,7 @@ class Instruments:
             timed=_timed(outcome, outcome.history, report),
             admitted_clients=_admitted_clients(self.experiment, outcome.history),
             served_rate=served_rate(outcome.history) if self.experiment.load.has_clients else 0,
+            drain_rate=drain_rate(outcome.history),
         )
 
     def _spent(self, outcome: Outcome, history: History, calls: Sequence[int] | None) -> Spent | None:
@@ -335,10 +337,15 @@ def profile_of(readings: Sequence[Readings], first_seed: int) -> Profile:
             "timers_s": sorted(fixed_s)[-_TIMERS_MAX:],
             "run_cost_s": _rounded(readings[0].wall_s),
             "admitted_clients": min(filter(None, (run.admitted_clients for run in readings)), default=None),
-            "served_rate": float(f"{max(rates):.2g}") or None,
+            "served_rate": _highest(rates),
+            "drain_rate": _highest([run.drain_rate for run in readings]),
             "costs": _costs(readings),
         }
     )
+
+
+def _highest(rates: Sequence[float]) -> float | None:
+    return float(f"{max(rates):.2g}") or None
 
 
 def _costs(readings: Sequence[Readings]) -> Costs | None:

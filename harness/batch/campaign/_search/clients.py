@@ -35,6 +35,9 @@ _ADMITTED_SHARE = 0.75
 _QUEUES_PER_TIMEOUT = 2
 """A timeout lasts this many times as long as the system needs to serve one request of every client."""
 
+_DRAINING_S = 30
+"""The time in which workers must be able to finish a load's backlog: a third of the usual time to recover."""
+
 _CHURNED_KEYS, _CHURNED_LARGE_KEYS = 60, 40
 """The registers of a load that churns, with small and with large values. Every client reads each of them at the end."""
 
@@ -99,6 +102,20 @@ def within_limits(space: SearchSpace, profile: Profile, plan: Plan) -> Plan:
 
 
 def without_backlog(profile: Profile, plan: Plan) -> Plan:
+    """Returns a plan whose own load does not keep a slow system from recovering in time."""
+    return _slowed_to_workers(profile, _with_patient_clients(profile, plan))
+
+
+def _slowed_to_workers(profile: Profile, plan: Plan) -> Plan:
+    """Lowers the rate of a system that accepts work faster than it does it. Work that is overdue looks lost."""
+    if not profile.drain_rate or "rate" not in plan.workload.options:
+        return plan
+    rate = min(plan.workload.options["rate"], ceil(profile.drain_rate * (1 + _DRAINING_S / plan.time)))
+    workload = PluginSpec(name=plan.workload.name, options=plan.workload.options | {"rate": rate})
+    return plan.model_copy(update={"workload": workload})
+
+
+def _with_patient_clients(profile: Profile, plan: Plan) -> Plan:
     """Lengthens a timeout that would end while a request only waits for those of the other clients.
 
     A client that gives up leaves its request in the server's queue, and adds another. That queue would keep growing,

@@ -11,13 +11,13 @@ import pytest
 
 from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
 from splitbrain.harness.batch.campaign._costs import RUN_MAX, Costs, Period, Timing, corrected, cost_s, overrun_s
-from splitbrain.harness.batch.campaign._profiling.capacity import admitted_per_node
+from splitbrain.harness.batch.campaign._profiling.capacity import admitted_per_node, drain_rate
 from splitbrain.harness.batch.campaign._profiling.first_plans import contended, first_start, rehearsal
 from splitbrain.harness.batch.campaign._profiling.measuring import first_runs
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._profiling.readings import Instruments, profile_of
 from splitbrain.harness.batch.campaign._search.search_space import Bounds, SearchSpace, menu
-from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.contracts.operation import PHASE, Operation, Type
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
@@ -107,6 +107,25 @@ def test_no_client_of_a_slow_server_gives_up_while_it_waits_in_the_queue() -> No
     generated = [plan for _, plan in first_plans(SETS, profile)]
     assert all(plan.timeout >= 2 * plan.concurrency / 4 for plan in (crowd, *generated))
     assert contended(SETS, "set", profile.model_copy(update={"served_rate": 500})).plan.timeout < crowd.timeout
+
+
+@pytest.mark.parametrize(
+    ("sizes", "rate"),
+    [((10, 13, 25, 27), 3), ((10, 10, 10, 27), 0), ((10, 27, 27, 27), 0), ((25, 26, 26, 27), 0)],
+    ids=["a slow worker", "a periodic flush", "a short lag", "two retries"],
+)
+def test_only_a_steady_growth_of_the_final_reads_is_a_backlog(sizes: tuple[int, ...], rate: float) -> None:
+    events = []
+    for at_s, size in zip((0, 1, 5, 21), sizes, strict=True):
+        mark = Operation(PHASE, value="final", process=-1, time=at_s * 10**9)
+        events += [mark, Operation("read", 0, list(range(size)), type=Type.OK, process=0, time=mark.time)]
+    assert drain_rate(events) == rate
+
+
+def test_a_load_leaves_slow_workers_no_more_than_they_can_finish() -> None:
+    profile = Profile.model_validate({"drain_rate": 2, "services": [{"role": "", "nodes": 3}]})
+    for name, plan in [("contention", contended(SETS, "set", profile).plan), *first_plans(SETS, profile)]:
+        assert (plan.workload.options["rate"] - 1) * plan.time <= 2 * (plan.time + 30), name
 
 
 def test_only_a_measured_target_has_a_limit_and_it_is_far_above_the_estimate() -> None:
