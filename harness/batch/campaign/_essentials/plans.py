@@ -18,7 +18,7 @@ from splitbrain.harness.batch.campaign._search import sweeping
 from splitbrain.harness.batch.campaign._search.candidates import Candidates
 from splitbrain.harness.batch.campaign._search.crash_sweeps import CrashSweeps
 from splitbrain.harness.batch.campaign._search.drafting import drafts
-from splitbrain.harness.batch.campaign._search.plans import plan_of
+from splitbrain.harness.batch.campaign._search.plans import OPERATIONS, plan_of
 from splitbrain.harness.batch.campaign._search.reused_disks import with_reused_disks
 from splitbrain.harness.batch.campaign._search.schedule import (
     AT_RANDOM,
@@ -44,7 +44,10 @@ _STOPPING = ("kill", "power", "restart")
 """The faults of that schedule, in their order. A node may ignore its stop signal, and hold up the steps after it."""
 
 _RATE = 40
-"""The request rate around a stop. A worker that takes 25 ms for a job then always has one in hand."""
+"""The request rate around a fault."""
+
+_RATE_OF_WORKERS = 150
+"""The rate around the stop of a role that calls another. A worker that takes 10 ms for a job then always has one."""
 
 _SERVICE_S, _DOWNTIME_S = 1.0, 0.1
 """The time for which a system serves between two stops, and the time for which a node stays down."""
@@ -132,6 +135,8 @@ def _of_fault(subject: Subject, essentials: Sequence[Essential], is_harsh: bool)
         nodes=(max(USUAL_NODES, nodes_min(family)),), variants=0, is_harsh=is_harsh, synced_setups=1
     )
     if family in _STOPPING:
+        if any(link.caller == essential.role for link in subject.dependencies for essential in essentials):
+            load = replace(load, rates=(_RATE_OF_WORKERS,), operations=OPERATIONS)
         return ScriptedSchedule(STOPS, in_turn(_stops(subject, essentials)), load=load, conditions=conditions)
     if family == "dependency" and subject.dependencies:
         busiest = sorted(subject.dependencies, key=lambda link: -link.calls)[:_STALLS_MAX]
