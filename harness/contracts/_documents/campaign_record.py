@@ -56,6 +56,8 @@ class EssentialEntry(TypedDict):
     """How often the fault must take effect."""
     obstacle: str
     """The reason why the invocation has given up on it, if it has."""
+    workload: NotRequired[str]
+    """The workload that the run must have, or empty for any."""
 
 
 class CallEntry(TypedDict):

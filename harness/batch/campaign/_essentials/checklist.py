@@ -14,6 +14,7 @@ from splitbrain.harness.batch.campaign._essentials import plans
 from splitbrain.harness.batch.campaign._essentials.essential import FIRST_RUNS, Essential
 from splitbrain.harness.batch.campaign._essentials.evidence import CONTENTION, has_place
 from splitbrain.harness.batch.campaign._overview import in_words
+from splitbrain.harness.batch.campaign._profiling.first_plans import workloads_of
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._schedules.crash_points import CRASH_POINTS
@@ -50,6 +51,7 @@ def checklist(space: SearchSpace, profile: Profile, runs: Sequence[Run]) -> list
         _power_loss(subject, roles, runs),
         _lost_reply(subject, runs),
         _partition(subject),
+        *map(_with_workload, _further_workloads(space)),
     ]
     essentials = [essential for choice in choices if (essential := _first_possible(subject, choice))]
     essentials += _other_faults(subject, essentials)
@@ -152,6 +154,19 @@ def _partition(subject: Subject) -> Iterator[Essential]:
         if subject.profile.has_elections and _has_clients(subject):
             yield Essential("fault", "a partition until a failover", "partition", variant=UNTIL_A_FAILOVER)
         yield Essential("fault", "a partition", "partition")
+
+
+def _further_workloads(space: SearchSpace) -> list[str]:
+    """Returns the workloads, but the first, that the user has described or named. Bundled targets have too many."""
+    is_users_choice = space.bounds.workloads or (space.has_programs and not space.is_database)
+    others = workloads_of(space)[1:] if is_users_choice else []
+    return [workload for workload in others if traits_of(workload).has_clients]
+
+
+def _with_workload(workload: str) -> Iterator[Essential]:
+    """Yields the faults that can lose a workload's data, the strongest first. It may have code and files of its own."""
+    for family, noun in (("power", "a power loss"), ("kill", "a kill"), ("partition", "a partition")):
+        yield Essential("fault", f"{noun} with the workload {workload}", family, workload=workload)
 
 
 def _other_faults(subject: Subject, essentials: Sequence[Essential]) -> list[Essential]:

@@ -19,6 +19,7 @@ class Essential:
     variant: str = ""
     times: int = 1
     obstacle: str = ""
+    workload: str = ""
 
     def to_json(self) -> EssentialEntry:
         return {
@@ -29,6 +30,7 @@ class Essential:
             "variant": self.variant,
             "times": self.times,
             "obstacle": self.obstacle,
+            "workload": self.workload,
         }
 
 

@@ -93,7 +93,7 @@ def has_place(essential: Essential, runs: Iterable[Run]) -> bool:
 
 def _judged_hits(essential: Essential, run: Run) -> dict[Disturbance, int]:
     """Returns how often a passing run has hit each place of an essential that it has seen."""
-    if run.verdict is not Verdict.PASS:
+    if run.verdict is not Verdict.PASS or essential.workload not in ("", run.workload):
         return {}
     judged = {experiment.disturbance for experiment, outcome in outcomes(run) if outcome is Outcome.PASSED}
     seen = {count.disturbance: count.times for count in run.attempt.faults} if run.attempt else dict.fromkeys(judged, 1)

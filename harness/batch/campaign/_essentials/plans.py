@@ -72,7 +72,7 @@ def for_missing(subject: Subject, missing: Sequence[Essential], runs: Sequence[R
 
 
 def _is_stop(essential: Essential) -> bool:
-    return essential.kind == "fault" and essential.family in _STOPPING
+    return essential.kind == "fault" and essential.family in _STOPPING and not essential.workload
 
 
 def _plan(subject: Subject, essentials: Sequence[Essential], runs: Sequence[Run]) -> FirstPlan | None:
@@ -83,7 +83,9 @@ def _plan(subject: Subject, essentials: Sequence[Essential], runs: Sequence[Run]
     if essentials[0].kind == "crash-points":
         return _sweep_of_points(subject, earlier)
     profile = subject.profile.model_copy(update={"first_seed": subject.profile.first_seed + len(earlier)})
-    first = first_plans.of_schedule(_covering(subject.space, essentials[0].family), profile, schedule)
+    first = first_plans.of_schedule(
+        _covering(subject.space, essentials[0].family, essentials[0].workload), profile, schedule
+    )
     if first is None:
         return None
     plan = with_reused_disks(subject.space, profile, first.plan)
@@ -96,15 +98,16 @@ def _grace_s(subject: Subject, plan: Plan) -> float:
     return stops * max(node.stop_grace_s for node in subject.system.nodes)
 
 
-def _covering(space: SearchSpace, family: str) -> SearchSpace:
-    """Keeps the claims that cover a fault, so that no other fault stands in for it."""
-    return replace(space, claims=[claim for claim in space.claims if not family or covers(claim.nemeses, family)])
+def _covering(space: SearchSpace, family: str, workload: str = "") -> SearchSpace:
+    """Keeps the claims that cover a fault, so that no other fault stands in for it. They may be of one workload."""
+    claims = (claim for claim in space.claims if workload in ("", claim.workload))
+    return replace(space, claims=[claim for claim in claims if not family or covers(claim.nemeses, family)])
 
 
 def _schedule(subject: Subject, essentials: Sequence[Essential]) -> _Generated | None:
     """Returns a schedule whose runs can have the first of some essentials. Its load hides no loss."""
     family = essentials[0].family
-    space = _covering(subject.space, family)
+    space = _covering(subject.space, family, essentials[0].workload)
     for schedule in _schedules(subject, essentials):
         if any(not family or family in draft.families for draft in drafts(space, schedule, subject.random)):
             return replace(schedule, load=replace(schedule.load, reveals=1))

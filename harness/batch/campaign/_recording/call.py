@@ -95,7 +95,8 @@ class Call:
 
 def essential_of(entry: EssentialEntry) -> Essential:
     text, family, role, variant = safe_texts((entry["text"], entry["family"], entry["role"], entry["variant"]))
-    return Essential(entry["kind"], text, family, role, variant, entry["times"], safe_text(entry["obstacle"]))
+    obstacle, workload = safe_texts((entry["obstacle"], entry.get("workload", "")))
+    return Essential(entry["kind"], text, family, role, variant, entry["times"], obstacle, workload)
 
 
 def _tour(entry: TourEntry) -> TourEntry:

@@ -86,6 +86,19 @@ def test_the_list_respects_the_named_faults() -> None:
     assert line(shop(families=()), seen()) == "concurrent writes"
 
 
+def test_each_further_workload_that_the_user_has_named_needs_a_crash_of_its_own() -> None:
+    raft = menu(PluginSpec(name="raft"), Bounds(workloads=("set", "register")))
+    [own] = [essential for essential in checklist(raft, GROUP, ()) if essential.workload]
+    assert own.text == "a power loss with the workload register"
+    [first] = plans.for_missing(Subject(raft, GROUP, 0, Random(1)), [own], ())
+    assert (first.plan.workload.name, first.plan.families) == ("register", ["power"])
+    power_loss = Disturbance("power", "short outage", Place())
+    assert [evidence.is_done(own, [run_with([power_loss], workload=name)]) for name in ("set", "register")] == [
+        False,
+        True,
+    ]
+
+
 def test_the_list_is_open_until_the_first_runs_have_ended() -> None:
     assert FIRST_RUNS in checklist(shop(), seen(pending=["sweep"]), ())
     assert not evidence.is_done(FIRST_RUNS, [run_with([STEPS])])
