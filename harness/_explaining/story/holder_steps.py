@@ -19,13 +19,23 @@ _CALLS_MAX = 2
 
 
 def holder_steps(case: Case) -> Iterator[Step]:
-    """Yields the next changes of the place that got the value, or else what the answering nodes asked its origin."""
+    """Yields the request that a stop of the holder left unanswered, and the undisturbed ones near the write."""
     write = case.subject.write
     if write is None or not case.subject.is_missed:
         return
     deliveries = [call for call in case.trail.carriers if call.is_change and call.is_handled]
-    calls = _next_changes(case, deliveries[-1]) if deliveries else _fetches(case, write.node, write.end_ns)
+    holder = deliveries[-1].peer if deliveries else write.node
+    yield from (call_step(case, call) for call in _interrupted(case, holder, write.start_ns)[:1])
+    calls = _next_changes(case, deliveries[-1]) if deliveries else _fetches(case, holder, write.end_ns)
     yield from (call_step(case, call) for call in calls if not call.is_disturbed)
+
+
+def _interrupted(case: Case, holder: str, written_ns: int) -> list[Call]:
+    """Returns the changes by other roles that the holder had got, but not answered, when it was stopped soon after."""
+    stops = case.records.stops(holder, written_ns, written_ns + _NEAR_NS)
+    before = between(case.records.calls, written_ns, stops[0].start_ns) if stops else ()
+    changes = (call for call in before if call.peer == holder and call.is_change and call.is_internal)
+    return [call for call in changes if call.is_handled and call.entry.is_error and not call.is_among_replicas]
 
 
 def _next_changes(case: Case, delivery: Call) -> list[Call]:

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator, Sequence
 
 from splitbrain.harness._explaining.story.case import Case
 from splitbrain.harness._explaining.story.disk_steps import disk_steps
-from splitbrain.harness._explaining.story.fault_steps import fault_step, other_faults_step
+from splitbrain.harness._explaining.story.fault_steps import fault_step, fault_steps, main_faults, other_faults_step
 from splitbrain.harness._explaining.story.holder_steps import holder_steps
 from splitbrain.harness._explaining.story.log_steps import log_steps
 from splitbrain.harness._explaining.story.loss_steps import fault_losses, subject_losses
@@ -85,8 +85,7 @@ class Stories:
         if self._unconnected and self._unconnected.may_explain(anomaly) and not needed:
             # Nodes that never talk disagree under any fault, or none.
             return Story(label, _fitting(proof, []), subject.headline, remedy=self._unconnected.remedy)
-        faults = [fault_step(case, fault) for fault in case.faults]
-        steps = _fitting([*proof, *faults], list(_details(case)))
+        steps = _fitting([*proof, *fault_steps(case)], list(_details(case)))
         is_informative = steps and (self._records.run or len(steps) > len(proof))
         return Story(label, steps, subject.headline) if is_informative else None
 
@@ -114,7 +113,7 @@ def _details(case: Case) -> Iterator[Step]:
         yield from own_work
     if case.needed or not losses:
         unexplained = [] if storage and storage.copies else stops
-        for fault in (*case.faults, *unexplained):
+        for fault in (*main_faults(case), *unexplained):
             yield from fault_losses(case, fault, losses, storage)
     races = list(race_steps(case))
     yield from races

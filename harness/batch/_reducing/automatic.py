@@ -28,8 +28,8 @@ from splitbrain.harness.running.run_directory import RunFolder
 
 BUDGET_VARIABLE = "SPLITBRAIN_CAUSE_BUDGET"
 
-_BUDGET = "150s"
-"""A reduction takes about 20 replays. One of a few small servers costs 2 to 7 CPU seconds."""
+_BUDGET = "240s"
+"""A reduction takes 20 to 30 replays. One of a few servers costs 2 CPU seconds, or 9 if it must wait for lost data."""
 
 _log = logging.getLogger("splitbrain")
 

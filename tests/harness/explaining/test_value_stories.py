@@ -422,6 +422,19 @@ def test_each_nodes_next_change_of_the_place_that_got_a_lost_value_is_told(tmp_p
     assert not any(part in story for part in ("5.3 -1", "58", "DEL"))
 
 
+def test_a_change_that_a_stop_left_unanswered_is_told_if_the_value_was_not_seen_to_be_lost(tmp_path: Path) -> None:
+    fetch = message(5.2, "worker n1", "FETCH jobs 2", "", outcome="no reply", is_error=True, answered_ns=None)
+    sentence = "worker sends n1 `FETCH jobs 2`, and gets no reply."
+    assert sentence in text(told(tmp_path, stale().fault("kill-1", 5.21, 5.5, ["n1"]), messages=[fetch]))
+    assert sentence not in text(told(tmp_path, stale().fault("kill-1", 5.21, 5.5, ["n2"]), messages=[fetch]))
+
+
+def test_three_faults_before_the_write_share_a_step(tmp_path: Path) -> None:
+    script = many_kills(stale()).fault("kill-5", 3, 3.5, ["n1"])
+    story = told(tmp_path, script, needed=["kill-1", "kill-2", "kill-5", "kill-3"])
+    assert faults(story) == ["kill-3"] and "3 kills of n1 between now and 3.500 s" in text(story)
+
+
 def differing(**copies: str | None) -> Anomaly:
     return Anomaly("different-replicas", "the copies differ", details={"values": {"kv/4": copies}})
 
