@@ -18,7 +18,7 @@ from splitbrain.harness.batch.campaign._search import sweeping
 from splitbrain.harness.batch.campaign._search.candidates import Candidates
 from splitbrain.harness.batch.campaign._search.crash_sweeps import CrashSweeps
 from splitbrain.harness.batch.campaign._search.drafting import drafts
-from splitbrain.harness.batch.campaign._search.plans import plan_of
+from splitbrain.harness.batch.campaign._search.plans import OPERATIONS, plan_of
 from splitbrain.harness.batch.campaign._search.reused_disks import with_reused_disks
 from splitbrain.harness.batch.campaign._search.schedule import (
     AT_RANDOM,
@@ -44,7 +44,10 @@ _STOPPING = ("kill", "power", "restart")
 """The faults of that schedule, in their order. A node may ignore its stop signal, and hold up the steps after it."""
 
 _RATE = 40
-"""The request rate around a stop. A worker that takes 25 ms for a job then always has one in hand."""
+"""The request rate around a fault."""
+
+_RATE_OF_WORKERS = 150
+"""The rate around the stop of a role that calls another. A worker that takes 10 ms for a job then always has one."""
 
 _SERVICE_S, _DOWNTIME_S = 1.0, 0.1
 """The time for which a system serves between two stops, and the time for which a node stays down."""
@@ -69,7 +72,7 @@ def for_missing(subject: Subject, missing: Sequence[Essential], runs: Sequence[R
 
 
 def _is_stop(essential: Essential) -> bool:
-    return essential.kind == "fault" and essential.family in _STOPPING
+    return essential.kind == "fault" and essential.family in _STOPPING and not essential.workload
 
 
 def _plan(subject: Subject, essentials: Sequence[Essential], runs: Sequence[Run]) -> FirstPlan | None:
@@ -80,7 +83,9 @@ def _plan(subject: Subject, essentials: Sequence[Essential], runs: Sequence[Run]
     if essentials[0].kind == "crash-points":
         return _sweep_of_points(subject, earlier)
     profile = subject.profile.model_copy(update={"first_seed": subject.profile.first_seed + len(earlier)})
-    first = first_plans.of_schedule(_covering(subject.space, essentials[0].family), profile, schedule)
+    first = first_plans.of_schedule(
+        _covering(subject.space, essentials[0].family, essentials[0].workload), profile, schedule
+    )
     if first is None:
         return None
     plan = with_reused_disks(subject.space, profile, first.plan)
@@ -93,15 +98,16 @@ def _grace_s(subject: Subject, plan: Plan) -> float:
     return stops * max(node.stop_grace_s for node in subject.system.nodes)
 
 
-def _covering(space: SearchSpace, family: str) -> SearchSpace:
-    """Keeps the claims that cover a fault, so that no other fault stands in for it."""
-    return replace(space, claims=[claim for claim in space.claims if not family or covers(claim.nemeses, family)])
+def _covering(space: SearchSpace, family: str, workload: str = "") -> SearchSpace:
+    """Keeps the claims that cover a fault, so that no other fault stands in for it. They may be of one workload."""
+    claims = (claim for claim in space.claims if workload in ("", claim.workload))
+    return replace(space, claims=[claim for claim in claims if not family or covers(claim.nemeses, family)])
 
 
 def _schedule(subject: Subject, essentials: Sequence[Essential]) -> _Generated | None:
     """Returns a schedule whose runs can have the first of some essentials. Its load hides no loss."""
     family = essentials[0].family
-    space = _covering(subject.space, family)
+    space = _covering(subject.space, family, essentials[0].workload)
     for schedule in _schedules(subject, essentials):
         if any(not family or family in draft.families for draft in drafts(space, schedule, subject.random)):
             return replace(schedule, load=replace(schedule.load, reveals=1))
@@ -132,6 +138,8 @@ def _of_fault(subject: Subject, essentials: Sequence[Essential], is_harsh: bool)
         nodes=(max(USUAL_NODES, nodes_min(family)),), variants=0, is_harsh=is_harsh, synced_setups=1
     )
     if family in _STOPPING:
+        if any(link.caller == essential.role for link in subject.dependencies for essential in essentials):
+            load = replace(load, rates=(_RATE_OF_WORKERS,), operations=OPERATIONS)
         return ScriptedSchedule(STOPS, in_turn(_stops(subject, essentials)), load=load, conditions=conditions)
     if family == "dependency" and subject.dependencies:
         busiest = sorted(subject.dependencies, key=lambda link: -link.calls)[:_STALLS_MAX]
