@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
+from math import inf
 
 from splitbrain.harness.contracts._conditions import Ledger
 from splitbrain.harness.contracts._probe import Key
@@ -99,40 +100,44 @@ def _written(op: Operation) -> object:
 
 
 class Locks(Ledger):
-    """The tokens that may hold each lock, and the one that certainly does.
+    """The tokens that may hold each lock, with the index at which each acquire ended, and the one that certainly does.
 
-    A lock may expire in a pause of the load. It is known to be held again once an acquire has failed.
+    An indeterminate acquire may take effect at any time until the load pauses. A lock may expire in that pause, and is
+    known to be held again once an acquire has failed.
     """
 
     conditional = ("acquire", "release")
 
     def __init__(self) -> None:
         super().__init__()
-        self._holders: defaultdict[str, set[int]] = defaultdict(set)
+        self._holders: defaultdict[str, dict[int, float]] = defaultdict(dict)
         self._certain: dict[str, int] = {}
         self._may_have_expired: set[str] = set()
 
     def pause(self) -> None:
         self._may_have_expired = set(self._certain)
+        for key, holders in self._holders.items():
+            self._holders[key] = dict.fromkeys(holders, -inf)
 
     def releases(self, key: Key) -> Sequence[Operation]:
         token = self._certain.get(str(key))
         return () if token is None else [Operation("release", key, token)]
 
     def _end(self, invoked: Operation, completed: Operation) -> None:
-        key, token = str(invoked.key), invoked.value
+        key, token, is_ok = str(invoked.key), invoked.value, completed.type is Type.OK
         if invoked.f == "acquire":
             self._may_have_expired.discard(key)
         if completed.type is Type.FAIL:
             return
-        if completed.type is Type.OK:
-            self._holders[key].clear()  # the lock was free, or is now
-        if completed.type is Type.OK or self._certain.get(key) == token:
-            self._certain.pop(key, None)
+        if is_ok:  # the lock was free at some moment of this operation, but a concurrent acquire may have taken it
+            holders = self._holders[key].items()
+            self._holders[key] = {other: ended for other, ended in holders if ended > invoked.index and other != token}
         if invoked.f == "acquire":
-            self._holders[key].add(token)
-            if completed.type is Type.OK:
-                self._certain[key] = token
+            self._holders[key][token] = completed.index if is_ok else inf
+        if invoked.f == "acquire" and is_ok:
+            self._certain[key] = token
+        elif self._certain.get(key) == token:
+            del self._certain[key]
 
     def may_refuse(self, op: Operation) -> bool:
         key = str(op.key)

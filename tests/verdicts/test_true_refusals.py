@@ -13,6 +13,7 @@ from splitbrain.harness.contracts.checker import Budget
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._true_refusals import true_refusals
 from splitbrain.workloads.checkout import STOCK, Checkout
+from splitbrain.workloads.lock import Lock
 from tests.histories import FAIL, INFO, OK, Script
 from tests.verdicts.test_generated import judged
 
@@ -78,6 +79,22 @@ def test_a_refused_order_is_service_if_and_only_if_the_stock_may_be_short() -> N
             expected += [at] if type is FAIL and left[item] < units else []
             left[item] -= 0 if type is FAIL else units
         assert refused_at(script) == expected, seed
+
+
+def test_every_refusal_of_a_correct_lock_is_true() -> None:
+    """Replies overtake each other, and an acquire that has timed out may take effect long afterwards."""
+    for seed in range(20):
+        random, script, holder, refusals = Random(seed), Script(), None, 0
+        for at in range(10, 60):
+            f, token = ("release", holder) if holder and random.random() < 0.5 else ("acquire", at)
+            is_refused, sent = f == "acquire" and holder is not None, at - random.uniform(0, 9)
+            is_late = f == "acquire" and not is_refused and random.random() < 0.1
+            type = FAIL if is_refused else INFO if is_late else OK
+            took = 0.1 if is_late else at - sent + random.uniform(0, 9)
+            script.op(sent, type=type, f=f, value=token, error={"status": 409} if is_refused else None, took=took)
+            holder = holder if is_refused else token if f == "acquire" else None
+            refusals += is_refused
+        assert len(true_refusals(script.history(), Lock())) == refusals, seed
 
 
 def test_another_error_is_no_service_even_if_the_item_is_sold_out() -> None:
