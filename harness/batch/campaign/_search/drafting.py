@@ -24,6 +24,7 @@ from splitbrain.harness.batch.campaign._search.schedule import (
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace, is_timed, measures_time, nodes_min
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.nemesis import ROLES
+from splitbrain.harness.contracts.workload import LOSS_WINDOW
 from splitbrain.harness.running.planning.plan import PluginSpec
 
 FAMILIES_MAX = 4
@@ -216,7 +217,10 @@ def _nodes_for(faults: Sequence[PluginSpec], permitted: Permitted) -> int:
 
 
 def _with_claims(space: SearchSpace, draft: Draft, is_harsh: bool | None) -> Iterator[Draft]:
-    """Yields the draft with all claims that cover it, and without those that would keep its run from being harsh."""
+    """Yields the draft with all claims that cover it, and without those that would keep its run from being harsh.
+
+    A loss window cannot pass without a fault, so it is left to the runs that have one, if there can be any.
+    """
     families = draft.families
     claims = _claims(space, draft.workload, draft.nodes)
     covering = [claim for claim in claims if claim.speaks_for(draft.workload, families)]
@@ -225,7 +229,10 @@ def _with_claims(space: SearchSpace, draft: Draft, is_harsh: bool | None) -> Ite
         skips += [list(filter(is_timed, covering)), list(filter(measures_time, covering))]
     if not is_harsh:
         skips.append([])
-    for skipped in skips:
+    leaves_out_faults = not families and any(space.regimes.get(draft.workload, ()))
+    untestable = [claim for claim in covering if leaves_out_faults and claim.expect.name == LOSS_WINDOW]
+    for timed in skips:
+        skipped = [claim for claim in covering if claim in (*timed, *untestable)]
         if checked := [claim for claim in covering if claim not in skipped]:
             yield replace(draft, checked=checked, skipped=skipped)
 

@@ -31,7 +31,8 @@ def space(time_s: float | None) -> SearchSpace:
 
 @pytest.mark.parametrize("time_s", [None, 70])
 def test_every_fault_comes_after_the_window(time_s: float | None) -> None:
-    plans = [plan for plan in plans_of(space(time_s), range(8)) if plan.families]
+    plans = plans_of(space(time_s), range(8))
+    assert all(plan.families for plan in plans), "a run without faults could not pass"
     assert any(plan.nemeses for plan in plans)
     for plan in plans:
         first_s = min([*(entry.at for entry in plan.script), *(plan.warm_up for _ in plan.nemeses)])
