@@ -21,6 +21,8 @@ from splitbrain.harness.batch._verify.new_build import identity
 from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.contracts._documents.failures import FixRuns, VerifyDocument
 from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.faults import spans
+from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule.tally import Tally
 from splitbrain.harness.running.execution._starting.admission import check_nodes
@@ -212,7 +214,13 @@ class Verification:
         return self.passable(recorded)
 
     def passable(self, plan: Plan) -> Plan:
-        """Returns a plan that a fixed program can pass, even if it no longer does what a fault waits for."""
+        """Returns a plan that a fixed program can pass, even if it no longer does what a fault waits for.
+
+        No run passes with a type of fault that has no effect. Such a type is left out, unless the failure may need it.
+        """
+        needed = self.old.plan_of(self.build).families if self.old else plan.families
+        if idle := _families_without_effect(self.folder).difference(needed):
+            plan = reliable_plans.with_families(plan, set(plan.families) - idle)
         needs_substitutes = self.has_substitutes or reliable_plans.awaited_faults(plan)
         return reliable_plans.with_substitutes(plan) if needs_substitutes else plan
 
@@ -361,6 +369,12 @@ def _misfit(plan: Plan) -> str:
     except UsageError as problem:
         return str(problem)
     return ""
+
+
+def _families_without_effect(folder: RunFolder) -> set[str]:
+    """Returns the types of fault that a run has injected without any effect, such as packet loss on an unused link."""
+    faults = spans(History.read(folder.history)) if folder.history.exists() else []
+    return {fault.family for fault in faults} - {fault.family for fault in faults if fault.applied}
 
 
 def _within_budget(pool: Attempts, plans: Iterable[Plan]) -> Iterator[Attempt]:

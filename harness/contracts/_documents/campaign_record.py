@@ -164,6 +164,8 @@ class RunEntry(TypedDict):
     remark: NotRequired[str]
     has_own_faults: NotRequired[bool]
     has_missed_load: NotRequired[bool]
+    is_unconnected: NotRequired[bool]
+    """Whether none of several nodes contacted another."""
     exits: NotRequired[_List[Annotated[tuple[str, str, _Count], _FROM_LIST]]]
     """The node, the error and the number of the exits that a restart policy has excused."""
     refused: NotRequired[_List[str]]

@@ -101,6 +101,15 @@ def test_passes_do_not_make_up_for_another_symptom(
     assert (found["conclusion"], found["exit_code"]) == (conclusion, exit_code)
 
 
+def test_a_needless_fault_that_had_no_effect_is_left_out_of_the_recorded_plan(tmp_path: Path) -> None:
+    verification = verified(tmp_path, "pass")
+    unused = {"n1": {"status": "indeterminate", "why": "no effect", "measured": {}}}
+    script = Script().fault("partition-1", 1, 2, unused).fault("packet-1", 3, 4, unused).fault("kill-1", 5, 6, ["n1"])
+    script.history().write(verification.folder.history, "arrow")
+    recorded = PLAN.model_copy(update={"nemeses": [PluginSpec(name="packet"), PluginSpec(name="kill")]})
+    assert set(verification.passable(recorded).families) == {"partition", "kill"}
+
+
 class HalfFixed:
     """Fails only the plans for which a condition holds."""
 

@@ -50,7 +50,7 @@ def checklist(space: SearchSpace, profile: Profile, runs: Sequence[Run]) -> list
         *(_stop_signals(subject, role, len(roles)) for role in roles),
         _power_loss(subject, roles, runs),
         _lost_reply(subject, runs),
-        _partition(subject),
+        _partition(subject, runs),
         *map(_with_workload, _further_workloads(space)),
     ]
     essentials = [essential for choice in choices if (essential := _first_possible(subject, choice))]
@@ -148,8 +148,11 @@ def _may_apply(sweep: Essential, schedule: str, runs: Sequence[Run]) -> bool:
     return not sweeps or has_place(sweep, sweeps)
 
 
-def _partition(subject: Subject) -> Iterator[Essential]:
-    """If another node can take over, the partition must last until it has."""
+def _partition(subject: Subject, runs: Sequence[Run]) -> Iterator[Essential]:
+    """If another node can take over, the partition must last until it has. Nodes that never talk are no peers."""
+    loaded = [run for run in runs if run.ops and not run.is_broken]
+    if loaded and all(run.is_unconnected for run in loaded):
+        return
     if subject.groups or subject.profile.failover_ending is not None:
         if subject.profile.has_elections and _has_clients(subject):
             yield Essential("fault", "a partition until a failover", "partition", variant=UNTIL_A_FAILOVER)

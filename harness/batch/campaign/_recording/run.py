@@ -49,6 +49,7 @@ _OMITTED_IF_EMPTY = (
     "has_missed_load",
     "exits",
     "refused",
+    "is_unconnected",
 )
 
 
@@ -157,6 +158,8 @@ class Run:
     """The exits that a restart policy has excused."""
     refused: tuple[str, ...] = ()
     """The features of Linux that the simulator has refused to the programs."""
+    is_unconnected: bool = False
+    """Whether the run had several nodes, and none of them contacted another."""
 
     @property
     def searches(self) -> bool:
@@ -240,6 +243,7 @@ class Run:
             "has_missed_load": self.has_missed_load,
             "exits": list(self.exits),
             "refused": list(self.refused),
+            "is_unconnected": self.is_unconnected,
         }
         for name in _OMITTED_IF_EMPTY:
             if not entry.get(name):
@@ -297,6 +301,7 @@ class Run:
             remark=safe_text(entry.get("remark", "")),
             has_own_faults=entry.get("has_own_faults", False),
             has_missed_load=entry.get("has_missed_load", False),
+            is_unconnected=entry.get("is_unconnected", False),
             exits=tuple(
                 Exits(safe_text(node), safe_text(error), times) for node, error, times in entry.get("exits", ())
             ),

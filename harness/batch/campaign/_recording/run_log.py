@@ -66,6 +66,7 @@ class RunLog:
             logged=self._examples.news(run.logged),
             has_missed_load=effects.has_missed_load and run.verdict is Verdict.INCONCLUSIVE,
             isolation=effects.isolation,
+            is_unconnected=effects.is_unconnected,
             exits=effects.exits,
             refused=effects.refused,
             calls=effects.calls,

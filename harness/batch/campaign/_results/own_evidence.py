@@ -43,9 +43,9 @@ def has_passed_since(failed: Run, runs: Iterable[Run]) -> bool:
 
 
 def may_repeat(run: Run, other: Run) -> bool:
-    """Returns whether a run has the seed of another, and at least its types of fault. A reduced plan has fewer."""
+    """Returns whether a run has the seed of another, and the types of fault that took effect in it."""
     is_same_test = (system_of(run), run.seed) == (system_of(other), other.seed)
-    return is_same_test and set(run.nemeses) >= set(other.nemeses)
+    return is_same_test and set(run.nemeses) >= set(other.applied)
 
 
 def doubts(record: Record, call: int) -> Iterator[tuple[Run, str]]:

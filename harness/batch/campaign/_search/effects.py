@@ -61,6 +61,7 @@ class Effects:
         has_missed_load: See `Run.has_missed_load`.
         exits: The exits that a restart policy has excused.
         refused: The features of Linux that the simulator has refused.
+        is_unconnected: See `Run.is_unconnected`.
         files: The hashes of the files that make up the build, by path.
     """
 
@@ -76,6 +77,7 @@ class Effects:
     has_missed_load: bool = False
     exits: tuple[Exits, ...] = ()
     refused: tuple[str, ...] = ()
+    is_unconnected: bool = False
     files: Mapping[str, str] = field(default_factory=dict)
 
 
@@ -109,6 +111,7 @@ class EffectsObserver:
             has_missed_load=_has_missed_load(outcome) or _has_thwarted_command(outcome),
             exits=excused_exits(outcome),
             refused=refused_features(outcome),
+            is_unconnected=outcome.unconnected is not None and not outcome.unconnected.proxies,
             files=_files_of_build(outcome),
         )
 

@@ -81,6 +81,12 @@ def test_the_list_of_a_group_has_a_failover_only_if_one_can_occur() -> None:
     )
 
 
+def test_nodes_that_never_talk_need_no_partition() -> None:
+    raft, alone = menu(PluginSpec(name="raft"), Bounds(workloads=("set",))), ran(1, ops=9, is_unconnected=True)
+    assert "partition" not in line(raft, GROUP, alone)
+    assert "partition" in line(raft, GROUP, alone, ran(2, ops=9))
+
+
 def test_the_list_respects_the_named_faults() -> None:
     assert line(shop(families=("kill", "pause")), seen()) == "a kill of api and db; pauses"
     assert line(shop(families=()), seen()) == "concurrent writes"
