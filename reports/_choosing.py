@@ -22,6 +22,7 @@ from splitbrain.harness.batch._comparing.figure import Figure, extremes_at
 from splitbrain.harness.batch._comparing.finding import Finding
 from splitbrain.harness.batch._comparing.regions import Requests
 from splitbrain.harness.batch._comparing.wording import counted, duration, is_loss, is_staleness, listed, losses
+from splitbrain.harness.batch._headlines import few
 from splitbrain.harness.contracts._data_effects import READ, WRITE, DataEffect
 from splitbrain.harness.contracts._documents.comparison import Harm, RegionFigures, SeedFigures, TargetFigures, Targets
 from splitbrain.harness.contracts.checker import Budget
@@ -37,7 +38,6 @@ from splitbrain.harness.judging.answers import NO_NODE, client_answers
 from splitbrain.harness.judging.partition_sides import Side, regime_at, regimes
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning._resolving.factories import make
-from splitbrain.reports._headlines import few
 from splitbrain.reports.charts import PALETTE, Scale, chart, decades, figure, join, label, tag
 from splitbrain.reports.data import RunData
 from splitbrain.reports.figures import Figure as PageFigure

@@ -13,12 +13,11 @@ from splitbrain.harness._explaining.headline import plain
 from splitbrain.harness.batch._gate import wording
 from splitbrain.harness.contracts._checker_names import printed_expectation
 from splitbrain.harness.contracts._documents.gate import CaseDocument, GateDocument, ViolationDocument
-from splitbrain.reports._headlines import few, under_faults
 from splitbrain.reports.data import installed_version
 from splitbrain.reports.page import STYLES, Shell, render
 from splitbrain.reports.serve.query import WORST
 from splitbrain.reports.serve.store import Missing, RunName, Store
-from splitbrain.reports.text import brief, count, show
+from splitbrain.reports.text import show
 
 _SHELL = Shell(styles=(*STYLES, "findings/findings.css", "gate/gate.css"))
 
@@ -48,33 +47,12 @@ def gate_context(document: GateDocument, store: Store, run_address: Callable[[Ru
 
     return {
         "document": document,
-        "headline": _headline(document),
+        "headline": wording.headline(document),
         "cases": cases_of(document, store),
         "verdicts": Counter(case["verdict"] for case in document["cases"]),
         "address_of": address_of,
         "wording": wording,
     }
-
-
-def _headline(document: GateDocument) -> str:
-    verdict = document["verdict"]
-    deciding = [case for case in document["cases"] if case["verdict"] == verdict and not case.get("tolerated")]
-    if not deciding:
-        reasons = (objection["why"] for objection in document.get("objections", ()) if objection["verdict"] == verdict)
-        return f"The gate did not pass: {brief(next(reasons, 'it decided no claim'), 160)}"
-    targets = few((case["target"] for case in deciding), "target")
-    claims = f"the claim {brief(deciding[0]['claim'], 60)}" if len(deciding) == 1 else count(len(deciding), "claim")
-    if verdict == "fail":
-        return f"{targets} violated {claims}"
-    if verdict == "error":
-        return f"An error prevented the test of {claims} about {targets}"
-    if verdict == "inconclusive":
-        return f"The runs did not decide {claims} about {targets}"
-    if with_known := [case["target"] for case in deciding if case["known"]]:
-        return f"{few(with_known, 'target')} showed only known violations"
-    faults = {frozenset((*case["nemeses"], *case.get("test_faults", ()))) for case in deciding}
-    conditions = under_faults(faults.pop()) if len(faults) == 1 else "under the faults that each names"
-    return f"{targets} kept {claims} {conditions}"
 
 
 # What the gate page shows of each case. A stored document is untrusted, so its paths are looked up in a `Store`.

@@ -30,7 +30,7 @@ def show_run(outcome: Outcome, *, verbose: bool = False, without_faults: str = "
     """Prints a run's finding. A run without one gets its claims and figures instead, and `verbose` adds them to it."""
     finding = outcome.finding
     if finding is None:
-        show.outcome(outcome, without_faults=without_faults)
+        show.outcome(outcome, without_faults=without_faults, verbose=verbose)
         return
     with saving():
         if "smallest" in finding:

@@ -59,23 +59,18 @@ def announce_needs(plan: Plan) -> None:
         cluster_class(plan.cluster, make("targets", plan.target))
 
 
-_TESTED = (
-    "Linux on x86-64 is tested on hardware, and Linux on arm64 is tested under emulation",
-    "macOS and WSL 2 are not tested; their Linux container is tested on x86-64 Linux (docs/platforms.md)",
-)
-
-
-def platform_notes() -> list[str]:
-    """Returns the lines that name this platform, and say how each platform was tested."""
+def platform_note() -> str:
+    """Names this platform, and says how far splitbrain was tested on it."""
     system = "macOS" if sys.platform == "darwin" else platform.system()
-    here = f"this is {system} on {_arch.HOST_NAME}"
+    here = f"This is {system} on {_arch.HOST_NAME}"
     if _placement.is_launched():
-        here += ", in the container of `splitbrain linux`"
-    elif sys.platform != "linux":
-        here += (
-            ": commands that need Linux run in a container; check it with `splitbrain linux --cluster docker doctor`"
-        )
-    return [here, *_TESTED]
+        return f"{here}, in the container of `splitbrain linux`, which is tested only on x86-64 Linux."
+    if sys.platform != "linux":
+        check = "splitbrain linux --cluster docker doctor"
+        return f"{here}, which is not tested. Commands that need Linux run in a container; check it with `{check}`."
+    if "microsoft" in platform.release().lower():
+        return f"{here} in WSL 2, which is not tested."
+    return f"{here}, which is tested{'' if _arch.HOST_NAME == 'x86-64' else ' only under emulation'}."
 
 
 @click.command("linux", context_settings={"allow_interspersed_args": False})

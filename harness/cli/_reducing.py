@@ -40,7 +40,7 @@ class Reducing:
 
     def line(self) -> str:
         """Returns the progress of the current reduction, or an empty string before the first."""
-        return f"reducing the failure: {self._reduction.status}; Ctrl-C keeps what is known" if self._reduction else ""
+        return f"reducing the failure: {self._reduction.status}; Ctrl-C skips this" if self._reduction else ""
 
 
 class _Progress(Ticker):
@@ -49,7 +49,7 @@ class _Progress(Ticker):
         self._reducing = reducing
 
     def line(self) -> str:
-        return self._reducing.line() or "replaying the run for its messages"
+        return self._reducing.line() or "replaying the run to record its network messages"
 
 
 def explained(outcome: Outcome) -> Outcome:

@@ -209,6 +209,7 @@ class Shrinker:
         return sizes
 
     def _show_lines(self) -> None:
+        say("the smallest failing run:")
         for line in self._lines():
             say(f"  {line}")
         if errors := self._errors:
@@ -234,4 +235,4 @@ class Shrinker:
         if self.limit.repeats > 1 and self._repeated:
             lines.append(f"failed       {self._failed} of {self._repeated} runs")
         ended = "; more tries or time may find a smaller one" if self._is_stopped else ""
-        return [*lines, f"smallest of {self.limit.made} tries{ended}"]
+        return [*lines, f"found in {self.limit.made} tries{ended}"]

@@ -27,7 +27,7 @@ class AttemptsProgress(Ticker):
 
     def line(self) -> str:
         used_s = time.monotonic() - self._began
-        used = f"{used_s:.0f} of at most {self._budget_s:.0f} s"
+        used = f"{used_s:.0f} s of at most {self._budget_s:.0f} s"
         if math.isfinite(self._cpu_budget_s):
             used += f", {cpu_time.total_s():.0f} of at most {self._cpu_budget_s:.0f} CPU s"
         return f"{self._activity}: {self._stage()}; run {self._runs}, {used}"

@@ -89,7 +89,9 @@ def write(folder: Path, builds: Sequence[str], needed: Path | None = None, *, bu
     if source:
         lines.append(f"  it installs {source}; if that needs credentials, set the repository secret {SETTING}")
     else:
-        lines.append(f"  set the repository variable {SETTING} to the URL of a splitbrain wheel, or to a git+ URL")
+        lines.append(
+            f"  it installs splitbrain from the repository variable {SETTING}: set that to a wheel or git+ URL"
+        )
     if not common.is_relative_to(root):
         lines.append(f"  it also needs {needed}, which is outside the repository")
     return lines

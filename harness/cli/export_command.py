@@ -74,7 +74,8 @@ def command(run: Path, output: Path | None, programs: bool, public: tuple[Path, 
 
 
 def _lines(written: Export) -> Iterator[str]:
-    yield f"wrote {written.file} ({written.size / 1e6:.1f} MB), with {written.included} of the files that the run used"
+    included = f", with {written.included} of the files that the run used" if written.included else ""
+    yield f"wrote {written.file} ({written.size / 1e6:.1f} MB){included}"
     if written.programs_left_out:
         yield f"  programs and libraries not included: {written.programs_left_out}; --programs adds them"
     yield from (f"  the other machine needs the image {image}" for image in sorted(written.images))

@@ -12,6 +12,7 @@ from splitbrain.harness.batch._gate.progress import run_count, share_done
 from splitbrain.harness.batch._gate.runs import Purpose
 from splitbrain.harness.batch._reducing import automatic
 from splitbrain.harness.batch._workers import cpu_time
+from splitbrain.harness.cli._plain_words import workload_in_words
 from splitbrain.harness.cli._progress import share_and_time_left
 from splitbrain.harness.cli._reducing import Reducing
 from splitbrain.harness.cli.ticker import Ticker
@@ -65,4 +66,4 @@ def _retries(standings: Sequence[CaseStatus]) -> int:
 
 
 def _label(plan: Plan) -> str:
-    return f"{plan.target.name} {plan.workload.name} ({plan.time:g} s of load)"
+    return f"{plan.target.name} with {workload_in_words([plan.workload.name])} ({plan.time:g} s of load)"

@@ -1,5 +1,5 @@
 # mypy: disallow-any-explicit
-"""The text output of `splitbrain gate`: one line per case, then the counterexample of each violated case.
+"""The text output of `splitbrain gate`: the answer, one line per case, and the counterexample of each violated case.
 
 The output uses plain lines because a table wrapped to 80 columns is unreadable in a CI log.
 """
@@ -16,6 +16,8 @@ from splitbrain.harness.batch._gate.wording import (
     explanation,
     faults,
     follow_up,
+    headline,
+    result,
     run_name,
     runs,
 )
@@ -29,16 +31,18 @@ if TYPE_CHECKING:
 
 
 def show_answer(found: GateDocument) -> None:
-    """Prints the result of each test case, the counterexamples, the status of each known violation, and the totals."""
+    """Prints the answer, the result of each test case, the counterexamples, and the status of each known violation."""
     out = show.console()
+    print_row(out, f"{show.verdict(found['verdict'])}  ", f"[bold]{show.plain(headline(found))}[/] ({_totals(found)})")
     width = max(len(case["name"]) for case in found["cases"])
+    longest = max(len(case["verdict"]) for case in found["cases"])
     place = max(len(_where(case)) for case in found["cases"])
     for case in found["cases"]:
-        mark = show.verdict(case["verdict"]) + " " * (len(Verdict.INCONCLUSIVE) - len(case["verdict"]))
+        mark = show.verdict(case["verdict"]) + " " * (longest - len(case["verdict"]))
         name, under = f"{show.plain(case['name']):{width}}", _subject(case)
         where = f"{show.plain(_where(case)):{place}}"
         print_row(
-            out, f"{mark}  ", f"{where}  {name}  ({show.plain(under)})  {show.plain(case['why'], has_lines=True)}"
+            out, f"  {mark}  ", f"{where}  {name}  ({show.plain(under)})  {show.plain(result(case), has_lines=True)}"
         )
     for case in found["cases"]:
         if case["verdict"] == Verdict.FAIL.value and case["shown"]:
@@ -54,13 +58,16 @@ def show_answer(found: GateDocument) -> None:
     show.never_hit(out, found.get("never_hit", ()))
     if "page" in found:
         out.print(f"page: {show.plain(found['page'])}")
+
+
+def _totals(found: GateDocument) -> str:
     counts = {name.value: sum(case["verdict"] == name.value for case in found["cases"]) for name in reversed(Verdict)}
     verdicts = ", ".join(f"{number} {name}" for name, number in counts.items() if number)
     if any(case.get("tolerated") for case in found["cases"]):
         verdicts += " (inconclusive claims are only warnings)"
     for objection in found.get("objections", ()):
         verdicts += f"; {objection['verdict']}: {show.plain(objection['name'])}"
-    out.print(f"{show.verdict(found['verdict'])}  {verdicts}; {runs(found)} in {found['seconds']:.1f} s")
+    return f"{verdicts}; {runs(found)} in {found['seconds']:.1f} s"
 
 
 def _counterexample(out: Console, case: CaseDocument, shown: ViolationDocument) -> None:
@@ -85,7 +92,8 @@ def _unclaimed(out: Console, case: CaseDocument, violation: ViolationDocument) -
 
 
 def _subject(case: CaseDocument) -> str:
-    return f"{case['target']}: {faults(case)}"
+    label = "faults: " if case["nemeses"] else "faults " * ("test_faults" in case)
+    return f"{case['target']}, {label}{faults(case)}"
 
 
 def _where(case: CaseDocument) -> str:

@@ -24,6 +24,15 @@ if TYPE_CHECKING:
 
 _KINDS = [kind for kind in plugins.KINDS if kind not in ("reports", "outputs")]
 
+_MEANINGS = {
+    "targets": "systems to test",
+    "workloads": "what the clients do",
+    "nemeses": "faults to inject",
+    "checkers": "guarantees to check",
+    "clusters": "where the nodes run",
+    "protocols": "built-in clients for your servers",
+}
+
 WIDTH_MAX = 120
 
 
@@ -72,7 +81,8 @@ def command(kind: str | None, name: str | None, as_json: bool, folder: Path | No
         _columns((printed(each), reference.summary(kind, each)) for each in reference.names(kind))
     else:
         for each in _KINDS:
-            say(f"{each}: {', '.join(map(printed, plugins.names(each)))}")
+            say(f"{each} ({_MEANINGS[each]}): {', '.join(map(printed, plugins.names(each)))}")
+        say("`splitbrain list KIND` describes each of them, as in `splitbrain list faults`.")
 
 
 def _write(folder: Path, kind: str | None, as_json: bool) -> None:

@@ -8,6 +8,7 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
 from splitbrain.harness._explaining.runs import explain, needs_replay, with_finding
+from splitbrain.harness.cli._plain_words import phase_in_words
 from splitbrain.harness.cli.output import echo
 from splitbrain.harness.cli.show import tested
 from splitbrain.harness.cli.ticker import Ticker
@@ -47,7 +48,7 @@ class Overview(Ticker):
 
     def line(self) -> str:
         runs = " · ".join(
-            f"{name}: {phase}" + (f" {now_s:.0f} s" if now_s else "")
+            f"{name}: {phase_in_words(phase)}" + (f" {now_s:.0f} s" if now_s else "")
             for name, (phase, now_s) in list(self._running.items())
         )
         done = len(self._seen) - len(self._running)
@@ -106,20 +107,23 @@ class Live(Ticker):
             return f"{tested(self._plan)}: {step.text} · {time.monotonic() - step.began_s:.0f} s"
         elapsed_s = max(time.monotonic() - self._began, 1e-3)
         now_s, whole_s = self._now_ns / 1e9, self._plan.time + self._plan.settle
-        faults = ", ".join(list(self._active_faults)) or "no active fault"
+        faults = ", ".join(list(self._active_faults))
         done = f"{now_s:5.1f} of {whole_s:.0f} s{_left(elapsed_s, now_s / whole_s if whole_s else 1.0)}"
         if now_s > whole_s + 1:  # the wait for a slow system has no known end
             done = f"{now_s:5.1f} s"
         parts = [
-            f"{tested(self._plan)}: {self._phase}",
+            f"{tested(self._plan)}: {phase_in_words(self._phase)}",
             f"{self._startup_ns / 1e9:5.1f} s of virtual time" if self._startup_ns else done,
             *filter(None, [self._remark]),
-            f"{self._completed:,} ops, {self._completed / elapsed_s:,.0f}/s",
-            faults,
+            f"{self._completed:,} operations, {self._completed / elapsed_s:,.0f}/s",
+            f"active: {faults}" if faults else "no active fault",
         ]
         standings = self._watch.standings if self._watch else []
         # A narrow terminal truncates the line, so violations are placed near its start.
-        parts.insert(2 if any(one.broken for one in standings) else len(parts), summary(standings))
+        if violated := [one for one in standings if one.found]:
+            parts.insert(2, summary(violated))
+        elif not all(one.later for one in standings):
+            parts.append("no violation so far")
         return " · ".join(parts)
 
 

@@ -49,7 +49,7 @@ def command(
     Examples:
       splitbrain run raft --fault partition,kill --time 20s --seed 7
       splitbrain run compose.yaml --fault kill
-      splitbrain run quorum:r=1,w=1 --fault partition --claim linearizable
+      splitbrain run quorum:n=5,r=1,w=1 --fault partition --claim linearizable
       splitbrain run test_orders.py::test_every_order_ships --fault kill
       splitbrain run --plan plan.yaml
     """

@@ -14,6 +14,7 @@ from rich.console import Console
 from rich.markup import escape
 from rich.table import Table
 
+from splitbrain.harness.cli._plain_words import nodes_in_words, workload_in_words
 from splitbrain.harness.cli._wrapping import ProseConsole, ProseTable, print_row
 from splitbrain.harness.cli.output import saving
 from splitbrain.harness.contracts._checker_names import printed
@@ -84,10 +85,11 @@ def _truncated(whole: str) -> str:
     return whole
 
 
-def outcome(result: Outcome, *, without_faults: str = "") -> None:
+def outcome(result: Outcome, *, without_faults: str = "", verbose: bool = False) -> None:
     """Prints a run's result: the verdict, each claim with its reason, the faults and the report path.
 
     A warning about unconnected nodes and the note `without_faults` come first: they change what the verdict means.
+    `verbose` adds the full IDs of the claims that passed, and why lost writes could not be counted.
     """
     with saving():
         out = console()
@@ -96,10 +98,10 @@ def outcome(result: Outcome, *, without_faults: str = "") -> None:
             out.print(f"  {plain(result.unconnected.remedy)}")
         if without_faults:
             print_row(out, "[bold yellow]note:[/] ", plain(without_faults))
-        _outcome(out, result, has_note=bool(without_faults))
+        _outcome(out, result, has_note=bool(without_faults), is_brief=result.verdict is Verdict.PASS and not verbose)
 
 
-def _outcome(out: Console, result: Outcome, *, has_note: bool) -> None:
+def _outcome(out: Console, result: Outcome, *, has_note: bool, is_brief: bool) -> None:
     plan = result.experiment.plan
     out.print(f"{verdict(result.verdict.value)}  {plain(_setting(plan))}")
     if result.problem:
@@ -107,7 +109,8 @@ def _outcome(out: Console, result: Outcome, *, has_note: bool) -> None:
         out.print("  [bold magenta]harness:[/] " + "\n    ".join(map(plain, result.problem.splitlines())))
     facts = _facts(result)
     for claim in result.claims:
-        print_row(out, f"  {verdict(claim.verdict.value)}  ", f"{plain(printed(claim.id))}: {plain(claim.why)}")
+        name = claim.id.removeprefix(f"{plan.target.name}-{plan.workload.name}-") if is_brief else claim.id
+        print_row(out, f"  {verdict(claim.verdict.value)}  ", f"{plain(printed(name))}: {plain(claim.why)}")
         shown = claim.anomalies if claim.verdict is Verdict.FAIL else ()
         for anomaly in shown[:_ANOMALIES_MAX]:
             has_key = anomaly.key is not None and "test" not in anomaly.details  # the message names a test
@@ -127,7 +130,7 @@ def _outcome(out: Console, result: Outcome, *, has_note: bool) -> None:
     elif not (plan.families or has_note) and result.verdict is not Verdict.FAIL:
         out.print("  faults: none injected")
     if (impact := result.impact) and (
-        line := wording.line(impact.figures, impact.doubts, has_one_node=plan.nodes == 1)
+        line := wording.line(impact.figures, impact.doubts, has_one_node=plan.nodes == 1, with_uncounted=not is_brief)
     ):
         print_row(out, "  impact: ", plain(line))
     has_only_test_faults = result.faults and not own_faults.of_plan(result.faults)
@@ -140,16 +143,16 @@ def _outcome(out: Console, result: Outcome, *, has_note: bool) -> None:
         out.print(f"  [bold yellow]crash:[/] {plain(crash)}")
     stats = result.stats
     if "ops" in stats:
-        out.print(f"  {_load(result)}; {stats.get('wall_s', 0):.1f} s of real time")
+        out.print(f"  load: {_load(result)}" + _duration(stats.get("wall_s", 0)))
     for note in result.notes:
         print_row(out, "  [bold yellow]note:[/] ", plain(note))
-    saved = result.folder.report if result.folder.report.exists() else result.folder.path
+    saved = f"report: {result.folder.report}" if result.folder.report.exists() else f"saved: {result.folder.path}"
     out.print(f"  {plain(saved)}", style="dim", soft_wrap=True)
 
 
 def _setting(plan: Plan) -> str:
-    nodes = "1 node" if plan.nodes == 1 else f"{plan.nodes} nodes"
-    return f"{tested(plan)} · {plan.workload.name} · {plan.cluster.name} · {nodes} · seed {plan.seed}"
+    nodes = nodes_in_words([plan.nodes], plan.cluster.name)
+    return f"{tested(plan)}: {workload_in_words([plan.workload.name])}, {nodes}, seed {plan.seed}"
 
 
 def _load(result: Outcome) -> str:
@@ -157,7 +160,12 @@ def _load(result: Outcome) -> str:
     if result.history and not result.experiment.load.has_clients and (periods := command_requests(result.history)):
         sent, served = (sum(period[column] for period in periods) for column in (1, 2))
         return f"{served} of {sent} requests served"
-    return f"{result.stats['ops']} ops: {counts(result.stats)}"
+    return f"{result.stats['ops']} operations: {counts(result.stats)}"
+
+
+def _duration(wall_s: float) -> str:
+    """A stored run that is only checked again has no duration."""
+    return f"; the run took {wall_s:.1f} s" if wall_s else ""
 
 
 def _facts(result: Outcome) -> dict[str, list[str]]:
@@ -222,18 +230,24 @@ def tested(plan: Plan) -> str:
 
 
 def faults(spans: Iterable[FaultDocument]) -> str:
-    """Formats fault counts, such as `partition 4 applied, kill 3 applied 1 skipped`."""
+    """Formats fault counts, such as `partition 4 times, kill once (1 skipped)`."""
     tally: dict[str, Counter[str]] = {}
     for span in spans:
         tally.setdefault(own_faults.kind_of(span), Counter())[span["status"]] += 1
-    return ", ".join(
-        f"{plain(family)} " + " ".join(f"{n} {status}" for status, n in each.items()) for family, each in tally.items()
-    )
+    return ", ".join(f"{plain(family)} {_applications(statuses)}" for family, statuses in tally.items())
+
+
+def _applications(statuses: Counter[str]) -> str:
+    words = {"skipped": "skipped", "indeterminate": "with an unknown effect"}
+    others = ", ".join(f"{statuses[status]} {text}" for status, text in words.items() if statuses[status])
+    applied = {0: "never", 1: "once"}.get(statuses["applied"], f"{statuses['applied']} times")
+    return f"{applied} ({others})" if others else applied
 
 
 def counts(stats: OperationCounts) -> str:
-    """Formats operation counts, such as `4000 ok, 3 failed, 12 indeterminate`."""
-    return f"{stats.get('ok', 0)} ok, {stats.get('fail', 0)} failed, {stats.get('info', 0)} indeterminate"
+    """Formats operation counts, such as `4000 ok, 3 failed, 12 with an unknown outcome`."""
+    unknown = f", {stats['info']} with an unknown outcome" if stats.get("info") else ""
+    return f"{stats.get('ok', 0)} ok, {stats.get('fail', 0)} failed{unknown}"
 
 
 def table(*columns: str) -> Table:

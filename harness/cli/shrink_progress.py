@@ -25,6 +25,6 @@ class ShrinkProgress(Ticker):
         plan = self._plan
         faults = "all" if (ids := listed_faults(plan)) is None else len(ids)
         return (
-            f"shrinking: try {self._limits.made} of at most {self._limits.tries}: faults {faults}, {plan.time:g} s, "
-            f"nodes {plan.nodes}, clients {plan.concurrency}"
+            f"shrinking: try {self._limits.made} of at most {self._limits.tries}: {plan.time:g} s of load, "
+            f"faults: {faults}, nodes: {plan.nodes}, clients: {plan.concurrency}"
         )

@@ -16,6 +16,38 @@ _WORD = re.compile(r"(?<![\w.:])\w+(?![\w.:])")
 """A word that is not part of a reference such as `my_package.checks:lost_writes`."""
 
 
+_PLAIN_WORDS = {
+    "bank": "constant account totals",
+    "catches-up": "catching up after faults",
+    "converges": "convergence",
+    "counter-bounds": "correct counters",
+    "counter-final": "correct counters",
+    "exit-codes": "the test commands",
+    "healthy": "the health checks",
+    "log": "intact message logs",
+    "log-files": "no errors in the logs",
+    "long-fork": "one order of writes for all readers",
+    "loss-window": "the limit on lost writes",
+    "lost-writes": "no lost writes",
+    "no-crash": "no crashes",
+    "set-final": "no lost elements",
+    "set-full": "no lost elements",
+    "total-queue": "queue deliveries",
+    "works-again": "recovery after faults",
+}
+"""What the checkers demand whose names are no terms of the field, or read like the violation."""
+
+
+def claim_in_words(claim: str, target: str, workload: str) -> str:
+    """Names a claim for a reader who need not type it, as in `no lost elements (workload set)`.
+
+    Bundled targets begin an ID with their own name and the workload's. An ID that the user chose stays as it is.
+    """
+    name = claim.removeprefix(f"{target}-{workload}-")
+    words = _PLAIN_WORDS.get(printed(name), printed(name))
+    return words if name == claim else f"{words} (workload {workload})"
+
+
 def printed(name: str) -> str:
     """Returns the printed form of a checker's name, or of a claim's ID that contains one, such as `not-lost_writes`."""
     if "_" not in name:

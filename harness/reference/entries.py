@@ -174,7 +174,7 @@ def _package(name: str) -> Entry:
         summary = "Every fault that the cluster and the target support and that one of the target's claims covers."
         return Entry("nemeses", ALL, summary, facts={"members": plugins.names("nemeses")})
     members = list(PACKAGES[name])
-    summary = f"A package: {', '.join(members[:-1])} and {members[-1]}."
+    summary = f"Short for {', '.join(members[:-1])} and {members[-1]}."
     return Entry(
         "nemeses", name, summary, "The options of a package apply to each of its members.", facts={"members": members}
     )

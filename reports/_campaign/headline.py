@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from splitbrain.harness._explaining.headline import plain
+from splitbrain.harness.batch._headlines import few, under_faults
 from splitbrain.harness.batch.campaign._overview.coverage import Coverage, one_line
 from splitbrain.harness.batch.campaign._situations.text import unclaimed_loss
 from splitbrain.harness.contracts._checker_names import printed
 from splitbrain.harness.contracts._documents.campaign import CampaignDocument, CampaignFailure
 from splitbrain.harness.judging._failures.start_errors import blame
-from splitbrain.reports._headlines import few, under_faults
 
 
 def of_failure(failure: CampaignFailure) -> str:

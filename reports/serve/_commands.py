@@ -12,8 +12,8 @@ from collections.abc import Iterator, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass
 
+from splitbrain.harness.batch._headlines import few
 from splitbrain.harness.batch.campaign._recording import record as campaign_record
-from splitbrain.reports._headlines import few
 from splitbrain.reports.serve import campaigns, gates, links, pair
 from splitbrain.reports.serve.facts import RunFacts
 from splitbrain.reports.serve.query import WORST

@@ -70,7 +70,7 @@ class Experiments:
     def clauses(self, *, has_faults: bool) -> list[str]:
         """Returns the parts of the gate's line that describe the search. Only the JSON names the schedules.
 
-        `has_faults` is whether the claim names any faults. Without them, its schedules are no fault patterns.
+        `has_faults` is whether the claim names any faults. Without them, its schedules are no ways to inject any.
         """
         if self.unsearchable:
             return [f"not searched: {self.unsearchable}"]
@@ -79,12 +79,14 @@ class Experiments:
         clauses = ["tried the tests' faults alone"] if self.test_faults and _NO_FAULTS in self.tried else []
         with_faults = set(self.schedules) - {_NO_FAULTS}
         if has_faults and with_faults:
-            noun = "fault pattern" if len(with_faults) == 1 else "fault patterns"
-            clauses.append(f"tried {len(with_faults.intersection(self.tried))} of {len(with_faults)} {noun}")
+            noun = "way" if len(with_faults) == 1 else "ways"
+            clauses.append(
+                f"tried {len(with_faults.intersection(self.tried))} of {len(with_faults)} {noun} to inject the faults"
+            )
         if outcomes := self.crash_outcomes:
             clauses.append(crash_points.in_words(outcomes))
         if self.no_failover:
             clauses.append(self.no_failover)
         elif lacking := len(set(self.searched) - self.whole):
-            clauses.append(f"{lacking} more had no change of the primary")
+            clauses.append(f"{lacking} more needed a failover, but none occurred")
         return clauses

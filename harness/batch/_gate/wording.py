@@ -6,6 +6,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from splitbrain.harness._explaining import finding_text
+from splitbrain.harness.batch._headlines import few, shortened, under_faults
 from splitbrain.harness.contracts._documents.gate import (
     CaseDocument,
     EarlierFailure,
@@ -23,6 +24,39 @@ _STATES = {
 }
 
 _CONTEXT_CHARS, _QUOTED_CHARS_MAX = 40, 200
+
+
+def headline(document: GateDocument) -> str:
+    """Returns the gate's answer in one sentence."""
+    verdict = document["verdict"]
+    deciding = [case for case in document["cases"] if case["verdict"] == verdict and not case.get("tolerated")]
+    if not deciding:
+        reasons = (objection["why"] for objection in document.get("objections", ()) if objection["verdict"] == verdict)
+        return f"The gate did not pass: {shortened(next(reasons, 'it decided no claim'), 160)}"
+    targets = few((case["target"] for case in deciding), "target")
+    claims = f"{len(deciding):,} claims" if deciding[1:] else f"the claim {shortened(deciding[0]['claim'], 60)}"
+    if verdict == "fail":
+        return f"{targets} violated {claims}"
+    if verdict == "error":
+        return f"An error prevented the test of {claims} about {targets}"
+    if verdict == "inconclusive":
+        return f"The runs did not decide {claims} about {targets}"
+    if with_known := [case["target"] for case in deciding if case["known"]]:
+        return f"{few(with_known, 'target')} showed only known violations"
+    faults = {frozenset((*case["nemeses"], *case.get("test_faults", ()))) for case in deciding}
+    conditions = under_faults(faults.pop()) if len(faults) == 1 else "under the faults that each names"
+    if any(case["shown"] for case in deciding):  # "kept" would hide that a violation was expected, and occurred
+        return f"{targets} behaved as claimed {conditions}"
+    return f"{targets} kept {claims} {conditions}"
+
+
+def result(case: CaseDocument) -> str:
+    """Says what the runs of a case have shown. A violation gets the headline of its finding."""
+    if not (shown := case["shown"]):
+        return case["why"]
+    if case["verdict"] != "fail":
+        return "the claim expects a violation, and a run showed one"
+    return case["why"].replace(shown["message"], explanation(shown)[0])
 
 
 def runs(answer: GateDocument) -> str:
@@ -85,5 +119,5 @@ def follow_up(case: CaseDocument) -> list[str]:
         return []
     return [
         f"to make it a regression test, run: {commands['regression']}",
-        f"after that, to look for it in the previous commit, build that commit and run: {commands['other_build']}",
+        f"to see whether the previous commit has it too, build that commit and run: {commands['other_build']}",
     ]

@@ -41,12 +41,9 @@ class _Progress(Ticker):
         self._verification = verification
 
     def line(self) -> str:
-        verification = self._verification
-        passes = (
-            f": {verification.passed} of {verification.needed} runs have passed"
-            if verification and verification.old
-            else ""
-        )
+        if (verification := self._verification) is None:
+            return "starting"
+        passes = f": {verification.passed} of {verification.needed} runs have passed" if verification.old else ""
         return f"testing whether the earlier failure is gone{passes}"
 
 

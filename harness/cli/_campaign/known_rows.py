@@ -14,7 +14,7 @@ from splitbrain.harness.batch.campaign._isolation import (
     tables_by_target,
 )
 from splitbrain.harness.batch.campaign._recording.record import Record, Run
-from splitbrain.harness.batch.campaign._results.cells import Cell
+from splitbrain.harness.batch.campaign._results.cells import NOT_MEASURED, Cell
 from splitbrain.harness.batch.campaign._situations import table as situation_table
 from splitbrain.harness.batch.campaign._situations import text as situation_text
 
@@ -60,8 +60,8 @@ def _lines(record: Record) -> Iterator[str]:
 
 
 def _line(name: str, headings: Sequence[str], row: Sequence[Cell]) -> str:
-    cells = [f"{heading}: {cell.text}" for heading, cell in zip(headings[1:], row[1:], strict=True)]
-    return " · ".join([name, *cells])
+    cells = zip(headings[1:], row[1:], strict=True)
+    return " · ".join([name, *(f"{heading}: {cell.text}" for heading, cell in cells if cell != NOT_MEASURED)])
 
 
 def _gist(line: str) -> str:

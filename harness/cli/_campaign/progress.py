@@ -19,6 +19,7 @@ from splitbrain.harness.batch.campaign._results.findings import Finding, finding
 from splitbrain.harness.batch.campaign.runner import Runner
 from splitbrain.harness.cli._campaign import wording
 from splitbrain.harness.cli._campaign.known_rows import KnownRows
+from splitbrain.harness.cli._plain_words import workload_in_words
 from splitbrain.harness.cli._progress import share_and_time_left
 from splitbrain.harness.cli._reducing import Reducing
 from splitbrain.harness.cli.output import echo
@@ -93,14 +94,14 @@ class CampaignProgress(Ticker):
         if self._is_test:  # its summary counts the first runs too
             counts = f"{wording.runs(len(ended))} done"
         elif not searched and (measured or self._measuring_expected):
-            counts = f"measuring: {wording.runs(measured)} done"
+            counts = f"measuring the system: {wording.runs(measured)} done"
         else:
             counts = self._counts(searched)
         distinct = len(self._announced_failures(ended))
         parts = [
             counts,
             f"{distinct} distinct failure{'s' * (distinct > 1)}" if distinct else "",
-            ", ".join(dict.fromkeys(f"{plan.target.name} {plan.workload.name}" for plan in plans)),
+            f"now with {workload_in_words(plan.workload.name for plan in plans)}" if plans else "",
         ]
         self._status = " · ".join(filter(None, parts))
 

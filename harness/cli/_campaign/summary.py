@@ -1,5 +1,5 @@
 # mypy: disallow-any-explicit
-"""The default text output of `splitbrain campaign`: its failures, its coverage and the next command, on one screen."""
+"""The default text output of `splitbrain campaign`: its verdict, failures, coverage and next command."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from pathlib import Path
 
 from splitbrain.harness.batch.campaign._overview.crash_points import points_tried
 from splitbrain.harness.batch.campaign._overview.document import ONLY_MEASURED
+from splitbrain.harness.batch.campaign._overview.fault_names import in_words
 from splitbrain.harness.batch.campaign._overview.sentences import missing_failovers
 from splitbrain.harness.cli import show
 from splitbrain.harness.cli._campaign import tables, wording
@@ -18,7 +19,7 @@ from splitbrain.harness.contracts.observations import CRASH, FAILED_RESTART
 from splitbrain.harness.judging._failures.start_errors import blame
 
 _FAILURE_LINES_MAX = 19
-"""With the five closing lines, the failures fill a terminal of 24 lines."""
+"""With the verdict and the four closing lines, the failures fill a terminal of 24 lines."""
 
 _FAILURE_LINES_MIN = 5
 
@@ -37,14 +38,13 @@ def show_summary(found: CampaignDocument, runs_root: Path) -> None:
     table = [] if "mistake" in found else list(tables.table_lines(found, runs_root))
     room = max(_FAILURE_LINES_MAX - len(remarks) - len(table), _FAILURE_LINES_MIN)
     lines = [*_failures(failures, runs_root, room), *remarks]
-    lines += [""] * bool(lines) + table
+    lines = [wording.totals(found, with_experiments=False), *lines, "", *table]
     lines.append(f"coverage: {show.plain(_coverage(found))}")
     if found.get("page"):
         lines.append(f"page:     {show.plain(found['page'])}")
     if path := found.get("claims_file"):
-        lines.append(f"claims:   {show.plain(wording.gate_command(path, found.get('claims_variables', ())))}")
+        lines.append(f"for CI:   {show.plain(wording.gate_command(path, found.get('claims_variables', ())))}")
     lines.append(f"next:     {show.plain(next_step(found, failures, runs_root))}")
-    lines.append(wording.totals(found, with_experiments=False))
     out = show.console()
     for line in lines:
         out.print(line)
@@ -71,7 +71,7 @@ def _failure(failure: CampaignFailure, runs_root: Path, room: int) -> list[str]:
     room -= 1 + len(report)
     message = [f"  {show.plain(first_line(wording.headline(failure)))}"]
     evidence = [f"    {show.plain(line)}" for line in failure.get("story", ())]
-    best_run = [f"  best run: {wording.best_run(failure)}"]
+    best_run = [f"  found:    {wording.best_run(failure)}"]
     symptoms = dict.fromkeys(
         f"{printed(symptom['claim'])}: {symptom['anomaly']}" for symptom in failure.get("also", ())
     )
@@ -113,14 +113,16 @@ def _loads(found: CampaignDocument) -> Iterator[str]:
 
 def _coverage(found: CampaignDocument) -> str:
     tried, total = (sum(account[name] for account in found["experiments"].values()) for name in ("tried", "total"))
-    parts = [f"{tried:,} of {total:,} combinations of claim, fault and place tried"]
+    parts = [f"{tried:,} of {total:,} checks made (one for each claim, kind of fault and part of the system)"]
     if not total:
         parts = ["only overload, at the loads above" if found["overload"] else "not counted"]
     if points := points_tried(found["experiments"].values()):
         parts.append(points)
     possible = [fault for fault in found["untried"] if fault.get("is_possible")]
-    for heading, is_measured in (("untried faults", False), ("measured, but not searched", True)):
-        families = sorted({fault["family"] for fault in possible if (fault["why"] == ONLY_MEASURED) is is_measured})
+    for heading, is_measured in (("untried faults", False), ("tried only for the table", True)):
+        families = sorted(
+            {in_words(fault["family"]) for fault in possible if (fault["why"] == ONLY_MEASURED) is is_measured}
+        )
         if families:
             more = f" and {len(families) - _FAMILIES_MAX} more" if families[_FAMILIES_MAX:] else ""
             parts.append(f"{heading}: {', '.join(families[:_FAMILIES_MAX])}{more}")

@@ -14,7 +14,7 @@ from splitbrain.harness.batch.campaign._isolation import (
     phenomena_by_target,
     tables_by_target,
 )
-from splitbrain.harness.batch.campaign._results.cells import NOT_TESTED, Cell, Proof, Rows, proofs
+from splitbrain.harness.batch.campaign._results.cells import NOT_MEASURED, NOT_TESTED, Cell, Proof, Rows, proofs
 from splitbrain.harness.batch.campaign._situations import text as situation_text
 from splitbrain.harness.batch.campaign._situations.catalogue import FAILOVERS
 from splitbrain.harness.cli import show
@@ -51,7 +51,7 @@ def known_failover_lines(found: CampaignDocument) -> Iterator[str]:
     known = [row for row in found.get("situations", ()) if row["situation"] in names and row["outage"]]
     for target, table in situation_text.by_target(known).items():
         yield f"[bold]what each fault costs {show.plain(target)}[/], as far as it was measured"
-        yield from _aligned(situation_text.HEADINGS, table.rows, range(len(situation_text.HEADINGS)))
+        yield from _aligned(situation_text.HEADINGS, table.rows, _measured_columns(table.rows))
         yield from (f"  {show.plain(note)}" for note in table.notes)
 
 
@@ -81,7 +81,7 @@ def _by_run(row: Sequence[Cell]) -> list[Proof]:
 def _situations(table: situation_text.Table, runs_root: Path) -> Iterator[str]:
     tested = [row for row in table.rows if NOT_TESTED not in row and situation_text.ONLY_COMBINED not in row]
     if tested:
-        yield from _aligned(situation_text.HEADINGS, tested, range(len(situation_text.HEADINGS)))
+        yield from _aligned(situation_text.HEADINGS, tested, _measured_columns(tested))
     for note in table.notes:
         yield f"  {show.plain(note)}"
     if combined := [row[0].text for row in table.rows if situation_text.ONLY_COMBINED in row]:
@@ -92,6 +92,11 @@ def _situations(table: situation_text.Table, runs_root: Path) -> Iterator[str]:
         yield f"  not tested: {show.plain(sentence)}"
     for proof in table.damage[:_DAMAGE_MAX]:
         yield f"  {show.plain(_with_report(proof._replace(text=proof.text[:_SENTENCE_CHARS_MAX]), runs_root))}"
+
+
+def _measured_columns(rows: Rows) -> list[int]:
+    """Leaves out what does not apply, such as the failovers of a store without a primary."""
+    return [place for place, cells in enumerate(zip(*rows, strict=True)) if any(one != NOT_MEASURED for one in cells)]
 
 
 def _aligned(headings: Sequence[str], rows: Rows, order: Sequence[int]) -> Iterator[str]:

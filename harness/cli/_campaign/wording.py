@@ -7,9 +7,11 @@ import shlex
 from collections.abc import Sequence
 from pathlib import Path
 
+from splitbrain.harness.batch.campaign._overview import fault_names
 from splitbrain.harness.batch.campaign._overview.sentences import caveats, changes
 from splitbrain.harness.batch.campaign._results.undisturbed import WHY_UNDISTURBED
 from splitbrain.harness.cli import show
+from splitbrain.harness.cli._plain_words import workload_in_words
 from splitbrain.harness.contracts._checker_names import printed
 from splitbrain.harness.contracts._documents.campaign import CampaignDocument, CampaignFailure, MissingFault
 from splitbrain.harness.contracts.verdict import Verdict
@@ -30,7 +32,8 @@ def named(failure: CampaignFailure) -> str:
 def in_words(failure: CampaignFailure) -> str:
     """Names a failure, as plain text."""
     about = ": ".join(filter(None, (failure.get("subject"), failure["cause"])))
-    name = f"{failure['target']}: {printed(failure['claim'])}: {failure['anomaly']} in {failure['workload']}"
+    workload = workload_in_words([failure["workload"]])
+    name = f"{failure['target']}: {printed(failure['claim'])}: {failure['anomaly']}, with {workload}"
     return f"{name} ({about})" if about else name
 
 
@@ -40,8 +43,8 @@ def headline(failure: CampaignFailure) -> str:
 
 
 def best_run(failure: CampaignFailure) -> str:
-    under = ", ".join(failure["nemeses"]) or "no faults"
-    return f"seed {failure['seed']} under {show.plain(under)}"
+    faults = ", ".join(map(fault_names.in_words, failure["nemeses"])) or "no faults"
+    return f"seed {failure['seed']}, with {show.plain(faults)}"
 
 
 def findings_command(found: CampaignDocument, runs_root: Path) -> str:
@@ -81,11 +84,11 @@ def change_lines(found: CampaignDocument) -> list[str]:
 def gate_command(claims_file: str, variables: Sequence[str]) -> str:
     """Returns the command that checks what a campaign has measured, as plain text."""
     needs = f"; {stand_ins.advice(variables)}" if variables else ""
-    return f"{shlex.join(['splitbrain', 'gate', claims_file])}  # keeps what held{needs}"
+    return f"{shlex.join(['splitbrain', 'gate', claims_file])}  # checks again what passed here{needs}"
 
 
 def totals(found: CampaignDocument, *, with_experiments: bool) -> str:
-    """Returns the last line, which has the verdict."""
+    """Returns the line that has the verdict."""
     verdicts = ", ".join(
         f"{found['verdicts'][one.value]} {one.value}" for one in reversed(Verdict) if found["verdicts"][one.value]
     )

@@ -9,6 +9,7 @@ from rich.console import Console
 
 from splitbrain.harness.batch._comparing import conditions
 from splitbrain.harness.cli import show
+from splitbrain.harness.cli._plain_words import nodes_in_words, workload_in_words
 from splitbrain.harness.contracts._documents.comparison import (
     TargetFigures,
 )
@@ -33,14 +34,13 @@ def verdict(column: TargetFigures) -> Verdict:
 def caption(experiments: Sequence[Experiment], seeds: Sequence[int]) -> str:
     plans = [experiment.plan for experiment in experiments]
     plan = plans[0]
-    workloads = ", ".join(dict.fromkeys(each.workload.name for each in plans))
-    sizes = sorted({each.nodes for each in plans})
-    nodes = "1 node" if sizes == [1] else f"{' or '.join(map(str, sizes))} nodes"
+    workloads = workload_in_words(each.workload.name for each in plans)
+    nodes = nodes_in_words((each.nodes for each in plans), plan.cluster.name)
     has_regions = len(plan.regions) > 1 and conditions.has_own_regions(experiments[0])
     regions = f" in {len(plan.regions)} regions" if has_regions else ""
     faults = " or ".join(dict.fromkeys(", ".join(each.families) or "none" for each in plans))
     used = f"seed {seeds[0]}" if len(seeds) == 1 else f"seeds {seeds[0]} to {seeds[-1]}"
-    return f"{workloads} on {plan.cluster.name}, {nodes}{regions}, {plan.time:g} s, faults: {faults}, {used}"
+    return f"{workloads}, {nodes}{regions}, {plan.time:g} s of load, faults: {faults}, {used}"
 
 
 def console() -> Console:

@@ -33,15 +33,14 @@ def time_refused(refused: RefusedClientsDocument) -> str:
     return "at least " * refused["is_open"] + seconds(refused["seconds"])
 
 
-def _by_nodes(refused: RefusedClientsDocument) -> str:
+def _by_nodes(refused: RefusedClientsDocument, preposition: str = "") -> str:
     """That a node which is down or cut off serves only after the heal goes without saying."""
     nodes = refused["nodes"]
     named = f"{len(nodes)} nodes" if len(nodes) > _NODES_NAMED_MAX else "+".join(nodes) or "clients"
+    duration = preposition + time_refused(refused)
     if refused["side"] != "connected":
-        return f"{named} ({refused['side']}) {time_refused(refused)}"
-    return f"{named} {time_refused(refused)}" + " (until the heal)" * (
-        refused["lasts_until_heal"] and not refused["is_open"]
-    )
+        return f"{named} ({refused['side']}) {duration}"
+    return f"{named} {duration}" + " (until the heal)" * (refused["lasts_until_heal"] and not refused["is_open"])
 
 
 def refusals(
@@ -51,15 +50,20 @@ def refusals(
     return NOT_MEASURED if sides is None else ", ".join(map(describe, sides)) or "none"
 
 
-def line(impact: Impact, doubts: Mapping[str, str], *, has_one_node: bool = False) -> str:
-    """States the failovers, the longest outage, the losses, the refusals, and a disagreement of the replicas."""
+def line(impact: Impact, doubts: Mapping[str, str], *, has_one_node: bool = False, with_uncounted: bool = True) -> str:
+    """States the failovers, the longest outage, the losses, the refusals, and a disagreement of the replicas.
+
+    Unless it is `with_uncounted`, it says nothing about losses if none was seen and some could have been missed.
+    """
+    has_losses = with_uncounted or impact.lost_writes or impact.is_loss_exact or not impact.acknowledged_writes
     parts = [
         "" if has_one_node else _failovers(impact),
         _outage(impact, doubts.get("outage", "")),
-        losses(impact, doubts.get("lost_writes", "")) + lasting(impact.loss_duration_s),
+        losses(impact, doubts.get("lost_writes", "")) + lasting(impact.loss_duration_s) if has_losses else "",
     ]
     if impact.refused_clients and not has_one_node:
-        parts.append(f"writes refused: {refusals(impact.refused_clients_json())}")
+        sides = refusals(impact.refused_clients_json(), lambda refused: _by_nodes(refused, "for "))
+        parts.append(f"writes refused by {sides}")
     if impact.rival_primaries:
         parts.append(rivalry(impact.rival_primaries))
     elif impact.replicas_agree is False:

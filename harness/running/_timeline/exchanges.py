@@ -204,6 +204,7 @@ def read(run: RunFolder) -> tuple[list[Entry], list[str]]:
             stored = (reading.parse(ExchangeLine, line, name, line=number) for number, line in enumerate(lines, 2))
             return [Entry.of({**exchange, "kind": EXCHANGE}) for exchange in stored], header["notes"]
     except FileNotFoundError:
-        return [], ["Exchanges were not recorded. For a simulated run, `splitbrain report --exchanges RUN` adds them."]
+        remedy = "For a simulated run, `splitbrain report --exchanges RUN` adds them."
+        return [], [f"Network messages were not recorded. {remedy}"]
     except (OSError, UsageError) as problem:
         return [], [f"The exchanges cannot be read ({problem})."]

@@ -13,7 +13,7 @@ from splitbrain.harness._explaining.story.words import joined
 from splitbrain.harness.batch.campaign._overview.fault_names import in_words
 from splitbrain.harness.batch.campaign._search.account import State
 from splitbrain.harness.batch.campaign._search.scope import TOO_HARSH
-from splitbrain.harness.contracts._checker_names import printed
+from splitbrain.harness.contracts._checker_names import claim_in_words, printed
 from splitbrain.harness.contracts._documents.campaign import CampaignDocument, EssentialDocument
 from splitbrain.harness.contracts._documents.experiments import ExperimentDocument
 
@@ -73,7 +73,7 @@ def rows(found: CampaignDocument) -> Iterator[tuple[str, str]]:
     if missing:
         yield "missing", one_line((essential["text"], essential["role"]) for essential in missing)
     if coverage.held:
-        yield "held", listed(coverage.held)
+        yield "passed", _claims_in_words(found, coverage.held)
     yield from _labelled("tried", _tried(coverage, done, _families(missing)))
     yield from _labelled("untried", _untried(found, coverage, _families(missing)))
 
@@ -93,7 +93,7 @@ def _untried(found: CampaignDocument, coverage: Coverage, missing: Sequence[str]
     if faults := _without(coverage.untried_faults, missing):
         yield _faults(faults)
     if coverage.untried_claims:
-        yield f"any fault against {listed(coverage.untried_claims)}"
+        yield f"any fault against {_claims_in_words(found, coverage.untried_claims)}"
     has_more = any(account["untried"] for account in found["experiments"].values())
     if has_more and coverage.tried and not (faults or coverage.untried_claims):
         yield "other timings and combinations of these faults"
@@ -122,6 +122,15 @@ def _of_roles(roles: Sequence[str]) -> str:
 def listed(names: Sequence[str], separator: str = ", ") -> str:
     more = len(names) - NAMES_MAX
     return separator.join(names) if more <= 1 else f"{separator.join(names[:NAMES_MAX])} and {more:,} more"
+
+
+def _claims_in_words(found: CampaignDocument, claims: Sequence[str]) -> str:
+    words = {
+        printed(experiment["claim"]): claim_in_words(experiment["claim"], target, experiment["workload"])
+        for target, account in found["experiments"].items()
+        for experiment in account["each"]
+    }
+    return listed(list(dict.fromkeys(words.get(claim) or claim_in_words(claim, "", "") for claim in claims)))
 
 
 def _labelled(label: str, lines: Iterable[str]) -> Iterator[tuple[str, str]]:

@@ -24,7 +24,7 @@ FILE_SUFFIXES = (".yaml", ".yml")
 _WORD = re.compile(r"(?P<name>\S+?|.+?\.ya?ml):(?P<options>\s*[A-Za-z_][\w-]*\s*=.*)", re.IGNORECASE | re.DOTALL)
 _REFERENCE = re.compile(r"[\w.]+:[A-Za-z_][\w.]*")
 _TOKEN = re.compile(r"""(?<=[=\[{,: ])(?:"(?:[^"\\]|\\.)*"|'[^']*')|.""", re.DOTALL)
-_EXPECTED = "expected NAME:option=value,option=value, such as quorum:r=1,w=1"
+_EXPECTED = "expected NAME:option=value,option=value, such as quorum:n=5,r=1"
 
 
 def name_and_options(raw: object) -> tuple[str, dict[str, Any]]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Set
 
 from splitbrain.harness.batch._comparing.wording import listed
-from splitbrain.reports.text import brief, count
+from splitbrain.harness.contracts.foreign_text import printable
 
 _NAMES_MAX = 4
 """With more names in one list, a headline takes over two lines."""
@@ -13,10 +13,15 @@ _NAMES_MAX = 4
 
 def few(names: Iterable[str], noun: str) -> str:
     """Lists the distinct names, or counts them if they are many."""
-    distinct = [brief(name, 40) for name in dict.fromkeys(names)]
+    distinct = [shortened(name, 40) for name in dict.fromkeys(names)]
     if len(distinct) > _NAMES_MAX:
-        return count(len(distinct), noun)
+        return f"{len(distinct):,} {noun}s"
     return listed(distinct, "and") if distinct else ""
+
+
+def shortened(text: str, chars_max: int) -> str:
+    """Puts untrusted text on one line, and marks a cut with an ellipsis."""
+    return printable(text[:chars_max]) + "…" * (len(text) > chars_max)
 
 
 def under_faults(families: Set[str]) -> str:
