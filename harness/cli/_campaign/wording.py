@@ -7,8 +7,8 @@ import shlex
 from collections.abc import Sequence
 from pathlib import Path
 
-from splitbrain.harness.batch.campaign._overview import fault_names
-from splitbrain.harness.batch.campaign._overview.sentences import caveats, changes
+from splitbrain.harness.batch.campaign import _overview
+from splitbrain.harness.batch.campaign._overview import caveats, changes
 from splitbrain.harness.batch.campaign._results.undisturbed import WHY_UNDISTURBED
 from splitbrain.harness.cli import show
 from splitbrain.harness.cli._plain_words import workload_in_words
@@ -43,7 +43,7 @@ def headline(failure: CampaignFailure) -> str:
 
 
 def best_run(failure: CampaignFailure) -> str:
-    faults = ", ".join(map(fault_names.in_words, failure["nemeses"])) or "no faults"
+    faults = ", ".join(map(_overview.in_words, failure["nemeses"])) or "no faults"
     return f"seed {failure['seed']}, with {show.plain(faults)}"
 
 
