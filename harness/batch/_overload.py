@@ -86,6 +86,8 @@ class TippingPoint(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's ba
 # The system under test, and the plans that put it under load.
 
 _SHARE = 0.9
+"""The share of its throughput that a system must regain by default. It leaves room for chance and for a short queue."""
+
 _RECOVERY_FACTOR = 10
 """By default, a recovery may take this many times as long as its trigger.
 
@@ -276,6 +278,7 @@ _GROWTH_MAX = 4
 """The most by which one load exceeds the last. A low utilization is measured imprecisely."""
 
 _CALM_RUNS_MAX = 6
+"""The runs that look for the highest served load. The triggers need the rest of the search's runs."""
 
 _RATE_MAX = 2000
 """The highest load. A run of real programs then takes minutes."""

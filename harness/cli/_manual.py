@@ -225,19 +225,45 @@ _EXCERPT_WORDS = 28
 """This many words fill about two lines."""
 
 _CONTEXT_WEIGHT = 0.5
-"""The weight of a section's heading, links and page. They name its topic, but only its own text can hold an answer."""
+"""The weight of a section's links and page. They name its topic, but only the section itself can hold an answer."""
 
 _STOP_WORD = re.compile(
     r"about|after|all|also|am|an?|and|any|are|as|at|be|been|before|but|by|can|could|did|do|does|doesn|don|for|from|get"
     r"|give|had|has|have|how|i|if|in|into|is|isn|it|its|make|me|much|my|no|not|of|on|or|our|out|s|should|so|some|t|than"
     r"|that|the|their|them|then|there|these|they|this|to|us|use|was|we|were|what|when|where|whether|which|while|who|why"
-    r"|will|with|works?|would|you|your"
+    r"|will|with|works?|would|you|your|between|means?|want|way|possible|splitbrain"
 )
 """Matches the words that only make a question. The manual seldom says `my`, so that word would weigh the most."""
 
-_PAGE_WEIGHTS = {"questions": 1.5}
+_SYNONYMS = (
+    ("postgres", "postgresql"),
+    ("mongo", "mongodb"),
+    ("mac", "macos", "macbook", "osx"),
+    ("k8s", "kubernetes"),
+    ("reproduce", "replay", "rerun"),
+    ("minimize", "minimise", "shrink"),
+    ("leader", "primary"),
+    ("nemesis", "nemeses"),
+    ("netsplit", "partition"),
+    ("app", "application"),
+    ("spec", "specification", "description"),
+    ("swagger", "openapi"),
+    ("licence", "license"),
+    ("custom", "own"),
+    ("delete", "remove"),
+    ("password", "credential"),
+    ("ssl", "tls"),
+    ("skew", "drift"),
+    ("pipeline", "ci"),
+    ("golang", "go"),
+    ("javascript", "js", "typescript"),
+)
+"""Words that mean the same in a question, but that the stemmer does not join."""
+
+_PAGE_WEIGHTS = {"questions": 1.5, "benchmarks": 0.7, "database-promises": 0.7}
 """A short answer comes before the longer section that it links to, although its own link raises that section's score.
-A higher weight would put a short answer first even for a query such as `gate`, which names a page."""
+A higher weight would put a short answer first even for a query such as `gate`, which names a page.
+The long tables of measurements and of vendors' promises mention many words that they do not explain."""
 
 _LAST_PAGE = "upgrading"
 """This page mentions every subject in passing. It comes last, unless the query is about upgrading."""
@@ -260,7 +286,7 @@ class _Entry:
 
 def search(pages: Mapping[str, str], query: str) -> list[FoundSection]:
     """Returns the best sections that have any word of the query, in any inflection. `pages` maps names to Markdown."""
-    expression = " OR ".join(f'"{word}"' for word in _keywords(query))
+    expression = " OR ".join(f'"{word}"' for word in _with_synonyms(_keywords(query)))
     if not expression:
         return []
     best = _few_of_each_page(_ranked(_entries(pages), expression))
@@ -272,6 +298,11 @@ def _keywords(text: str) -> list[str]:
     """Returns the words that carry meaning, or all words if none does."""
     words = list(dict.fromkeys(re.findall(r"[^\W_]+", text.lower())))
     return [word for word in words if not _STOP_WORD.fullmatch(word)] or words
+
+
+def _with_synonyms(words: Sequence[str]) -> list[str]:
+    forms = {form for word in words for form in (word, word.removesuffix("s"))}
+    return list(dict.fromkeys([*words, *(one for group in _SYNONYMS if not forms.isdisjoint(group) for one in group)]))
 
 
 def _entries(pages: Mapping[str, str]) -> list[_Entry]:
@@ -318,8 +349,8 @@ def _ranked(entries: Sequence[_Entry], expression: str) -> list[_Entry]:
     pages = _scores(expression, [(page, " ".join(parts)) for page, parts in texts_of_pages.items()])
 
     def score(entry: _Entry) -> float:
-        context = headings.get(entry, 0) + links.get(entry, 0) + pages.get(entry.page, 0)
-        total = texts.get(entry, 0) + passages.get(entry, 0) + _CONTEXT_WEIGHT * context
+        context = links.get(entry, 0) + pages.get(entry.page, 0)
+        total = texts.get(entry, 0) + passages.get(entry, 0) + headings.get(entry, 0) + _CONTEXT_WEIGHT * context
         return total * _PAGE_WEIGHTS.get(entry.page, 1)
 
     return sorted((entry for entry in entries if entry in texts or entry in links), key=score, reverse=True)
