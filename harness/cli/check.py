@@ -165,7 +165,7 @@ def _show(document: CheckDocument, result: Result, history: History, ignored: Co
     out = show.console()
     model = show.plain(printed(result.model))
     why = f"{show.plain(result.why)} ({document['seconds']:.3f} s)"
-    out.print(f"{show.verdict(result.verdict.value)}  {document['ops']} ops, {model}: {why}")
+    out.print(f"{show.verdict(result.verdict.value)}  {document['ops']} operations, {model}: {why}")
     if document["flow"]:
         out.print(f"  only the flow {show.plain(document['flow'])} was checked")
     if document["independent"]:

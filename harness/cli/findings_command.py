@@ -15,6 +15,8 @@ import click
 from splitbrain.harness.cli._options.batch_options import batch_options, limit_s
 from splitbrain.harness.cli._options.options import json_option, runs_option
 from splitbrain.harness.cli._options.run_argument import LATEST
+from splitbrain.harness.cli._plain_words import workload_in_words
+from splitbrain.harness.cli._prose import say
 from splitbrain.harness.cli.output import echo, saving
 from splitbrain.harness.contracts._checker_names import printed
 
@@ -78,10 +80,12 @@ def command(
     for place, finding in enumerate(distinct):
         reported.append(one := _report(finding, runs_root, tries, whole, len(distinct) - place, jobs))
         if not as_json:
-            where = one["report"] or f"no report: {one['problem']}"
+            where = f"report: {one['report']}" if one["report"] else f"no report: {one['problem']}"
             about = f" ({one['subject']})" if one["subject"] else ""
             claim = printed(one["claim"])
-            echo(printable(f"{one['target']}: {claim}: {one['anomaly']} in {one['workload']}{about}: {where}"))
+            workload = workload_in_words([one["workload"]])
+            say(printable(f"{one['target']}: {claim}: {one['anomaly']}, with {workload}{about}"))
+            say(printable(f"  {where}"))
     code = 1 if reported else 0
     table = _write_isolation_table(name, record, runs_root)
     if as_json:
@@ -89,7 +93,7 @@ def command(
         echo(json.dumps(document))
         return code
     if not reported:
-        echo(printable(f"campaign {name} has no failures"))
+        say(printable(f"campaign {name} has no failures"))
     if table:
         echo(printable(f"isolation table: {table}"))
     return code

@@ -16,6 +16,7 @@ import click
 from splitbrain.harness.cli import output
 from splitbrain.harness.cli._options.options import json_option, stored_runs_option
 from splitbrain.harness.cli._options.run_argument import run_argument
+from splitbrain.harness.cli._prose import fitted
 from splitbrain.harness.contracts._checker_names import printed
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.foreign_text import printable
@@ -108,7 +109,8 @@ def _line(entry: Entry) -> str:
     text = (
         entry.text + (f"  => {entry.reply}" if entry.reply else "") + (f"  ({entry.outcome})" if entry.outcome else "")
     )
-    return printable(f"{time:>11} {entry.kind:<9} {label}  {text}", keep="\t") + "\n"
+    head = f"{time:>11} {entry.kind:<9} "
+    return fitted(printable(f"{head}{label}  {text}", keep="\t"), sys.stdout, len(head)) + "\n"
 
 
 def _as_json(entries: Iterable[Entry], notes: Sequence[str]) -> Iterator[str]:

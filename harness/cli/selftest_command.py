@@ -130,6 +130,7 @@ def _show(card: Scorecard) -> None:
     out = show.console()
     if not out.is_terminal:
         out.width = 200  # wrapped columns would be hard to search in a log
+    out.print(f"{show.verdict(card.verdict.value)}  {card.summary()}; {card.wall_s:g} s")
     if card.bugs:
         table = show.table("store", "bug", "found", "seeds", "virtual s", "wall s", "faults", "workload", "found as")
         for row in card.bugs:
@@ -148,11 +149,10 @@ def _show(card: Scorecard) -> None:
         out.print(table)
     if card.trials:
         verdicts = list(card.trials[0].verdicts)
-        table = show.table("store", "trial", "workload", "faults", "runs", *verdicts, "wall s/run")
+        table = show.table("correct store", "workload", "faults", "runs", *verdicts, "seconds per run")
         for trial in card.trials:
             table.add_row(
                 show.plain(trial.target),
-                str(trial.trial),
                 show.plain(trial.workload),
                 show.plain(", ".join(trial.nemeses)),
                 str(trial.runs),
@@ -162,4 +162,3 @@ def _show(card: Scorecard) -> None:
         out.print(table)
     for lost in card.lost:
         out.print(f"crashed: {show.plain(lost.name)}: {show.plain(lost.why)}")
-    out.print(f"{show.verdict(card.verdict.value)}  {card.summary()}; {card.wall_s:g} s")

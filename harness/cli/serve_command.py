@@ -7,6 +7,7 @@ from pathlib import Path
 import click
 
 from splitbrain.harness.cli._options.options import runs_option
+from splitbrain.harness.cli._prose import say
 from splitbrain.harness.cli.output import echo
 
 
@@ -36,6 +37,6 @@ def command(runs_root: Path, host: str, port: int) -> None:
         runs_root,
         host,
         port,
-        lambda address: echo(f"{runs_root} is served at {address} (Ctrl-C to stop)"),
+        lambda address: say(f"{runs_root} is served at {address} (Ctrl-C to stop)"),
         lambda warning: echo(f"splitbrain: {warning}", err=True),
     )

@@ -115,7 +115,7 @@ def test_a_report_that_cannot_be_written_is_named_and_costs_no_verdict(
         done = splitbrain(*words, place)
         assert done.returncode == code
         assert f"splitbrain: cannot write {place}: {why}" in done.stderr
-        assert "2 ops, " in done.stdout, "the answer is there"
+        assert "2 operations, " in done.stdout, "the answer is there"
 
 
 def test_a_run_whose_folder_takes_no_report_is_no_pass(splitbrain: Splitbrain) -> None:

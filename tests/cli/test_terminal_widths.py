@@ -5,13 +5,18 @@ from __future__ import annotations
 import os
 import pty
 import re
+import signal
 import subprocess
 import sys
 from collections.abc import Sequence
 from contextlib import suppress
+from pathlib import Path
 
+import click
 import pytest
 from cli.conftest import TIMEOUT_S, Splitbrain
+
+from splitbrain.harness.cli.main import cli
 
 WIDTHS = (60, 80, 100)
 
@@ -31,6 +36,7 @@ claims:
     "plan.yaml": "time: 5s",
     "compose.yaml": "services: {db: {image: redis, command: /in-the-image.conf}}",
 }
+_NODE = Path(__file__).parents[1] / "targets" / "maelstrom_nodes" / "node.py"
 RUN = f"run multi-leader {_SMALL} --seed 1 --expect linearizable"
 COMMANDS = {
     "list": ["list", "list targets", "list bugs raft", "list faults partition"],
@@ -47,13 +53,28 @@ COMMANDS = {
     "compare": [f"compare quorum multi-leader {_SMALL} --seed 1 --seeds 1 --jobs 1"],
     "campaign": ["campaign multi-leader --nodes 3 --cpu-budget 2s --jobs 1 --name at-{width}"],
     "test": ["test multi-leader --cpu-budget 2s --jobs 1 --runs runs-{width}"],
+    "pass": [f"run raft {_SMALL} --seed 1", "logs --kind fault,phase", "report", "serve --port 0"],
+    "machine": ["doctor", "linux list"],
+    "findings": [
+        "campaign crdt --bug forgets-removals --workload cart --seeds 1 --jobs 1 --name at-{width}",
+        "findings at-{width} --tries 1 --cpu-budget 3s --jobs 1",
+    ],
+    "others": [
+        f"maelstrom test -w echo --bin {_NODE} --node-count 1 --time-limit 1",
+        "selftest crdt --bug forgets-removals --clean-seeds 0 --jobs 1",
+    ],
 }
+DATA = {"history", "completion"}
+"""The commands whose output is for other programs, and must not be wrapped."""
+
+_SERVING = b"stop)"
+"""The end of the last line of `serve`, which then waits for Ctrl-C."""
 
 
 def screen(splitbrain: Splitbrain, argv: Sequence[str], width: int) -> list[str]:
     """Returns the lines that a program leaves on a terminal."""
     reader, writer = pty.openpty()
-    given = splitbrain.environment(TERM="xterm", COLUMNS=str(width))
+    given = splitbrain.environment(TERM="xterm", COLUMNS=str(width), DOCKER_HOST=f"unix://{splitbrain.folder}/none")
     given.pop("CI", None)
     seen = b""
     with (
@@ -64,7 +85,9 @@ def screen(splitbrain: Splitbrain, argv: Sequence[str], width: int) -> list[str]
         with suppress(OSError):  # how a pseudo-terminal says that nobody is left to write
             while piece := terminal.read(4096):
                 seen += piece
-        assert running.wait(TIMEOUT_S) in range(4), seen
+                if seen.rstrip().endswith(_SERVING):
+                    running.send_signal(signal.SIGINT)
+        assert running.wait(TIMEOUT_S) in range(4) or _SERVING in seen or "linux" in argv, seen
     return [_CONTROL.sub("", _ERASED.sub("", line)).rstrip() for line in seen.decode().split("\r\n")]
 
 
@@ -84,6 +107,11 @@ def project(splitbrain: Splitbrain) -> Splitbrain:
     for name, text in FILES.items():
         (splitbrain.folder / name).write_text(text)
     return splitbrain
+
+
+def test_every_command_is_covered() -> None:
+    covered = {command.split()[0] for commands in COMMANDS.values() for command in commands}
+    assert set(cli.list_commands(click.Context(cli))) <= covered | DATA
 
 
 @pytest.mark.parametrize("subject", COMMANDS)

@@ -76,7 +76,7 @@ def lines_of(folder: Path, **fields: Any) -> str:
 def test_the_line_of_a_run_has_its_operations_and_faults(tmp_path: Path) -> None:
     seen = lines_of(tmp_path, target="raft")
     assert "raft: load" in seen
-    assert " ops, " in seen
+    assert " operations, " in seen
     assert "partition-" in seen
     assert "s left" in seen
     assert re.search(r"linearizable: no violation in [1-9][\d,]* ops", seen)
