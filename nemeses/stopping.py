@@ -72,7 +72,7 @@ class Hits:
         }
         words = " and ".join(_PHRASES[self.event].format(node=node, file=file) for node, file in self.files.items())
         return Injection(
-            {"nodes": nodes, "aimed": words or f"after waiting in vain for {self.event}"}, {**evidence, **met}
+            {"nodes": nodes, "aimed": words or f"although no {self.event} occurred"}, {**evidence, **met}
         )
 
 

@@ -106,5 +106,5 @@ def test_the_files_of_the_first_start_can_be_synced_before_the_load(tmp_path: Pa
 def test_a_fault_whose_event_never_came_says_so() -> None:
     evidence = {"n1": Evidence(Status.APPLIED, {"state": "stopped"})}
     injection = Hits("before-rename").injection(["n1"], evidence)
-    assert injection.resolved["aimed"] == "after waiting in vain for before-rename"
+    assert injection.resolved["aimed"] == "although no before-rename occurred"
     assert injection.nodes == evidence

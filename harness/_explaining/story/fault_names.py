@@ -144,7 +144,8 @@ def _cut(drops: object) -> str:
 def _moment(fault: FaultSpan) -> str:
     """Returns the event for which a stop has waited, without the circumstances that follow it."""
     moment = str(fault.resolved.get("moment") or fault.resolved.get("aimed") or "")
-    if not moment or moment.startswith("after waiting in vain") or not fault.has(Effect.RESTARTS):
+    has_missed = moment.startswith(("although no ", "after waiting in vain"))  # the latter in runs of 0.8.0
+    if not moment or has_missed or not fault.has(Effect.RESTARTS):
         return ""
     event = re.split(r", | \(| and (?=just |while )", moment)[0]
     return f" {event}" + "".join(re.findall(r" \(on \S+\)$", moment))

@@ -164,7 +164,7 @@ class _Command(Timing):
         board = scene.commands()
         running = await board.next(min(board.gap_s, PATIENCE_S_MAX))
         if running is None:
-            return {"timed": "after waiting in vain for an operator command"}
+            return {"timed": "although no operator command ran"}
         if "aim" not in draw:  # an aimed fault waits for its own event
             await running.progress(Random(f"command/{draw.get('seed')}").uniform(0, _COMMAND_SHARE_MAX))
         draw[OPERATED] = [running.node]
