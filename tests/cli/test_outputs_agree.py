@@ -95,10 +95,12 @@ def assert_figures_agree(losses: str, outage: str, impact: dict[str, Any]) -> No
 
 def assert_terminal_agrees(printed: str, verdict: dict[str, Any]) -> None:
     [line] = re.findall(r"(?m)^  impact: .*", printed)
-    assert_figures_agree(line, line, verdict["impact"])
+    is_omitted = verdict["verdict"] == "pass" and not re.search("lost|loss|no write was", line)
+    assert_figures_agree("not measured" if is_omitted else line, line, verdict["impact"])
     tally = Counter[str]()
-    for number, status in re.findall(r"(\d+) (\w+)", "".join(re.findall(r"(?m)^  faults: .*", printed))):
-        tally[status] += int(number)
+    faults = "".join(re.findall(r"(?m)^  faults: .*", printed)).replace(" once", " 1 times")
+    for number, word in re.findall(r"(\d+) (\w+)", faults):
+        tally[{"times": "applied", "with": "indeterminate"}.get(word, word)] += int(number)
     assert tally == Counter(fault["status"] for fault in verdict["faults"])
 
 

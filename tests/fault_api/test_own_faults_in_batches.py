@@ -86,7 +86,7 @@ def test_a_result_names_the_test_once_and_the_fault_by_its_call(
     show.outcome(failed(tmp_path))
     printed = capsys.readouterr().out
     assert "command-failed: story: retry failed" in printed
-    assert "faults: intercept 1 applied" in printed
+    assert "faults: intercept once" in printed
     assert "kinds hit" not in printed
 
 

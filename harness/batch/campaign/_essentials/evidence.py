@@ -67,7 +67,8 @@ def counted_runs(record: Record, call: int) -> list[Run]:
 
 
 def _has_result(essentials: Iterable[Essential], runs: Sequence[Run]) -> bool:
-    return any(run.failures for run in runs) or all(is_done(essential, runs) for essential in essentials)
+    has_found_something = any(run.failures or run.is_unexplained_outage for run in runs)
+    return has_found_something or all(is_done(essential, runs) for essential in essentials)
 
 
 def is_done(essential: Essential, runs: Sequence[Run]) -> bool:
@@ -92,7 +93,7 @@ def has_place(essential: Essential, runs: Iterable[Run]) -> bool:
 
 def _judged_hits(essential: Essential, run: Run) -> dict[Disturbance, int]:
     """Returns how often a passing run has hit each place of an essential that it has seen."""
-    if run.verdict is not Verdict.PASS:
+    if run.verdict is not Verdict.PASS or essential.workload not in ("", run.workload):
         return {}
     judged = {experiment.disturbance for experiment, outcome in outcomes(run) if outcome is Outcome.PASSED}
     seen = {count.disturbance: count.times for count in run.attempt.faults} if run.attempt else dict.fromkeys(judged, 1)
