@@ -122,8 +122,8 @@ class Live(Ticker):
         # A narrow terminal truncates the line, so violations are placed near its start.
         if violated := [one for one in standings if one.found]:
             parts.insert(2, summary(violated))
-        elif not all(one.later for one in standings):
-            parts.append("no violation so far")
+        else:
+            parts.append("checked at the end" if all(one.later for one in standings) else "no violation so far")
         return " · ".join(parts)
 
 

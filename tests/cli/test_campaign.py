@@ -56,7 +56,7 @@ def results(record: Path) -> dict[int, dict[str, Any]]:
 def test_a_planted_bug_is_told_once_kept_and_repeated(splitbrain: Any, folder: Path) -> None:
     done = splitbrain(*FORGETFUL, "--seeds", "3")
     assert done.returncode == 1, done.stdout + done.stderr
-    assert done.stdout.count("crdt: crdt-cart-keeps: came-back in cart: new, ") == 1
+    assert done.stdout.count("crdt: crdt-cart-keeps: came-back, with workload cart: new, ") == 1
     assert "next:     splitbrain findings crdt+forgets-removals" in done.stdout
     assert "confidence" not in done.stdout
     found = splitbrain.json(*FORGETFUL, "--seeds", "2", "--from-seed", "100")

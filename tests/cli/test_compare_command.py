@@ -108,7 +108,7 @@ def test_progress_names_the_runs_that_are_not_done() -> None:
     assert overview.line() == "0 of 2 done · starting"
     overview.hear("raft", ("load", 3.0))
     overview.hear("cache", ("creating", 0))
-    assert overview.line() == "0 of 2 done · raft: load 3 s · cache: creating"
+    assert overview.line() == "0 of 2 done · raft: under load 3 s · cache: starting the nodes"
     overview.done("raft")
     assert overview.line() == "1 of 2 done · cache: creating"
 

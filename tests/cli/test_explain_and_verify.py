@@ -122,7 +122,7 @@ def test_an_interrupt_keeps_the_best_result(splitbrain: Splitbrain, run: str, co
         running.send_signal(signal.SIGINT)
         printed, told = running.communicate(timeout=120)
     assert "Traceback" not in told
-    assert ("smallest of" if command == "shrink" else "are enough for the failure") in printed
+    assert ("the smallest failing run" if command == "shrink" else "are enough for the failure") in printed
     if command == "shrink":
         assert splitbrain("run", "--plan", str(folder / kept)).returncode == 1
     else:

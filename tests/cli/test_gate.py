@@ -37,7 +37,7 @@ def test_claims_that_hold_are_a_zero(splitbrain: Any, folder: Path) -> None:
     done = splitbrain("gate", claims(folder, HOLDS, LIMIT))
     assert done.returncode == 0, done.stdout + done.stderr
     assert "2 passing runs; tried " in done.stdout
-    assert "linearizable was violated, as expected" in done.stdout
+    assert "the claim expects a violation, and a run showed one" in done.stdout
 
 
 def test_the_page_links_each_claim_to_a_report_in_the_uploaded_folder(splitbrain: Any, folder: Path) -> None:

@@ -13,7 +13,7 @@ def test_a_kind_has_a_line_for_each_name(splitbrain: Splitbrain) -> None:
     lines = splitbrain("list", "nemeses").stdout.splitlines()
     described = dict(line.split(maxsplit=1) for line in lines)
     assert [*described][: len(plugins.names("nemeses"))] == plugins.names("nemeses")
-    assert described["standard"] == "A package: partition, kill, pause and clock."
+    assert described["standard"] == "Short for partition, kill, pause and clock."
 
 
 def test_one_name_has_its_options(splitbrain: Splitbrain) -> None:

@@ -43,7 +43,7 @@ def built(splitbrain: Splitbrain, language: str) -> list[str]:
 def test_the_first_fault_test_passes_until_the_store_forgets(splitbrain: Splitbrain, language: str) -> None:
     _, *run = built(splitbrain, language)
     done = splitbrain(*run, "--seed", "1")
-    assert done.returncode == 0 and "kill 1 applied" in done.stdout, done.stdout + done.stderr
+    assert done.returncode == 0 and "kill once" in done.stdout, done.stdout + done.stderr
     assert ("1 test passed" in done.stdout) == (language != "rust")
     settings = splitbrain.folder / "tests.yaml"
     fields = yaml.safe_load(settings.read_text())

@@ -137,12 +137,12 @@ def test_the_note_on_a_run_without_faults_stays_out_of_its_json(splitbrain: Spli
 def test_a_run_with_scripted_faults_has_no_such_note(splitbrain: Splitbrain) -> None:
     (splitbrain.folder / "plan.yaml").write_text("script: [{at: 200ms, lasts: 200ms, kill: {targets: [n1]}}]")
     done = splitbrain("run", "raft", "--plan", "plan.yaml", "--time", "1s", "--settle", "0s", "--seed", "1")
-    assert "kill 1 applied" in done.stdout and "no faults" not in done.stdout + done.stderr
+    assert "kill once" in done.stdout and "no faults" not in done.stdout + done.stderr
 
 
 def test_a_planted_bug_is_named_with_its_target(splitbrain: Splitbrain) -> None:
     done = splitbrain("run", "raft", "--bug", "stale-leader-reads", "--time", "1s", "--settle", "0s", "--seed", "1")
-    assert "raft with the planted bug stale-leader-reads · " in done.stdout.splitlines()[1]
+    assert "raft with the planted bug stale-leader-reads: workload " in done.stdout.splitlines()[1]
 
 
 @pytest.mark.parametrize("format", ["jsonl", "edn", "csv"])

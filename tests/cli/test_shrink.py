@@ -49,7 +49,7 @@ def test_what_is_left_fails_by_itself_and_says_what_it_takes(splitbrain: Splitbr
     assert again.returncode == 1 and "the history is identical" in again.stdout
     told = splitbrain("shrink", run, "--tries", "3")
     assert told.returncode == 1 and "linearizable" in told.stdout
-    assert "smallest of 3 tries; more tries or time may find a smaller one" in told.stdout
+    assert "found in 3 tries; more tries or time may find a smaller one" in told.stdout
 
 
 def test_mistakes_are_told_in_a_sentence(splitbrain: Splitbrain, refused: DONE) -> None:

@@ -75,11 +75,11 @@ def lines_of(folder: Path, **fields: Any) -> str:
 
 def test_the_line_of_a_run_has_its_operations_and_faults(tmp_path: Path) -> None:
     seen = lines_of(tmp_path, target="raft")
-    assert "raft: load" in seen
+    assert "raft: under load" in seen
     assert " operations, " in seen
     assert "partition-" in seen
     assert "s left" in seen
-    assert re.search(r"linearizable: no violation in [1-9][\d,]* ops", seen)
+    assert "no violation so far" in seen
 
 
 def test_the_line_has_a_violation_long_before_the_end(tmp_path: Path) -> None:
@@ -95,7 +95,7 @@ def test_the_line_has_a_violation_long_before_the_end(tmp_path: Path) -> None:
 def test_a_terminal_is_told_that_a_verdict_needs_the_whole_history(splitbrain: Splitbrain) -> None:
     """The last line is drawn however short the run is."""
     words = ("run", "multi-leader", "--nodes", "3", "--time", "2s", "--seed", "7", "--expect", "converges")
-    assert "checked at the end: converges" in splitbrain.on_terminal(*words).decode(errors="replace")
+    assert "checked at the end" in splitbrain.on_terminal(*words).decode(errors="replace")
 
 
 def test_the_line_names_the_step_while_the_nodes_image_is_built() -> None:
@@ -110,4 +110,4 @@ def test_the_line_names_the_step_while_the_nodes_image_is_built() -> None:
     engine: Any = Engine()
     image._build(engine, "node:1", "base", image.Recipe("FROM base", {}, {}, network=False))
     assert re.fullmatch(r"raft: building the nodes' image · \d+ s", lines[0])
-    assert live.line().startswith("raft: creating")
+    assert live.line().startswith("raft: starting the nodes")

@@ -132,7 +132,7 @@ def test_the_readmes_container_example(laptop: Laptop) -> None:
     [example] = [command for command in README.commands if command.needs == "docker"]
     printed = laptop.sh(example.script)
     assert "running it in a Linux container" in printed
-    assert "pass  raft · register · docker" in printed
+    assert "pass  raft: workload register" in printed and "--cluster docker" in printed
     assert laptop.owners_of_runs() == {USER}
 
 

@@ -47,7 +47,7 @@ def test_a_served_minority_does_not_hide_a_refused_majority() -> None:
 def test_each_side_has_its_own_time(is_killed: bool, side: str) -> None:
     found = figures(lambda node, at: FAIL if 5 <= at < (25 if node == "n3" else 7) else OK, is_killed=is_killed)
     assert refused(found) == f"n3 ({side}) 20.0 s, n1+n2 2.0 s"
-    assert f"writes refused: {refused(found)}" in wording.line(found, {})
+    assert f"writes refused by n3 ({side}) for 20.0 s, n1+n2 for 2.0 s" in wording.line(found, {})
 
 
 def test_the_time_of_losing_writes_is_not_one_of_refusing_them() -> None:

@@ -33,12 +33,12 @@ def after_a_minute(
 def test_the_share_grows_from_the_first_measuring_run(monkeypatch: pytest.MonkeyPatch) -> None:
     progress = after_a_minute(monkeypatch, runs_max=8)
     progress.watch([], [])
-    assert progress.line() == "campaign nightly: 60 s · 2 % done, time left unknown · measuring: 1 run done"
+    assert progress.line() == "campaign nightly: 60 s · 2 % done, time left unknown · measuring the system: 1 run done"
     progress.watch(MEASURED, [])
-    assert progress.line().endswith("10 % done, time left unknown · measuring: 5 runs done")
+    assert progress.line().endswith("10 % done, time left unknown · measuring the system: 5 runs done")
     progress.end_measuring()
     progress.watch(MEASURED, [])
-    assert progress.line().endswith("measuring: 5 runs done")
+    assert progress.line().endswith("measuring the system: 5 runs done")
     progress.watch([*MEASURED, ran(1, PASS), ran(2, PASS)], [])
     assert progress.line().endswith("33 % done, time left unknown · 2 of 8 runs: 2 pass")
     progress.watch([*MEASURED, *(ran(seed, PASS) for seed in range(5))], [])

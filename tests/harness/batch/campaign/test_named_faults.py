@@ -34,9 +34,9 @@ def test_the_summary_names_the_fault_and_what_to_do(capsys: pytest.CaptureFixtur
     found = answer(ran(1, PASS))
     assert (found["verdict"], found["exit_code"]) == ("inconclusive", 3)
     show_summary(found, Path("runs"))
-    first, *_, last = capsys.readouterr().out.splitlines()
-    assert first.startswith("not injected: raft: pause: the search ended before its turn: continue the campaign")
-    assert last.endswith("; not injected: pause")
+    verdict, reason, *_ = capsys.readouterr().out.splitlines()
+    assert reason.startswith("not injected: raft: pause: the search ended before its turn: continue the campaign")
+    assert verdict.endswith("; not injected: pause")
 
 
 @pytest.mark.parametrize(

@@ -22,9 +22,11 @@ def printed(found: dict[str, Any], capsys: Capture) -> list[str]:
 
 
 def test_a_pass_names_the_faults_that_it_has_not_tried(capsys: Capture) -> None:
-    *lines, verdict = printed(answer([run_with([STEPS])], scope([STEPS, kill("db")])), capsys)
+    verdict, *lines = printed(answer([run_with([STEPS])], scope([STEPS, kill("db")])), capsys)
     assert lines == [
-        "coverage: 2 of 4 combinations of claim, fault and place tried; untried faults: kill",
+        "",
+        "coverage: 2 of 4 checks made (one for each claim, kind of fault and part of the system); "
+        "untried faults: kills",
         "page:     campaign.html",
         "next:     the same command continues the search",
     ]
@@ -35,7 +37,7 @@ def test_a_fault_that_the_table_has_measured_is_not_called_untried(capsys: Captu
     searched = run_with([STEPS])
     measuring = replace(searched, attempt=None, is_measuring=True, applied=("kill",), situation="all-killed")
     found = answer([searched, measuring], scope([STEPS, kill("db")]))
-    assert printed(found, capsys)[0].endswith("tried; measured, but not searched: kill")
+    assert printed(found, capsys)[2].endswith("system); tried only for the table: kills")
     [account] = found["experiments"].values()
     assert describe(account["gaps"][0], 5) == "kill, with any claim (measured, but not searched: kill)"
 
@@ -50,31 +52,31 @@ def test_any_number_of_failures_fits_and_none_goes_unmentioned(count: int, capsy
     assert shown == count or f"and {count - shown} more, which the page lists" in lines
     assert lines.count("    [bold]a step") == (13 if count == 1 else 0)
     assert count > 2 or lines.count("    the cause") == count
-    assert lines[-2].startswith("next:     splitbrain findings nightly --runs runs")
+    assert lines[-1].startswith("next:     splitbrain findings nightly --runs runs")
 
 
 def test_crashes_do_not_crowd_out_a_loss_of_data(capsys: Capture) -> None:
     found = answer([ran(1, FAIL)])
     [failure] = found["failures"]
     found["failures"] = [*[failure | {"anomaly": "failed-restart"}] * 40, failure | {"anomaly": "lost"}]
-    assert ": lost in " in printed(found, capsys)[0]
+    assert ": lost, with workload " in printed(found, capsys)[1]
 
 
 def test_an_error_is_named_with_the_command_that_repeats_it(capsys: Capture) -> None:
     lines = printed(answer([ran(1, ERROR, folder="raft/1"), ran(2, ERROR)]), capsys)
-    assert lines[0] == "the harness failed: raft, seed 1: no disk (and 1 more)"
-    assert lines[-2] == "next:     splitbrain replay runs/raft/1"
+    assert lines[1] == "the harness failed: raft, seed 1: no disk (and 1 more)"
+    assert lines[-1] == "next:     splitbrain replay runs/raft/1"
 
 
 def test_an_inconclusive_campaign_says_why(capsys: Capture) -> None:
     lines = printed(answer([ran(1, UNSURE, doubt="nothing was served")]), capsys)
-    assert lines[0] == "not proven: raft, seed 1: nothing was served"
-    assert "--keep all" in lines[-2]
+    assert lines[1] == "not proven: raft, seed 1: nothing was served"
+    assert "--keep all" in lines[-1]
 
 
 def test_a_saved_outage_leads_to_its_report(capsys: Capture) -> None:
     lines = printed(answer([ran(1, UNSURE, doubt="no write succeeded", is_outage=True, folder="raft/1")]), capsys)
-    assert lines[-2] == "next:     read runs/raft/1/report.html"
+    assert lines[-1] == "next:     read runs/raft/1/report.html"
 
 
 def test_a_campaign_of_overload_alone_refers_to_its_loads(capsys: Capture) -> None:
