@@ -110,7 +110,7 @@ def test_progress_names_the_runs_that_are_not_done() -> None:
     overview.hear("cache", ("creating", 0))
     assert overview.line() == "0 of 2 done · raft: under load 3 s · cache: starting the nodes"
     overview.done("raft")
-    assert overview.line() == "1 of 2 done · cache: creating"
+    assert overview.line() == "1 of 2 done · cache: starting the nodes"
 
 
 def column(**changes: Any) -> Mapping[str, Any]:

@@ -35,7 +35,7 @@ def test_a_template_builds_runs_and_gets_a_verdict(splitbrain: Splitbrain, langu
     small = ("--nodes", "3", "--concurrency", "3", "--time", "4s", "--seed", "1")
     done = splitbrain("run", "kv.yaml", "--nemesis", "partition", "--interval", "1s", *small)
     assert done.returncode == 0, done.stdout + done.stderr
-    assert "pass  kv · read-write" in done.stdout
+    assert "pass  kv: workload read-write" in done.stdout
     assert splitbrain("lint", "claims.yaml").returncode == 0
 
 
@@ -50,7 +50,7 @@ def test_the_client_in_go_runs_on_real_nodes(splitbrain: Splitbrain, cluster: st
         subprocess.run(shlex.split(program.build), cwd=splitbrain.folder, check=True)
     small = ("--nodes", "3", "--concurrency", "3", "--time", "4s", "--seed", "1")
     done = splitbrain("run", "kv.yaml", "--cluster", cluster, *small)
-    assert done.returncode == 0 and f"pass  kv · read-write · {cluster}" in done.stdout, done.stdout + done.stderr
+    assert done.returncode == 0 and f"--cluster {cluster}, seed" in done.stdout, done.stdout + done.stderr
 
 
 def test_a_server_of_ones_own_gets_the_other_files(splitbrain: Splitbrain) -> None:

@@ -106,7 +106,7 @@ def test_multi_leader_keeps_its_own_claims(splitbrain: Splitbrain) -> None:
 
 def test_a_target_gets_the_workload_that_it_names_first(splitbrain: Splitbrain) -> None:
     done = splitbrain("run", "quorum", "--time", "1s", "--settle", "0s", "--seed", "1")
-    assert "quorum · read-write · " in done.stdout, done.stderr
+    assert "quorum: workload read-write, " in done.stdout, done.stderr
 
 
 def test_a_load_too_short_for_its_faults_is_reported_before_it_starts(splitbrain: Splitbrain) -> None:

@@ -42,9 +42,15 @@ COMMANDS = {
     "list": ["list", "list targets", "list bugs raft", "list faults partition"],
     "manual": ["bugs", "docs --search partition", "gate --help"],
     "setup": ["lint plan.yaml", "new target kv{width} --from compose.yaml", "rnu", "run raft --fault x"],
-    "run": [RUN, "replay", "check", "export -o {width}.zip", "clean --keep 0 --dry-run"],
-    "explain": [
+    "run": [
         RUN,
+        "replay",
+        "check",
+        "logs --kind fault,violation",
+        "report",
+        "serve --port 0",
+        "export -o {width}.zip",
+        "clean --keep 0 --dry-run",
         "explain --cpu-budget 2s --jobs 1",
         "verify --cpu-budget 2s --jobs 1",
         "shrink --tries 2 --jobs 1",
@@ -53,15 +59,13 @@ COMMANDS = {
     "compare": [f"compare quorum multi-leader {_SMALL} --seed 1 --seeds 1 --jobs 1"],
     "campaign": ["campaign multi-leader --nodes 3 --cpu-budget 2s --jobs 1 --name at-{width}"],
     "test": ["test multi-leader --cpu-budget 2s --jobs 1 --runs runs-{width}"],
-    "pass": [f"run raft {_SMALL} --seed 1", "logs --kind fault,phase", "report", "serve --port 0"],
-    "machine": ["doctor", "linux list"],
-    "findings": [
-        "campaign crdt --bug forgets-removals --workload cart --seeds 1 --jobs 1 --name at-{width}",
-        "findings at-{width} --tries 1 --cpu-budget 3s --jobs 1",
-    ],
     "others": [
+        "doctor",
+        "linux list",
         f"maelstrom test -w echo --bin {_NODE} --node-count 1 --time-limit 1",
         "selftest crdt --bug forgets-removals --clean-seeds 0 --jobs 1",
+        "campaign crdt --bug forgets-removals --workload cart --seeds 1 --jobs 1 --name at-{width}",
+        "findings at-{width} --tries 1 --cpu-budget 3s --jobs 1",
     ],
 }
 DATA = {"history", "completion"}

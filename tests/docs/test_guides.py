@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import shlex
 from pathlib import Path
 
 import pages
@@ -28,7 +27,6 @@ PREPARATIONS = {
     "faults.md": "",
     "gate.md": "",
     "handover.md": FAILED_RUN,
-    "overload.md": f"cp -r {shlex.quote(str(DOCS.parent))}/examples/overload/. .",
     "own-checker.md": "",
     "runs.md": "",
     "simulator.md": FAILED_RUN,

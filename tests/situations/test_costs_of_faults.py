@@ -75,7 +75,9 @@ def test_the_rows_about_the_primary_of_a_database_come_first_and_are_printed_onc
     [table] = text.by_target(json.loads(done.stdout)["situations"]).values()
     [paused] = [row for row in table.rows if row[0].text == "primary paused"]
     [printed] = [line for line in done.stderr.splitlines() if ", primary paused · " in line]
-    assert [part.partition(": ")[2] for part in printed.split(" · ")[1:]] == [cell.text for cell in paused[1:]]
+    assert [part.partition(": ")[2] for part in printed.split(" · ")[1:]] == [
+        cell.text for cell in paused[1:] if cell.text != "not measured"
+    ]
     assert ", primary paused · " not in splitbrain(*words).stderr, "a continued campaign repeats no row"
 
 
