@@ -85,7 +85,7 @@ def test_everything_bundled_is_listed(splitbrain: Splitbrain) -> None:
     assert {"raft", "multi-leader"} <= set(listed["targets"])
     assert {"sim", "docker"} <= set(listed["clusters"])
     assert {"partition", "kill", "pause", "clock", "packet"} <= set(listed["nemeses"])
-    assert splitbrain("list").stdout.startswith("targets: ")
+    assert splitbrain("list").stdout.startswith("targets (systems to test): ")
 
 
 def test_doctor_gives_a_reason_for_every_no(splitbrain: Splitbrain, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -96,7 +96,7 @@ def test_doctor_gives_a_reason_for_every_no(splitbrain: Splitbrain, monkeypatch:
     assert findings["sim"]["partition"] is None
     assert findings["sim"]["reject"], "messages have no connections that could be reset"
     text = splitbrain("doctor").stdout
-    assert "power-loss" in text
+    assert "connection resets: " in text
     assert findings["sim"]["reject"][:40] in text
 
 

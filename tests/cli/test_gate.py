@@ -37,7 +37,7 @@ def test_claims_that_hold_are_a_zero(splitbrain: Any, folder: Path) -> None:
     done = splitbrain("gate", claims(folder, HOLDS, LIMIT))
     assert done.returncode == 0, done.stdout + done.stderr
     assert "2 passing runs; tried " in done.stdout
-    assert "linearizable was violated, as expected" in done.stdout
+    assert "the claim expects a violation, and a run showed one" in done.stdout
 
 
 def test_the_page_links_each_claim_to_a_report_in_the_uploaded_folder(splitbrain: Any, folder: Path) -> None:
@@ -180,14 +180,14 @@ def test_every_output_gives_the_verdict_of_the_exit_code(
     done = splitbrain("gate", claims(folder, *entries), *flags, *outputs)
     record = json.loads((folder / "runs/gates/claims.json").read_text())
     assert (done.returncode, record["exit_code"], record["verdict"]) == (code, code, verdict)
-    last_line = done.stdout.splitlines()[-1]
-    assert last_line.split()[1] == verdict
+    first_line = done.stdout.splitlines()[0]
+    assert first_line.split()[1] == verdict
     summary = (folder / "summary.md").read_text()
     assert summary.splitlines()[0].endswith(f"splitbrain: {verdict}")
     junit = (folder / "junit.xml").read_text()
     totals = ElementTree.fromstring(junit).attrib
     assert (totals["failures"], totals["errors"]) == (str(int(verdict == "fail")), str(int(verdict == "error")))
-    assert all(named in text for text in (last_line, summary, junit))
+    assert all(named in text for text in (first_line, summary, junit))
 
 
 def test_a_placeholder_is_no_reason(splitbrain: Any, folder: Path) -> None:
