@@ -115,7 +115,7 @@ def test_an_ordinary_user_can_reuse_the_disks_of_a_first_start(job: Job) -> None
 def test_doctor_says_where_the_files_are_kept(job: Job) -> None:
     said = job.run(FLAGS, "doctor").stdout
     assert "outside their volumes in memory" in said
-    assert "sim, compose cannot do available" not in said
+    assert "✓ sim (simulator, for compose files)" in said
 
 
 def test_without_the_flags_doctor_and_run_name_them(job: Job) -> None:
