@@ -115,6 +115,23 @@ class Store(Node):
             IN_FLIGHT.pop()
         self._fail(has_rival and since_s is not None, "could not serialize access")
 
+    def one_key_nowhere(self, body: Body, since_s: float | None) -> None:
+        self._fail((body["type"], body["key"]) == ("write", 1), "unavailable")
+
+    def down(self, body: Body, since_s: float | None) -> None:
+        self._fail(1, "unavailable")
+
+    def last_key_locked(self, body: Body, since_s: float | None) -> None:
+        self._fail(since_s is not None and (body["type"], body["key"]) == ("write", 39), "unavailable")
+
+    def read_only_for_a_while(self, body: Body, since_s: float | None) -> None:
+        self._fail(since_s is not None and since_s < 8 and (body["type"], self.name) == ("write", "n3"), "read-only")
+
+    def lost_acquire(self, body: Body, since_s: float | None) -> Any:
+        is_acquire = body["from"] is None
+        self._fail(since_s is not None and is_acquire and self.name == "n1", "conflict", 22)
+        return asyncio.sleep(3600) if is_acquire and since_s is None and self._now_s() > 0.9 else None
+
     def random_aborts(self, body: Body, since_s: float | None) -> None:
         self._fail(0.3, "aborted")
 

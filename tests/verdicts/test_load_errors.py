@@ -71,6 +71,28 @@ def test_an_error_that_has_returned_must_outlast_its_quiet_spells(earlier: int, 
     assert bool(outages(load("." * earlier), now)) is is_outage
 
 
+def test_an_error_that_is_rarer_on_the_whole_does_not_prolong_the_load() -> None:
+    [error] = open_errors(load(".x" * 200), load("." * 400 + "x" * 50), WINDOW)
+    assert not error.may_be_outage
+
+
+@pytest.mark.parametrize(
+    ("conditions", "is_justified", "counts_as"),
+    [
+        (Conditions((), ["write"]), True, "served"),
+        (Conditions((), ["write"]), False, "failed"),
+        (Conditions((), ["write"], has_probe=False), True, "served"),
+        (Conditions(()), False, "served"),
+        (Conditions((), has_probe=False), False, "unjudged"),
+    ],
+)
+def test_who_judges_a_declined_operation(conditions: Conditions, is_justified: bool, counts_as: str) -> None:
+    declined = [request.attempt for request in load("x" * 60, reply=Reply.DECLINED)]
+    now = [conditions.request_of(attempt, is_justified=is_justified) for attempt in declined]
+    found = ["failed" if error.is_outage else "unjudged" for error in open_errors(CLEAN, now, WINDOW)]
+    assert (found or ["served"]) == [counts_as]
+
+
 def test_errors_of_the_start_excuse_nothing() -> None:
     assert outages(load("x" * 90 + "." * 110), load("....x" * 20)) == ["all served before, 4 in 5 now"]
 

@@ -10,7 +10,9 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.contracts._load.arrivals import PROBING
+from splitbrain.harness.contracts.observations import markers
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._pass_rule import recovery
 from splitbrain.harness.running._launch.run import Outcome, assess_again, record_and_judge
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.inputs import Inputs
@@ -23,7 +25,8 @@ from tests.verdicts import ailing_stores
 
 SEEDS = range(1, examples(2, 17))
 
-BOUND = {"works-again": {"within": 10}}
+PATIENCE_S = 15
+"""A store that never recovers costs time until this wait is over."""
 
 
 def kill(at_s: float, lasts_s: float = 0.5, node: str = "n1") -> dict[str, Any]:
@@ -35,7 +38,7 @@ def run(folder: Path, ailment: str, workload: Any = "read-write", *, target: Any
     load = {"name": workload} if isinstance(workload, str) else workload
     claim = "strict-serializable" if load["name"] == "append" else "linearizable"
     usual = {"target": "raft", "nodes": 3, "concurrency": 6, "time": 3.4, "seed": 1, "script": [kill(3)]}
-    usual |= {"workload": {"rate": 30, "keys": 4, **load}, "expect": [claim, {"works-again": {"within": 90}}]}
+    usual |= {"workload": {"rate": 30, "keys": 4, **load}, "expect": [claim, "works-again"], "patience": PATIENCE_S}
     experiment = replace(resolve(Plan.build(usual | fields)), target=target or ailing_stores.target(ailment))
     outcome = record_and_judge(experiment, RunFolder.create(folder, "ailing", 1))
     assert not outcome.problem
@@ -70,7 +73,8 @@ def test_a_lasting_partial_failure_is_an_outage(
     tmp_path: Path, ailment: str, workload: str, words: list[str], seed: int
 ) -> None:
     script, time = ([kill(6)], 6.4) if ailment in ("no-coordinator", "failing-leader") else ([kill(3)], 3.4)
-    assert_outage(run(tmp_path, ailment, workload, seed=seed, script=script, time=time, recovery=10), *words)
+    patience_s = 90 if "under load" in words[0] else PATIENCE_S  # the probes must get through by chance
+    assert_outage(run(tmp_path, ailment, workload, seed=seed, script=script, time=time, patience=patience_s), *words)
 
 
 def test_the_load_goes_on_for_a_store_that_would_recover_when_idle(tmp_path: Path) -> None:
@@ -89,7 +93,7 @@ def test_the_load_goes_on_for_a_store_that_would_recover_when_idle(tmp_path: Pat
 def test_an_excuse_of_the_load_is_tested(
     tmp_path: Path, ailment: str, workload: Any, fields: dict[str, Any], words: str
 ) -> None:
-    _, works_again = run(tmp_path, ailment, workload, expect=["linearizable", BOUND], patience=40, **fields).claims
+    _, works_again = run(tmp_path, ailment, workload, **fields).claims
     assert works_again.verdict is Verdict.FAIL and "under load" in works_again.why and words in works_again.why
 
 
@@ -152,11 +156,11 @@ def test_a_node_that_starts_slowly_is_no_standby(tmp_path: Path) -> None:
     ],
 )
 def test_an_awkward_store_passes(tmp_path: Path, ailment: str, workload: str, time: float, seed: int) -> None:
-    assert_pass(run(tmp_path, ailment, workload, time=time, seed=seed))
+    assert_pass(run(tmp_path, ailment, workload, time=time, seed=seed, patience=90))
 
 
 def test_a_pass_quotes_an_error_that_it_could_not_compare(tmp_path: Path) -> None:
-    outcome = run(tmp_path, "dead-connections", script=[kill(0.25, 3)], time=3, seed=2)
+    outcome = run(tmp_path, "dead-connections", script=[kill(0.25, 3)], time=3, seed=2, patience=90)
     assert_pass(outcome)
     assert "too few requests preceded the first fault" in outcome.claims[0].why
 
@@ -197,6 +201,44 @@ def test_without_a_probe_only_the_load_is_compared(
         assert "the workload has no probe, so single nodes and keys were not compared" in outcome.claims[0].why
     else:
         assert_outage(outcome, "under load")
+
+
+def test_a_single_key_on_a_single_node_needs_no_probe(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delattr(Register, "probe")
+    outcome = run(tmp_path, "nothing", {"name": "read-write", "keys": 1}, nodes=1, script=[kill(1)], time=2)
+    assert_pass(outcome)
+    assert "no probe" not in outcome.claims[0].why
+
+
+def test_a_key_that_was_never_served_is_no_violation(tmp_path: Path) -> None:
+    data, works_again = run(tmp_path, "one-key-nowhere").claims
+    assert (data.is_outage, works_again.verdict) == (True, Verdict.INCONCLUSIVE)
+    assert "write of key 1: served by 0 of 3 nodes" in works_again.why
+
+
+def test_a_system_that_has_served_nothing_is_not_probed(tmp_path: Path) -> None:
+    outcome = run(tmp_path, "down", time=1, script=[kill(0.2)], patience=1)
+    assert outcome.history and not any(markers(outcome.history, recovery.RECOVERY))
+
+
+def test_a_key_that_failed_last_is_probed_among_many(tmp_path: Path) -> None:
+    load = {"name": "read-write", "keys": 40, "rate": 200}
+    outcome = run(tmp_path, "last-key-locked", load, script=[kill(0.5, 0.1)], time=2)
+    assert_outage(outcome, "write of key 39: ")
+
+
+def test_the_times_of_a_recovery_count_from_its_beginning(tmp_path: Path) -> None:
+    outcome = run(tmp_path, "read-only-for-a-while", script=[kill(1)], time=2, settle=0)
+    assert outcome.history
+    [shortfall] = recovery.shortfalls(outcome.history).values()
+    assert shortfall.has_ended and shortfall.at_ns - shortfall.since_ns > 2e9
+    assert outcome.claims[1].stats["works_after_s"]["read"] < 0.5
+
+
+def test_a_refusal_is_no_longer_justified_once_another_node_has_served(tmp_path: Path) -> None:
+    """An acquire that never ends may hold the lock, until a probe has acquired it."""
+    outcome = run(tmp_path, "lost-acquire", {"name": "lock", "keys": 1}, concurrency=3, script=[kill(1, 2)], time=2)
+    assert "acquire of key 0: 3 nodes before, 2 now (n1: " in outcome.claims[1].why
 
 
 def test_a_run_of_an_earlier_release_keeps_its_result(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
