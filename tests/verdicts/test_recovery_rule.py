@@ -73,7 +73,8 @@ def test_a_lasting_partial_failure_is_an_outage(
     tmp_path: Path, ailment: str, workload: str, words: list[str], seed: int
 ) -> None:
     script, time = ([kill(6)], 6.4) if ailment in ("no-coordinator", "failing-leader") else ([kill(3)], 3.4)
-    patience_s = 90 if "under load" in words[0] else PATIENCE_S  # the probes must get through by chance
+    # In a short wait, a probe may fail each time by chance, so that the load is never compared.
+    patience_s = 90 if ailment == "dead-connections" or seed > 1 else PATIENCE_S
     assert_outage(run(tmp_path, ailment, workload, seed=seed, script=script, time=time, patience=patience_s), *words)
 
 
