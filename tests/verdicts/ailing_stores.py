@@ -115,6 +115,11 @@ class Store(Node):
             IN_FLIGHT.pop()
         self._fail(has_rival and since_s is not None, "could not serialize access")
 
+    def slow_replica_and_one_key(self, body: Body, since_s: float | None) -> None:
+        self._fail(self.name == "n3" and body["type"] == "write", "read-only")
+        self._fail(self.name == "n3" and self._now_s() < 2, "loading")
+        self.one_key_on_one_node(body, since_s)
+
     def one_key_nowhere(self, body: Body, since_s: float | None) -> None:
         self._fail((body["type"], body["key"]) == ("write", 1), "unavailable")
 

@@ -204,6 +204,18 @@ def test_without_a_probe_only_the_load_is_compared(
         assert_outage(outcome, "under load")
 
 
+def test_a_replica_that_starts_slowly_must_serve_its_reads_again(tmp_path: Path) -> None:
+    load = {"name": "read-write", "keys": 7, "rate": 10}
+    outcome = run(tmp_path, "slow-replica-and-one-key", load, script=[kill(4)], time=4.4)
+    assert_outage(outcome, "read of key 1: 3 nodes before, 2 now")
+
+
+def test_the_load_goes_on_until_a_rare_operation_is_served(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delattr(Register, "probe")
+    load = {"name": "read-write", "rate": 100, "mix": {"read": 150, "write": 1}}
+    assert_pass(run(tmp_path, "nothing", load, expect=[{"works-again": {"within": 60}}], seed=2))
+
+
 def test_a_single_key_on_a_single_node_needs_no_probe(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delattr(Register, "probe")
     outcome = run(tmp_path, "nothing", {"name": "read-write", "keys": 1}, nodes=1, script=[kill(1)], time=2)
