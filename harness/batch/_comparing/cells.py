@@ -149,7 +149,7 @@ class Footnotes:
         return beside(text, f"extra run {self._numbers.setdefault(name, len(self._numbers) + 1)}")
 
     def lines(self) -> list[str]:
-        return [f"Extra run {number}: {name}." for name, number in self._numbers.items()]
+        return [f"Extra run {number}: workload {name}." for name, number in self._numbers.items()]
 
 
 def other_conditions(figures: TargetFigures, field: str, common: str) -> str:

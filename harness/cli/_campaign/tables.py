@@ -6,6 +6,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
+from rich.markup import escape
+
 from splitbrain.harness.batch.campaign._isolation import (
     ISOLATION_CAPTION,
     ISOLATION_HEADINGS,
@@ -27,6 +29,11 @@ _DAMAGE_MAX = 3
 """The sentences about damage that the summary has for a target. The table shows where there is more."""
 
 _SENTENCE_CHARS_MAX = 200
+
+_INDENT = "  "
+
+_UNWRAPPED_COLUMNS = 1000
+"""The width of a table in a file or a pipe, where each row should be one line."""
 
 
 def table_lines(found: CampaignDocument, runs_root: Path) -> Iterator[str]:
@@ -85,7 +92,7 @@ def _situations(table: situation_text.Table, runs_root: Path) -> Iterator[str]:
     for note in table.notes:
         yield f"  {show.plain(note)}"
     if combined := [row[0].text for row in table.rows if situation_text.ONLY_COMBINED in row]:
-        yield f"  so far only with other faults: {show.plain(', '.join(combined))}"
+        yield f"  so far tested only together with other faults: {show.plain(', '.join(combined))}"
     if waiting := [row[0].text for row in table.rows if NOT_TESTED in row]:
         yield f"  not tested yet: {show.plain(', '.join(waiting))}"
     for sentence in table.impossible:
@@ -100,10 +107,14 @@ def _measured_columns(rows: Rows) -> list[int]:
 
 
 def _aligned(headings: Sequence[str], rows: Rows, order: Sequence[int]) -> Iterator[str]:
-    texts = [headings, *([cell.text for cell in row] for row in rows)]
-    widths = [max(map(len, column)) for column in zip(*texts, strict=True)]
-    for row in texts:
-        yield "  " + show.plain("  ".join(row[column].ljust(widths[column]) for column in order).rstrip())
+    """Yields the indented lines of a table. On a terminal, each cell wraps within its own column."""
+    table = show.table(*(show.plain(headings[column]) for column in order))
+    for row in rows:
+        table.add_row(*(show.plain(row[column].text) for column in order))
+    out = show.console()
+    width = out.width - len(_INDENT) if out.is_terminal else _UNWRAPPED_COLUMNS
+    for line in out.render_lines(table, out.options.update_width(width), pad=False):
+        yield _INDENT + escape("".join(segment.text for segment in line).rstrip())
 
 
 def _with_report(proof: Proof, runs_root: Path) -> str:
