@@ -102,7 +102,7 @@ def is_quick(run: RunFigures) -> bool:
 def conditions(runs: Sequence[RunFigures]) -> str:
     """Names the runs of one experiment: an extra run by its workload and faults, and the plan's by their faults."""
     if is_extra(runs[0]):
-        return f"in an extra run with workload {runs[0]['workload']}, {runs[0]['experiment']}"
+        return f"in an extra run of {runs[0]['workload']}, {runs[0]['experiment']}"
     faults = {family for run in runs for family in run["faults"]}
     parts = [under(faults)] if faults else []
     calm = [run for run in runs if not run["faults"]]

@@ -22,7 +22,7 @@ def damage_by_experiment(column: TargetFigures) -> Iterator[tuple[str, list[str]
         parts = [(part["conditions"], part) for part in column["damage"]]
     else:
         extra_runs = column.get("extra_runs", ())
-        parts = [("", column), *((f"in an extra run with workload {run['workload']}", run) for run in extra_runs)]
+        parts = [("", column), *((f"in an extra run of {run['workload']}", run) for run in extra_runs)]
     for how, part in parts:
         if harm := damage_found(part):
             yield how, harm

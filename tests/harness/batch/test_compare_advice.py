@@ -100,14 +100,14 @@ def test_a_loss_in_an_extra_run_changes_the_label_and_the_damage_but_no_latency(
     statuses = [after["model_results"][model]["status"] for model in ("causal", "strong eventual", "eventual")]
     assert statuses == ["untested", "refuted", "tested"]
     [price] = advise({"a": after})[-1]["costs"]
-    assert "The damage in an extra run with workload set, cuts: 27 of 40 acknowledged writes lost." in price
+    assert "The damage in an extra run of set, cuts: 27 of 40 acknowledged writes lost." in price
 
 
 def test_every_output_names_the_extra_run_from_which_a_figure_comes(tmp_path: Path) -> None:
     run = measured(partitions())
     extra = run | EXTRA | {"workload": "set", "lost_writes": 27, "outage_s": 99, "lower_bounds": {}}
     targets = {"a": pooled("a", [run, run | {"seed": 2}], ExtraRuns([extra])), "b": pooled("b", [run])}
-    source = "in an extra run with workload set, cuts"
+    source = "in an extra run of set, cuts"
 
     figures = targets["a"]
     assert (figures["lost_writes"], figures["acknowledged_writes"], figures["outage_s"]) == (27, 40, run["outage_s"])
@@ -137,10 +137,7 @@ def test_the_results_of_the_previous_release_keep_the_losses_of_their_extra_runs
     extra = run | EXTRA | {"workload": "set", "lost_writes": 27, "lower_bounds": {}}
     stored = pooled("a", [run], ExtraRuns([extra])) | {"lost_writes": 0}
     del stored["damage"], stored["conditions"], stored["extra_runs"][0]["acknowledged_writes"]
-    assert (
-        "The damage in an extra run with workload set: 27 acknowledged writes lost."
-        in advise({"a": stored})[-1]["costs"][0]
-    )
+    assert "The damage in an extra run of set: 27 acknowledged writes lost." in advise({"a": stored})[-1]["costs"][0]
 
 
 def test_many_served_requests_do_not_hide_an_experiment_in_which_a_side_was_refused() -> None:
@@ -577,7 +574,7 @@ def test_no_two_statements_contradict_each_other(comparisons: list[Any], tmp_pat
             assert number(cell_of("Acknowledged writes lost").partition(" of ")[0].partition(" among ")[0]) == lost
             if lost:
                 source = cell_of("Acknowledged writes lost") + next(head for head in cell if "writes lost" in head)
-                assert lost_in_plan or "in an extra run with workload" in source
+                assert lost_in_plan or "in an extra run of" in source
             for text in (price, brief) if stance != "outage" and "stored nothing" not in brief else (price,):
                 quoted = list(map(number, re.findall(r"[\d,]+ of [\d,]+ acknowledged writes lost", text)))
                 assert lost in (sum(quoted), *quoted)
@@ -622,7 +619,7 @@ def test_a_store_that_loses_writes_is_charted_at_a_model_that_it_kept(tmp_path: 
     found = pooled("a", [measured(partitions())], ExtraRuns([of_sets | EXTRA]))
     assert (found["strongest_model"], found["undecided"]) == (
         "eventual",
-        "acknowledged writes were lost, in an extra run with workload set, cuts",
+        "acknowledged writes were lost, in an extra run of set, cuts",
     )
     assert (
         "sequential"
