@@ -55,11 +55,15 @@ _ONLY_MEASURING = (Step.CRASHES, Step.FAILOVER, Step.LARGE_VALUES)
 
 
 class Batch(NamedTuple):
-    """Plans to run with `Instruments`. The failure of a trial is no finding: the target may not accept its requests."""
+    """Plans to run with `Instruments`. The failure of a trial is no finding: the target may not accept its requests.
+
+    `known` is what the earlier batches have shown.
+    """
 
     plans: Sequence[Plan]
     is_trial: bool = False
     intents: Sequence[Intent | None] = ()
+    known: Profile = Profile()
 
 
 _Runs = Generator[Batch, Sequence[Readings | None], None]
@@ -133,7 +137,7 @@ class _FirstRuns:
         space, seed = self._space, self._known.first_seed
         if self._readings and disk_trial.is_worthwhile(space, self._readings[0]):
             quiet = first_plans.quiet(space, self._workloads[0], seed)
-            [trial] = yield Batch([disk_trial.plan_of(quiet.plan)], is_trial=True)
+            [trial] = yield Batch([disk_trial.plan_of(quiet.plan)], is_trial=True, known=self._profile)
             self._readings[0] = disk_trial.concluded(self._readings[0], trial)
             self._profile = profile_of(self._readings, seed)
 
@@ -170,7 +174,9 @@ class _FirstRuns:
         plans = [first.plan for _, first in self._affordable((Step.LARGE_VALUES, trial) for trial in trials)]
         if not plans:
             return (), ()
-        seen = yield Batch([with_reused_disks(self._space, self._profile, plan) for plan in plans], is_trial=True)
+        seen = yield Batch(
+            [with_reused_disks(self._space, self._profile, plan) for plan in plans], is_trial=True, known=self._profile
+        )
         self._pending |= {Step.LARGE_VALUES for run in seen if run is None}
         working = tuple(plan.workload.name for plan, run in zip(plans, seen, strict=True) if run and run.is_flawless)
         return working, tuple(plan.workload.name for plan in plans if plan.workload.name not in working)
@@ -178,7 +184,7 @@ class _FirstRuns:
     def _take(self, steps: Sequence[_Planned]) -> _Runs:
         """Yields a batch, and adds its readings to the profile."""
         plans = [with_reused_disks(self._space, self._profile, first.plan) for _, first in steps]
-        seen = yield Batch(plans, intents=[first.intent for _, first in steps])
+        seen = yield Batch(plans, intents=[first.intent for _, first in steps], known=self._profile)
         self._pending |= {step for (step, _), run in zip(steps, seen, strict=True) if step and run is None}
         self._readings += filter(None, seen)
         if self._readings:

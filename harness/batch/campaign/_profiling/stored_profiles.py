@@ -6,6 +6,7 @@ from __future__ import annotations
 import hashlib
 import re
 from collections.abc import Sequence
+from functools import partial
 
 from splitbrain.harness.batch._experiments import conduct
 from splitbrain.harness.batch.campaign._profiling.measuring import Batch, first_runs
@@ -65,7 +66,8 @@ def completed(
     With `again`, a simulated target gets all of them. Real runs are not cached, and would never get any further.
     """
 
-    def readings_of(batch: Batch) -> Sequence[Readings | None]:
+    def readings_of(target: str, batch: Batch) -> Sequence[Readings | None]:
+        profiles[target] = batch.known  # without an estimate, a run that overruns would not be ended
         if batch.is_trial:
             return runner.try_out(batch.plans, Instruments)
         return runner.measure(batch.plans, Instruments, batch.intents)
@@ -77,7 +79,8 @@ def completed(
             known = Profile(first_seed=known.first_seed)
         elif known and not known.pending:
             continue
-        profile = conduct(first_runs(menu, known or Profile(first_seed=first_seed)), readings_of)
+        batches = first_runs(menu, known or Profile(first_seed=first_seed))
+        profile = conduct(batches, partial(readings_of, menu.target.name))
         profiles[menu.target.name] = profile
         if profile.services and profile != known and not runner.has_mistake:
             entry: ProfileEntry = {

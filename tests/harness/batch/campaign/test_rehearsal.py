@@ -6,16 +6,29 @@ import math
 import sys
 from pathlib import Path
 from random import Random
+from types import SimpleNamespace
 
 import pytest
 
 from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
-from splitbrain.harness.batch.campaign._costs import RUN_MAX, Costs, Period, Timing, corrected, cost_s, overrun_s
+from splitbrain.harness.batch.campaign._costs import (
+    PYTHON,
+    RUN_MAX,
+    Costs,
+    Period,
+    Spent,
+    Timing,
+    corrected,
+    cost_s,
+    overrun_s,
+)
+from splitbrain.harness.batch.campaign._profiling import stored_profiles
 from splitbrain.harness.batch.campaign._profiling.capacity import admitted_per_node, drain_rate
 from splitbrain.harness.batch.campaign._profiling.first_plans import contended, first_start, rehearsal
 from splitbrain.harness.batch.campaign._profiling.measuring import first_runs
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
-from splitbrain.harness.batch.campaign._profiling.readings import Instruments, profile_of
+from splitbrain.harness.batch.campaign._profiling.readings import Instruments, Readings, profile_of
+from splitbrain.harness.batch.campaign._recording.record import Recorder
 from splitbrain.harness.batch.campaign._search.search_space import Bounds, SearchSpace, menu
 from splitbrain.harness.contracts.operation import PHASE, Operation, Type
 from splitbrain.harness.contracts.verdict import Verdict
@@ -133,6 +146,20 @@ def test_only_a_measured_target_has_a_limit_and_it_is_far_above_the_estimate() -
     for name, plan in first_plans(SETS, profile):
         assert max(3 * cost_s(plan, profile), RUN_MAX) <= overrun_s(plan, profile) < 4 * RUN_MAX, name
         assert overrun_s(plan, profile, expected_cpu_s=100) >= 300 and overrun_s(plan, Profile()) == math.inf
+
+
+def test_each_first_run_but_the_first_has_an_estimate(tmp_path: Path) -> None:
+    costs = []
+
+    def measure(plans: list[Plan], *_: object) -> list[Readings]:
+        costs.extend(runner.profiles["raft"].costs for _ in plans)
+        spent = Spent(3, PYTHON, start=1, load=1, load_s=2, operations=100, restarts=0, idle=0, idle_s=0, end=0)
+        return [Readings(SETS.system_with(3), is_flawless=True, wall_s=1, spent=spent) for _ in plans]
+
+    runner = SimpleNamespace(measure=measure, has_mistake=False)
+    with Recorder(tmp_path, "raft") as recorder:
+        stored_profiles.completed([SETS], recorder, runner, first_seed=1)
+    assert costs[0] is None and costs[1:] and all(costs[1:])
 
 
 @pytest.mark.parametrize(
