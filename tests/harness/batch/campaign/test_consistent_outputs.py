@@ -113,8 +113,8 @@ def check_outputs(seed: int, tmp_path: Path, capsys: pytest.CaptureFixture[str])
     show_brief(found, tmp_path, "raft")
     screen = capsys.readouterr().out
     page = write_campaign(tmp_path / "page.html", found, tmp_path).read_text()
-    rows = dict.fromkeys(("held", "tried", "untried", "missing", "because"), "") | rows_of(screen)
-    held, tried, missing = claims_in(rows["held"]), faults_in(rows["tried"]), faults_in(rows["missing"])
+    rows = dict.fromkeys(("passed", "tried", "untried", "missing", "because"), "") | rows_of(screen)
+    held, tried, missing = claims_in(rows["passed"]), faults_in(rows["tried"]), faults_in(rows["missing"])
     runs, gaps = of_build(record).runs, found["experiments"]["raft"]["gaps"]
 
     assert tried <= {family for run in runs if run.claims for family in run.applied}
@@ -137,7 +137,7 @@ def check_outputs(seed: int, tmp_path: Path, capsys: pytest.CaptureFixture[str])
     assert all(claim["runs"] <= sum(claim["claim"] in run.claims for run in runs) for claim in found["claims"])
 
     assert all(
-        escape(row.strip()) in re.sub(r"</bdi></li><li><bdi>", " ", page) for row in map(rows.get, ("held", "tried"))
+        escape(row.strip()) in re.sub(r"</bdi></li><li><bdi>", " ", page) for row in map(rows.get, ("passed", "tried"))
     )
     assert tried == set(FAMILIES).difference(*(gap["faults"] for gap in gaps if gap["kind"] == "fault"))
     assert not any(f"<bdi>{family}: " in section(page, "Faults that never took effect") for family in tried)

@@ -74,7 +74,7 @@ def test_a_short_search_says_what_it_has_not_tried(play):
     standing, _ = play(nemeses=FAULTS, seeds=2)
     untried = set(standing.experiments.untried) - {"no-faults"}
     assert untried
-    assert standing.why == f"2 passing runs; tried 1 of {1 + len(untried)} fault patterns"
+    assert standing.why == f"2 passing runs; tried 1 of {1 + len(untried)} ways to inject the faults"
 
 
 def test_a_claim_without_faults_counts_no_fault_patterns(play):
