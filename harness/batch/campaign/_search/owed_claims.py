@@ -28,14 +28,18 @@ def required_claims(spaces: Sequence[SearchSpace]) -> list[ClaimKey]:
 
 
 def first_claims(spaces: Sequence[SearchSpace]) -> list[ClaimKey]:
-    """Returns the required claims that a target's first runs check: those of one workload that do not measure time."""
-    checked = {
-        (space.target.name, claim.workload, claim.id)
-        for space in spaces
-        for claim in space.claims
-        if claim.workload == workloads_of(space)[0] and not measures_time(claim)
-    }
-    return [claim for claim in required_claims(spaces) if claim in checked]
+    """Returns the required claims of the first workload, which the first runs and the essentials check.
+
+    Claims about time need mild runs of their own, so they count only for a target that has no others.
+    """
+    claims: list[ClaimKey] = []
+    for space in spaces:
+        timed = {(space.target.name, claim.workload, claim.id) for claim in space.claims if measures_time(claim)}
+        required = required_claims([space])
+        preferred = [claim for claim in required if claim not in timed] or required
+        first = min((workload for _, workload, _ in preferred), key=workloads_of(space).index, default=None)
+        claims += [(target, workload, claim) for target, workload, claim in preferred if workload == first]
+    return claims
 
 
 class OwedClaims:
