@@ -4,9 +4,11 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from math import inf
 
 from splitbrain.harness.contracts._conditions import Ledger
+from splitbrain.harness.contracts._probe import Key
 from splitbrain.harness.contracts.operation import Operation, Type
 
 
@@ -30,7 +32,7 @@ class Stock(Ledger):
 
 
 class Balances(Ledger):
-    """The least balance of each account. An audit raises it again after indeterminate transfers."""
+    """The least balance of each account. An audit corrects it after indeterminate or lost transfers."""
 
     conditional = ("transfer",)
 
@@ -62,7 +64,7 @@ class Balances(Ledger):
             paid[transfer.value["to"]] += transfer.value["amount"]
         for account, least in self._least.items():
             if isinstance(balance := audit.value.get(str(account)), int):
-                self._least[account] = max(least, balance - paid[account])
+                self._least[account] = min(max(least, balance - paid[account]), balance)
 
     def may_refuse(self, op: Operation) -> bool:
         payer = op.value["from"]
@@ -98,30 +100,50 @@ def _written(op: Operation) -> object:
 
 
 class Locks(Ledger):
-    """The tokens that may hold each lock, and those among them that certainly do."""
+    """The tokens that may hold each lock, with the index at which each acquire ended, and the one that certainly does.
+
+    An indeterminate acquire may take effect at any time until the load pauses. A lock may expire in that pause, and is
+    known to be held again once an acquire has failed.
+    """
 
     conditional = ("acquire", "release")
 
     def __init__(self) -> None:
         super().__init__()
-        self._holders: defaultdict[str, set[int]] = defaultdict(set)
-        self._certain: set[int] = set()
+        self._holders: defaultdict[str, dict[int, float]] = defaultdict(dict)
+        self._certain: dict[str, int] = {}
+        self._may_have_expired: set[str] = set()
+
+    def pause(self) -> None:
+        self._may_have_expired = set(self._certain)
+        for key, holders in self._holders.items():
+            self._holders[key] = dict.fromkeys(holders, -inf)
+
+    def releases(self, key: Key) -> Sequence[Operation]:
+        token = self._certain.get(str(key))
+        return () if token is None else [Operation("release", key, token)]
 
     def _end(self, invoked: Operation, completed: Operation) -> None:
+        key, token, is_ok = str(invoked.key), invoked.value, completed.type is Type.OK
+        if invoked.f == "acquire":
+            self._may_have_expired.discard(key)
         if completed.type is Type.FAIL:
             return
-        holders, token = self._holders[str(invoked.key)], invoked.value
-        self._certain.discard(token)
-        if completed.type is Type.OK:
-            holders.clear()  # the lock was free, or is now
+        if is_ok:  # the lock was free at some moment of this operation, but a concurrent acquire may have taken it
+            holders = self._holders[key].items()
+            self._holders[key] = {other: ended for other, ended in holders if ended > invoked.index and other != token}
         if invoked.f == "acquire":
-            holders.add(token)
-            self._certain.update([token] if completed.type is Type.OK else [])
+            self._holders[key][token] = completed.index if is_ok else inf
+        if invoked.f == "acquire" and is_ok:
+            self._certain[key] = token
+        elif self._certain.get(key) == token:
+            del self._certain[key]
 
     def may_refuse(self, op: Operation) -> bool:
+        key = str(op.key)
         if op.f == "release":
-            return op.value not in self._certain
-        return bool(self._holders[str(op.key)]) or any(other.key == op.key for other in self._rivals(op, "acquire"))
+            return self._certain.get(key) != op.value or key in self._may_have_expired
+        return bool(self._holders[key]) or any(other.key == op.key for other in self._rivals(op, "acquire"))
 
 
 class FencedLocks(Ledger):

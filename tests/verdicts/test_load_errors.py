@@ -9,7 +9,7 @@ from uuid import UUID
 import pytest
 
 from splitbrain.harness.judging._pass_rule.attempts import Attempt, Reply
-from splitbrain.harness.judging._pass_rule.load_errors import Request, open_errors, requests_of
+from splitbrain.harness.judging._pass_rule.load_errors import Conditions, Request, open_errors
 from tests.tiers import examples
 
 WINDOW = 50
@@ -27,7 +27,7 @@ def load(pattern: str, error: Any = "broken", **failure: Any) -> list[Request]:
         attempts.append(
             failed._replace(completed_ns=failed.invoked_ns + took_ns, **fields) if letter == "x" else served
         )
-    return requests_of(attempts, {"write"})
+    return [Conditions({"write"}).request_of(attempt) for attempt in attempts]
 
 
 def outages(before: list[Request], now: list[Request]) -> list[str]:
@@ -86,6 +86,7 @@ def test_an_earlier_error_may_grow_only_a_little(before: str, now: str, is_outag
 def test_an_error_is_known_by_its_code_and_its_words() -> None:
     random = Random(1)
     assert outages(CLEAN, load(".x" * 30, lambda _: f"request {UUID(int=random.getrandbits(128))} failed"))
+    assert outages(CLEAN, load(".x" * 30, lambda _: f"request {''.join(random.choices('abcdef', k=9))} failed"))
     opening, reopening = {"type": "no-client", "message": "full"}, {"type": "not-sent", "text": "full"}
     assert not outages(load(".x" * 100, opening), load(".x" * 30, reopening))
     assert outages(load(".x" * 100, {"status": 307}), load(".x" * 30, {"status": 503}))

@@ -28,7 +28,7 @@ from splitbrain.harness.judging.answers import NO_NODE, OPEN, client_answers, re
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
-TXN, READING_TXN, WRITING_TXN = "txn", "read-only txn", "writing txn"
+TXN = "txn"
 
 _ADJECTIVES = {READ: "read-only", WRITE: "writing", CONSUME: "consuming", NONE: "auxiliary"}
 """The kind of an operation is its name, after one of these words if the name alone does not tell its effect."""
@@ -86,6 +86,10 @@ class Attempt(NamedTuple):
     @property
     def has_hung(self) -> bool:
         return self.reply is Reply.TIMED_OUT or self._field("status") in _GATEWAY_FAILURES
+
+    @property
+    def has_given_up_early(self) -> bool:
+        return self.reply is Reply.TIMED_OUT and self.completed_ns - self.invoked_ns < PATIENCE_NS
 
     def _field(self, name: str) -> Any:
         return self.error.get(name) if isinstance(self.error, Mapping) else None

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from fractions import Fraction
 from itertools import pairwise
@@ -11,7 +11,7 @@ from math import exp, lgamma, log
 from typing import Any, NamedTuple
 
 from splitbrain.harness.judging._pass_rule import contention
-from splitbrain.harness.judging._pass_rule.attempts import PATIENCE_NS, Attempt, Reply, function_of
+from splitbrain.harness.judging._pass_rule.attempts import Attempt, Reply, function_of
 from splitbrain.harness.judging._pass_rule.recovery import Shortfall
 from splitbrain.harness.judging.common_errors import error_text
 
@@ -35,27 +35,38 @@ _NEIGHBOURS = 20
 
 _KEYS_NAMED_MAX = 3
 
+_UNIQUE = "unique"
+
 _VARYING = re.compile(r"[\w-]*\d[\w-]*")
 """Matches a word with a digit, such as a key, a node or the ID of a request."""
 
 
 class Request(NamedTuple):
-    """An attempt of the load. `error` identifies its error, or "" if it was served."""
+    """An attempt of the load. `error` identifies its error, or is "" if it was served.
+
+    It `is_unjudged` if it was declined, and neither the history nor a probe can show whether the data justify that.
+    """
 
     attempt: Attempt
     error: str
     has_condition: bool
+    is_unjudged: bool = False
 
 
-def requests_of(attempts: Iterable[Attempt], unconditional: Collection[str]) -> list[Request]:
-    """Counts the refusal of an operation with a condition as served, because only a probe can judge that."""
+class Conditions(NamedTuple):
+    """What a run knows about the conditions of its operations. The history can judge the `followed` functions."""
 
-    def request_of(attempt: Attempt) -> Request:
-        has_condition = function_of(attempt.kind) not in unconditional
-        is_served = attempt.reply is Reply.SERVED or (attempt.reply is Reply.DECLINED and has_condition)
-        return Request(attempt, "" if is_served else _identity(attempt.error), has_condition)
+    unconditional: Collection[str]
+    followed: Collection[str] = ()
+    has_probe: bool = True
 
-    return list(map(request_of, attempts))
+    def request_of(self, attempt: Attempt, *, is_justified: bool = False) -> Request:
+        """Counts a declined operation with a condition as served, unless the history has failed to justify that."""
+        f = function_of(attempt.kind)
+        has_condition = f not in self.unconditional
+        may_be_true = attempt.reply is Reply.DECLINED and has_condition and (is_justified or f not in self.followed)
+        error = "" if attempt.reply is Reply.SERVED or may_be_true else _identity(attempt.error)
+        return Request(attempt, error, has_condition, may_be_true and not (is_justified or self.has_probe))
 
 
 def _identity(error: Any) -> str:
@@ -78,6 +89,8 @@ class OpenError(NamedTuple):
     """The share of the requests `before` that had the error."""
     quiet: int
     """The requests of any kind that must be free of the error, because it has returned after quiet spells."""
+    is_unjudged: bool
+    """Whether the error may be a true refusal. It is then no outage, but no evidence of recovery either."""
 
     @property
     def is_rate_limit(self) -> bool:
@@ -90,12 +103,16 @@ class OpenError(NamedTuple):
         return chance < _CHANCE_MAX and not self.is_rate_limit
 
     @property
-    def is_outage(self) -> bool:
+    def has_grown(self) -> bool:
         """Whether there are enough requests, both before and now, to show that the error has become more frequent."""
         earlier = round(self.usual * len(self.before))
         return (
             self.may_be_outage and _fisher(earlier, len(self.before), len(self.failures), len(self.now)) < _CHANCE_MAX
         )
+
+    @property
+    def is_outage(self) -> bool:
+        return self.has_grown and not self.is_unjudged
 
     def shortfall(self) -> Shortfall:
         first, last = self.failures[0], self.failures[-1]
@@ -119,15 +136,18 @@ class OpenError(NamedTuple):
         return f", with errors only on key {' and '.join(sorted(failing))}"
 
 
-def open_errors(before: Sequence[Request], now: Sequence[Request], window: int, quiet: int = 0) -> Iterator[OpenError]:
+def open_errors(
+    before: Sequence[Request], now: Sequence[Request], window: int, quiet: int = 0, *, blames_load: bool = True
+) -> Iterator[OpenError]:
     """Yields the errors that are more frequent `now` than `before`. The requests are in the order of their ends.
 
     An error that did not occur in the second half of `before` must be absent from at least the last `window` requests
-    of its kinds, and from the last `quiet` requests of any kind.
+    of its kinds, and from the last `quiet` requests of any kind. With `blames_load`, the failures that the load
+    itself may have caused do not count.
     """
-    if not any(request.error for request in now):
-        return
-    now = _judged(before, now)
+    now = _with_total_refusals(before, _without_own_failures(now) if blames_load else now)
+    before, now = _with_unique_errors_pooled(before, now)
+    now = _without_roles(before, now)
     kinds: defaultdict[str, set[str]] = defaultdict(set)
     for request in now:
         if request.error:
@@ -142,43 +162,73 @@ def open_errors(before: Sequence[Request], now: Sequence[Request], window: int, 
         else:
             is_open = not _has_ended(later, error, window) or _places(now, error)[-1] >= len(now) - its_quiet
         if is_open:
-            failures = [request.attempt for request in later if request.error == error]
-            yield OpenError(failures, earlier, later, usual, its_quiet)
+            failed = [request for request in later if request.error == error]
+            failures, is_unjudged = [one.attempt for one in failed], all(one.is_unjudged for one in failed)
+            yield OpenError(failures, earlier, later, usual, its_quiet, is_unjudged)
 
 
-def _judged(before: Sequence[Request], now: Sequence[Request]) -> list[Request]:
-    """Leaves out the failures that a node's role, a concurrent request or a short timeout explains.
+def _with_total_refusals(before: Sequence[Request], now: Sequence[Request]) -> list[Request]:
+    """Counts unjudged refusals as errors if their node serves no such operation, although none failed `before`."""
+    failed_before = {request.attempt.kind for request in before if request.attempt.reply is not Reply.SERVED}
+    serving = _serving_nodes(now)
+
+    def is_total(attempt: Attempt) -> bool:
+        return attempt.kind not in failed_before and attempt.node not in serving[attempt.kind]
+
+    return [
+        one._replace(error=_identity(one.attempt.error)) if one.is_unjudged and is_total(one.attempt) else one
+        for one in now
+    ]
+
+
+def _with_unique_errors_pooled(*loads: Sequence[Request]) -> Iterator[list[Request]]:
+    """Yields the loads, in which the errors that occur only once are one error. Their texts may have a random ID."""
+    counts = Counter(request.error for load in loads for request in load)
+    for load in loads:
+        yield [one._replace(error=_UNIQUE) if one.error and counts[one.error] == 1 else one for one in load]
+
+
+def _without_own_failures(requests: Sequence[Request]) -> list[Request]:
+    """Leaves out the failures that a short timeout or a concurrent request explains."""
+    examples = {request.error: request.attempt.error for request in requests if request.error}
+    conflicts = {error for error, example in examples.items() if contention.is_conflict(example)}
+
+    def is_explained(place: int, request: Request) -> bool:
+        if request.attempt.reply is Reply.TIMED_OUT:
+            return request.attempt.has_given_up_early
+        return request.error in conflicts and _is_concurrent(requests, place)
+
+    return [request for place, request in enumerate(requests) if not is_explained(place, request)]
+
+
+def _without_roles(before: Sequence[Request], now: Sequence[Request]) -> list[Request]:
+    """Leaves out the refusals that a node's role explains.
 
     A client repeats the release of a lock on the node that granted it, even if the lock's shard has moved away. An
-    operation with a condition may therefore keep failing with any error that occurred before.
+    operation with a condition may therefore keep failing with an earlier error, if its node does not serve its key.
     """
     errors_before = {request.error for request in before}
     refused_before = {request.attempt.kind for request in before if request.error}
     node_errors_before = {(request.attempt.node, request.error) for request in before}
-    served_before, serving = _serving_nodes(before), _serving_nodes(now[len(now) // 2 :])
+    latest = now[len(now) // 2 :]
+    served_before, serving = _serving_nodes(before), _serving_nodes(latest)
+    served_keys = {(one.attempt.node, *one.attempt.keys) for one in latest if one.attempt.reply is Reply.SERVED}
 
-    def is_standby(request: Request) -> bool:
+    def is_explained(request: Request) -> bool:
         kind, node = request.attempt.kind, request.attempt.node
+        has_moved = request.error in errors_before and (node, *request.attempt.keys) not in served_keys
         was_standby = node not in served_before[kind] and (node, request.error) in node_errors_before
         is_replaced = kind in refused_before and bool(serving[kind])
-        return node not in serving[kind] and (was_standby or is_replaced)
+        return (request.has_condition and has_moved) or (node not in serving[kind] and (was_standby or is_replaced))
 
-    def is_explained(place: int, request: Request) -> bool:
-        failure = request.attempt
-        if failure.reply is Reply.TIMED_OUT:
-            return failure.completed_ns - failure.invoked_ns < PATIENCE_NS
-        if request.has_condition and request.error in errors_before:
-            return True
-        return is_standby(request) or (_is_concurrent(now, place) and contention.is_conflict(failure.error))
-
-    return [one for place, one in enumerate(now) if not (one.error and is_explained(place, one))]
+    return [one for one in now if not one.error or one.attempt.reply is Reply.TIMED_OUT or not is_explained(one)]
 
 
 def _serving_nodes(requests: Iterable[Request]) -> defaultdict[str, set[str]]:
-    """Returns the nodes that have served each kind of operation."""
+    """Returns the nodes that have served each kind of operation. A standby may decline one, and be right by chance."""
     nodes: defaultdict[str, set[str]] = defaultdict(set)
     for request in requests:
-        if not request.error:
+        if request.attempt.reply is Reply.SERVED:
             nodes[request.attempt.kind].add(request.attempt.node)
     return nodes
 

@@ -17,9 +17,8 @@ from typing import Any
 
 from splitbrain.harness.contracts import generators
 from splitbrain.harness.contracts._data_effects import READ
-from splitbrain.harness.contracts._declared_effects import effects_of
 from splitbrain.harness.contracts._load.arrivals import PROBING, STAND_INS
-from splitbrain.harness.contracts.faults import Effect, Status, load_end_ns, phases, spans
+from splitbrain.harness.contracts.faults import Effect, load_end_ns, phases, spans
 from splitbrain.harness.contracts.generators import Context, Generator, concat, nemesis, sleep, time_limit
 from splitbrain.harness.contracts.generators.protocol import Liftable
 from splitbrain.harness.contracts.history import History
@@ -37,11 +36,11 @@ from splitbrain.harness.running.execution._probes.baseline import Baseline
 from splitbrain.harness.running.execution._probes.clients import Clients
 from splitbrain.harness.running.execution._probes.continuing import Continuation, Continued, LoadSoFar, Reporting
 from splitbrain.harness.running.execution._probes.counting import Counting
-from splitbrain.harness.running.execution._probes.recording import ProbeLog
+from splitbrain.harness.running.execution._probes.recording import ProbeLog, Replies
 from splitbrain.harness.running.execution._probes.resuming import Deferred, Load, Remembering, UntilServed
 from splitbrain.harness.running.execution._probes.unread_nodes import UnreadNodes
 from splitbrain.harness.running.execution._probes.waiting import Wait
-from splitbrain.harness.running.execution._settling.patience import patience_s
+from splitbrain.harness.running.execution._settling import patience_s
 from splitbrain.harness.running.execution.background import Spawn
 from splitbrain.harness.running.execution.interpreter import OperationRecorder
 from splitbrain.harness.running.execution.journal import Journal
@@ -161,7 +160,7 @@ class Probes:
         plan = self._experiment.plan
         probes_begin_s = max(plan.settle, patience_s(self._experiment)) + PROBE_TIMEOUT_S
         early = [within_s for within_s in _claimed_bounds_s(self._experiment) if within_s < probes_begin_s]
-        in_time = [self._until_served(self._not_served_since_heal, max(early) + _OVERDUE_S)] if early else []
+        in_time = [self._until_served(_not_served_since_heal, max(early) + _OVERDUE_S)] if early else []
         waiting_s = self._bound_s or patience_s(self._experiment)
         under_load = [self._until_served(_collapsed, waiting_s), generators.clients(Deferred(self._while_stuck))]
         return [*in_time, *(under_load if waiting_s else []), self._until_served(_unlucky, _SECOND_CHANCE_S)]
@@ -170,13 +169,14 @@ class Probes:
         history = self._history()
         if _may_stop_for_good(history) or collapses.hanging_at(ctx.time, history):
             return None
-        load = LoadSoFar(history)
+        load = LoadSoFar(history, self._experiment.workload)
         if not (requests := load.stuck_requests()):
             return None
-        wait = Wait(self._journal, max(_healed_ns(history), load_end_ns(history)), self._allowed_s)
+        wait = Wait(self._journal, max(recovery.last_heal_ns(history), load_end_ns(history)), self._allowed_s)
         self._stuck = Continuation(load, wait, requests, fewest=0)
-        continued = Continued(self._stuck, self.remembering(self._load.resumed(ctx)))
-        return Reporting(self._stuck, effects_of(self._experiment.workload), {}, continued)
+        replies = Replies(self._experiment.workload, history)
+        replies.on_attempt = self._stuck.take
+        return Reporting(replies, Continued(self._stuck, False, self.remembering(self._load.resumed(ctx))))
 
     def _until_served(self, kinds_of: Callable[[History], Collection[str]], limit_s: float) -> Generator:
         def continued(ctx: Context) -> Liftable:
@@ -185,10 +185,6 @@ class Probes:
             return UntilServed(kinds, Remembering(self._load, self._load.resumed(ctx)))
 
         return time_limit(limit_s, generators.clients(Deferred(continued)))
-
-    def _not_served_since_heal(self, history: History) -> list[str]:
-        healed_ns = max((fault.healed_at_ns or 0 for fault in spans(history)), default=self._journal.now())
-        return [f for f in _not_served_since(history, healed_ns) if f not in _ONCE_PER_CLIENT]
 
     def final(self, thread: str) -> list[Generator]:
         """Returns the phases that follow all other checks. `thread` is the harness's thread."""
@@ -252,38 +248,50 @@ class Probes:
         allowed_s = 0 if _may_stop_for_good(history) else self._allowed_s
         has_recovered, keys = not recovery.lasting_shortfalls(history), 0
         if prober and has_recovered:
-            deadline = Wait(self._journal, _healed_ns(history), self._bound_s)
+            deadline = Wait(self._journal, recovery.last_heal_ns(history), self._bound_s)
             counting = Counting(self.baseline, prober, log, history, allowed_s, deadline)
             async with self._late_clients.session(log.take) as ask:
                 has_recovered = await counting.has_recovered(ask)
             keys = counting.probed_keys
         errors = await self._continue_load(log) if has_recovered and allowed_s else []
-        assumed = [*self._not_probed(history), *_not_compared(errors)]
-        self._journal.mark(
-            recovery.RECOVERY, {"keys": keys, "of": len(prober.keys) if prober else 0, "assumptions": assumed}
+        compared = recovery.Comparison(
+            keys,
+            of=len(prober.keys) if prober else 0,
+            assumptions=[*self._not_probed(history), *_not_compared(errors)],
+            unjudged=[str(error.shortfall()) for error in errors if error.is_unjudged and error.has_grown],
         )
+        self._journal.mark(recovery.RECOVERY, compared._asdict())
 
     async def _continue_load(self, log: ProbeLog) -> list[OpenError]:
         """Returns the errors that have not ended. The load since the last heal may already have shown enough."""
         history = self._history()
-        load, healed_ns = LoadSoFar(history), _healed_ns(history)
+        load, healed_ns = LoadSoFar(history, self._experiment.workload), recovery.last_heal_ns(history)
         wait = Wait.from_now(self._journal, self._allowed_s)
         since_heal = load.since(healed_ns, phases(history)["settle"].time)
-        is_shown = len(since_heal) >= load.window and not Continuation(load, wait, since_heal, fewest=0).errors
+        is_shown = len(since_heal) >= load.window and not load.open_errors(since_heal, blames_load=False)
         awaited = _not_served_since(history, healed_ns if self._bound_s or spans(history) else 0)
         fewest = max(0 if is_shown else load.window, load.quiet_needed(healed_ns, self._journal.now()))
         continuation = Continuation(load, wait, (), fewest, awaited)
+        has_requests = await self._perform(continuation, log, is_serial=False)
+        # A request that blocks would wait for another, which a serial load does not send.
+        if has_requests and continuation.has_new_conflicts and not OfWorkload(self._experiment.workload).blocking:
+            continuation = Continuation(load, wait, (), load.window)
+            has_requests = await self._perform(continuation, log, is_serial=True)
+        return continuation.errors if has_requests else []
+
+    async def _perform(self, continuation: Continuation, log: ProbeLog, *, is_serial: bool) -> bool:
+        """Runs the load until the continuation is over, and records that. Returns False if the load ends first."""
         log.on_attempt = continuation.take
         plan, nodes = self._experiment.plan, self._experiment.system.serving
         while not continuation.is_over:  # the requests that were in flight at the end may have failed since
             resumed = Deferred(lambda ctx: self.remembering(self._load.resumed(ctx)))
-            taken = continuation.taken
-            await self._late_clients.perform(Continued(continuation, resumed), nodes, plan.concurrency, log.take)
+            continued, taken = Continued(continuation, is_serial, resumed), continuation.taken
+            await self._late_clients.perform(continued, nodes, plan.concurrency, log.take)
             continuation.check()
-            if continuation.taken == taken:  # a finite workload has no operation left
-                return []
+            if continuation.taken == taken:
+                return False
         self._record(continuation)
-        return continuation.errors
+        return True
 
     def _not_probed(self, history: History) -> Iterator[str]:
         """Says what only a probe could have compared."""
@@ -299,6 +307,8 @@ def _not_compared(errors: Collection[OpenError]) -> Iterator[str]:
         if len(error.failures) >= _FAILURES_REPORTED and not error.is_outage:
             if error.is_rate_limit:
                 yield f"an error was assumed from its words to be a rate limit: {error.shortfall()}"
+            elif error.is_unjudged:
+                yield f"a refusal was assumed to be about the data: {error.shortfall()}"
             else:
                 yield f"too few requests preceded the first fault to show whether an error is new: {error.shortfall()}"
 
@@ -309,14 +319,12 @@ def _not_served_since(history: History, since_ns: int) -> list[str]:
     return [f for f, last in latest.items() if 0 <= last.served_ns < since_ns]
 
 
-def _healed_ns(history: History) -> int:
-    """Returns the time of the last heal, or the end of a load without faults."""
-    healed_ns = (fault.healed_at_ns or fault.end_ns for fault in spans(history) if fault.status is not Status.SKIPPED)
-    return max(healed_ns, default=load_end_ns(history))
+def _not_served_since_heal(history: History) -> list[str]:
+    return [f for f in _not_served_since(history, recovery.last_heal_ns(history)) if f not in _ONCE_PER_CLIENT]
 
 
 def _may_stop_for_good(history: History) -> bool:
-    return any(fault.has(Effect.DAMAGES) and fault.status is not Status.SKIPPED for fault in spans(history))
+    return any(fault.has(Effect.DAMAGES) for fault in recovery.injected_faults(history))
 
 
 def _keeps_failing(history: History) -> bool:
