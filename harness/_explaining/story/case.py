@@ -15,6 +15,9 @@ from splitbrain.harness.running._timeline.packets import CLIENT
 _FEW_FAULTS = 3
 """This many faults, with what they did, fill half of a story."""
 
+_EARLIER_MAX = 2
+"""With more faults before the subject has appeared, their steps would displace those about the subject."""
+
 
 class Case:
     """A subject in the records of its run. `needed` are the IDs of the faults without which the run did not fail."""
@@ -36,6 +39,12 @@ class Case:
         recent = [fault for fault in begun if fault.end_ns >= since_ns]
         closest = [fault for fault in self.active_faults if self._is_close(fault)]
         return recent if len(recent) <= _FEW_FAULTS else closest[:_FEW_FAULTS]
+
+    @cached_property
+    def main_faults(self) -> list[FaultSpan]:
+        """The `faults`, without those that ended before the subject appeared if there are many."""
+        later = [fault for fault in self.faults if fault.end_ns >= self.begun_ns]
+        return later if len(self.faults) - len(later) > _EARLIER_MAX else self.faults
 
     @cached_property
     def active_faults(self) -> list[FaultSpan]:

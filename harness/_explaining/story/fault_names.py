@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from itertools import groupby
 from operator import attrgetter
 
 from splitbrain.harness._explaining.story.words import joined
@@ -81,17 +80,22 @@ _HEAD_NOUN = re.compile(r"^.*?(?= (?:of|on|from|that|between|`))")
 
 
 def faults_in_words(faults: Sequence[FaultSpan]) -> str:
-    """Returns a noun phrase such as `a full disk on n1, then 3 kills of n1`, in order of time."""
-    phrases = []
-    for noun, group in groupby(sorted(faults, key=attrgetter("injected_at_ns")), key=_noun):
-        first, *others = group
-        if not others:
-            phrases.append(f"a {noun}{_moment(first)}")
-        elif noun.startswith(_OTHER_NOUN):
-            phrases.append(f"a {noun} ({1 + len(others)} times)")
-        else:
-            phrases.append(f"{1 + len(others)} {_HEAD_NOUN.sub(lambda head: _with_s(head[0]), noun, count=1)}")
-    return ", then ".join(phrases)
+    """Returns a noun phrase such as `a full disk on n1, then 3 kills of n1`. Faults that alternate have no order."""
+    in_order = sorted(faults, key=attrgetter("injected_at_ns"))
+    groups: dict[str, list[FaultSpan]] = {}
+    for fault in in_order:
+        groups.setdefault(_noun(fault), []).append(fault)
+    phrases = [_counted(noun, group) for noun, group in groups.items()]
+    is_in_order = in_order == [fault for group in groups.values() for fault in group]
+    return ", then ".join(phrases) if is_in_order else joined(phrases)
+
+
+def _counted(noun: str, faults: Sequence[FaultSpan]) -> str:
+    if len(faults) == 1:
+        return f"a {noun}{_moment(faults[0])}"
+    if noun.startswith(_OTHER_NOUN):
+        return f"a {noun} ({len(faults)} times)"
+    return f"{len(faults)} {_HEAD_NOUN.sub(lambda head: _with_s(head[0]), noun, count=1)}"
 
 
 def action_in_words(fault: FaultSpan) -> str:

@@ -18,24 +18,14 @@ _PROMPT_NS = 20_000_000
 _LISTED_CHARS_MAX = 120
 """A list of faults of this length fits two rows."""
 
-_EARLIER_MAX = 2
-"""With more faults before the subject has appeared, their steps would displace those about the subject."""
-
 
 def fault_steps(case: Case) -> Iterator[Step]:
     """Yields a step for each of the `main_faults`, and one for the other faults of a case."""
-    main = main_faults(case)
-    yield from (fault_step(case, fault) for fault in main)
-    if earlier := [fault for fault in case.faults if fault not in main]:
+    yield from (fault_step(case, fault) for fault in case.main_faults)
+    if earlier := [fault for fault in case.faults if fault not in case.main_faults]:
         period = f"between now and {seconds(max(fault.end_ns for fault in earlier))}"
         start_ns = min(fault.injected_at_ns for fault in earlier)
         yield Step(start_ns, f"splitbrain injects {faults_in_words(earlier)} {period}.", is_trouble=True)
-
-
-def main_faults(case: Case) -> list[FaultSpan]:
-    """Returns the faults of a case, without those that ended before its subject appeared if there are many."""
-    later = [fault for fault in case.faults if fault.end_ns >= case.begun_ns]
-    return later if len(case.faults) - len(later) > _EARLIER_MAX else case.faults
 
 
 def fault_step(case: Case, fault: FaultSpan) -> Step:

@@ -87,7 +87,7 @@ def _calls_of_kind_max(case: Case, call: Call) -> int:
 
 def _troubled(case: Case) -> list[Call]:
     """Returns the call that each fault met, and then the subject's first disturbed call of each other kind."""
-    met = [call for fault in case.faults if (call := _met_by(case, fault))]
+    met = [call for fault in case.main_faults if (call := _met_by(case, fault))]
     first = {call.kind: call for call in reversed(met)}
     disturbed = [call for call in _own_calls(case) if call.is_disturbed and call.time_ns <= case.subject.bad_ns]
     for call in sorted(disturbed, key=lambda call: _remoteness(case, call)):

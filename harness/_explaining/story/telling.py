@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator, Sequence
 
 from splitbrain.harness._explaining.story.case import Case
 from splitbrain.harness._explaining.story.disk_steps import disk_steps
-from splitbrain.harness._explaining.story.fault_steps import fault_step, fault_steps, main_faults, other_faults_step
+from splitbrain.harness._explaining.story.fault_steps import fault_step, fault_steps, other_faults_step
 from splitbrain.harness._explaining.story.holder_steps import holder_steps
 from splitbrain.harness._explaining.story.log_steps import log_steps
 from splitbrain.harness._explaining.story.loss_steps import fault_losses, subject_losses
@@ -113,7 +113,7 @@ def _details(case: Case) -> Iterator[Step]:
         yield from own_work
     if case.needed or not losses:
         unexplained = [] if storage and storage.copies else stops
-        for fault in (*main_faults(case), *unexplained):
+        for fault in (*case.main_faults, *unexplained):
             yield from fault_losses(case, fault, losses, storage)
     races = list(race_steps(case))
     yield from races

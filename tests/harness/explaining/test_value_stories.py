@@ -72,7 +72,7 @@ def test_each_needed_fault_has_a_step_and_the_others_are_only_listed(tmp_path: P
 def test_faults_that_are_too_many_to_name_are_not_counted(tmp_path: Path) -> None:
     script = stale("n2").fault("clock-1", 1, 2, ["n3"])
     for at_s in range(6, 16):
-        script.fault(f"pause-{at_s}", at_s, at_s + 0.5, [f"n{3 + at_s % 2}"])
+        script.fault(f"pause-{at_s}", at_s, at_s + 0.5, [f"n{at_s}"])
     story = told(tmp_path, script, needed=["clock-1"])
     assert "Other faults are active between now and 15.500 s; the report lists them." in text(story)
 
