@@ -119,13 +119,13 @@ def test_every_output_names_the_extra_run_from_which_a_figure_comes(tmp_path: Pa
     assert ["  acknowledged writes lost", "27 of 40 (extra run 1)", "none seen among 40"] in answer.across(
         targets, footnotes
     )
-    assert footnotes.lines() == ["Extra run 1: set, cuts."]
+    assert footnotes.lines() == ["Extra run 1: workload set, cuts."]
     alone = [row[0] for row in answer.across({"a": figures})]
     assert alone[alone.index("  acknowledged writes lost") - 1] == f"{source}:"
-    assert answer.down(targets)[1].endswith("Extra run 1: set, cuts.")
+    assert answer.down(targets)[1].endswith("Extra run 1: workload set, cuts.")
 
     markdown = cap_table.markdown(targets, "caption")
-    assert "| 27 of 40 (extra run 1) |" in markdown and "- Extra run 1: set, cuts." in markdown
+    assert "| 27 of 40 (extra run 1) |" in markdown and "- Extra run 1: workload set, cuts." in markdown
     rows = list(csv.reader(io.StringIO(csv_rows.text(targets))))
     assert ["a", "", "lost_writes", "27", "27", "27", "measured", f"measured {source}"] in rows
     page = parse(comparison([ComparisonRow.of(label, column, tmp_path) for label, column in targets.items()]))
