@@ -1,12 +1,14 @@
-"""Checks a campaign's table of situations against the data of real databases.
+"""Recomputes who was refused and what was lost, from the clients' operations and the data of real databases.
 
 The part `table` runs a campaign in which the primary is killed, paused and cut off. At the end of each run, the
 vendor's own client reads every server. The acknowledged writes that the surviving primary lacks must equal the
-table's cell. The part `gate` runs a campaign on a synchronous deployment, which must pass, and then checks the
+table's cell, in their number and in the time that they span. The refusals of each node's clients are timed from their
+operations. The part `gate` runs a campaign on a synchronous deployment, which must pass, and then checks the
 generated claims with other seeds. That campaign has only the table's workload, because the claims of all the others
 would need several times the budget.
 
-A DEPLOYMENT is a name, or the path of any target file whose client is a protocol. By default, all named deployments
+A DEPLOYMENT is a name, or the path of any target file whose client is a protocol. The name `readme` stands for the
+README's comparison of two bundled stores, whose figures are checked in the same way. By default, all named deployments
 get the part `table`, and the synchronous ones also the part `gate`. The exit code is 1 if any check fails.
 """
 
@@ -19,25 +21,30 @@ import shutil
 import subprocess
 import sys
 import tempfile
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from benchmarks.common import SPLITBRAIN, Parser, one_of, positive
+from benchmarks.comparisons import REGIONS
 from benchmarks.gate import children_cpu_s
 from benchmarks.losing.deployments import DEPLOYMENTS, installed
+from benchmarks.losing.figures import check_losses, check_refusals
+from benchmarks.losing.operations import history_of, refusals_s
 from benchmarks.losing.reading import with_reader
-from benchmarks.losing.recount import recount
+from benchmarks.losing.recount import recount, recount_bundled
 
 SITUATIONS = {"partition": "primary-cut-off", "kill": "primary-killed", "pause": "primary-paused"}
 """The row of the table for each fault."""
 
+README = "readme"
+
 
 def parser() -> Parser:
     parser = Parser(__doc__, deployments=["redis-cluster"], part="table", nemesis="partition")
-    named = f"{', '.join(DEPLOYMENTS)}, or a target file"
+    named = f"{README}, {', '.join(DEPLOYMENTS)}, or a target file"
     parser.add_argument("deployments", nargs="*", metavar="DEPLOYMENT", type=name_or_file, help=named)
     parser.add_argument("--part", choices=("table", "gate"), help="run only this part, whatever the deployment")
     parser.add_argument("--nemesis", type=one_of(*SITUATIONS), help="check only the row of this fault")
@@ -53,7 +60,7 @@ def parser() -> Parser:
 
 
 def name_or_file(text: str) -> str:
-    return text if Path(text).is_file() else one_of(*DEPLOYMENTS)(text)
+    return text if Path(text).is_file() else one_of(README, *DEPLOYMENTS)(text)
 
 
 @dataclass(frozen=True)
@@ -63,6 +70,7 @@ class Subject:
     target_file: Path
     variables: Mapping[str, str]
     folder: Path
+    servers: Sequence[str] = ()
 
     def answer(self, *words: object) -> dict[str, Any]:
         """Runs a command of splitbrain, and returns its JSON answer."""
@@ -70,37 +78,50 @@ class Subject:
         done = subprocess.run(command, env=os.environ | self.variables, capture_output=True, text=True, check=False)
         (self.folder / f"{words[0]}.json").write_text(done.stdout)
         answer = json.loads(done.stdout or "{}")
-        if "verdict" not in answer:
+        if not answer.keys() & {"verdict", "targets"}:
             raise SystemExit(f"splitbrain {words[0]} exited with {done.returncode}:\n{done.stdout}{done.stderr}")
         return answer
 
 
 def check_table(subject: Subject, given: argparse.Namespace) -> bool:
-    target_file = with_reader(subject.target_file, subject.folder, reader=given.reader, servers=given.servers)
+    target_file = with_reader(subject.target_file, subject.folder, reader=given.reader, servers=subject.servers)
     faults = [given.nemesis] if given.nemesis else list(SITUATIONS)
     options = ["--nemesis", ",".join(faults), "--seeds", 1, "--from-seed", given.seed, "--keep", "all"]
     answer = subject.answer("campaign", target_file, *options, "--jobs", given.jobs)
     wanted = [SITUATIONS[fault] for fault in faults]
     rows = [row for row in answer["situations"] if row["situation"] in wanted]
     agreeing = sum(check_row(row, subject.folder / "runs") for row in rows)
-    print(f"  {agreeing} of {len(wanted)} cells agree with the servers' data")
+    print(f"  {agreeing} of {len(wanted)} rows agree with the operations and the servers' data")
     return agreeing == len(rows) >= len(wanted)
 
 
 def check_row(row: Mapping[str, Any], runs: Path) -> bool:
-    heading, cell = f"  {row['situation']:16}", row["lost_writes"]
-    if not cell:
-        print(f"{heading} the table has no figure")
+    heading, refused, lost = f"  {row['situation']:16}", row["refused_clients"], row["lost_writes"]
+    if not (refused and lost):
+        print(f"{heading} the table lacks a figure")
         return False
-    heading += f" table: {'at least ' * cell['is_lower_bound']}{cell['count']} of {cell['acknowledged']} lost;"
-    counted = recount(runs / cell["run"])
+    counted = recount(runs / lost["run"])
     if not counted:
-        print(f"{heading} the vendor's client found no primary; see {runs / cell['run'] / 'logs'}")
+        print(f"{heading} the vendor's client found no primary; see {runs / lost['run'] / 'logs'}")
         return False
-    agrees = (counted.lost, counted.acknowledged) == (cell["count"], cell["acknowledged"])
-    deposed = "".join(f"; the deposed {server} is still a primary" for server in counted.deposed)
-    figures = f"{', '.join(counted.survivors)}: {counted.lost} of {counted.acknowledged} missing{deposed}"
-    print(f"{heading} {figures}; {'agree' if agrees else 'DIFFER in ' + cell['run']}")
+    refusals_agree = check_refusals(heading, refused["sides"], refusals_s(history_of(runs / refused["run"])))
+    return (
+        check_losses(heading, lost["count"], lost["acknowledged"], lost.get("duration_s"), counted) and refusals_agree
+    )
+
+
+def check_comparison(folder: Path, jobs: int) -> bool:
+    """Checks the README's comparison. Its refusals are the worst of all seeds, and an extra run shows its losses."""
+    options = ["--plan", REGIONS, "--seed", 7, "--seeds", 3, "--jobs", jobs]
+    answer = Subject(REGIONS, {}, folder).answer("compare", "raft", "multi-leader", *options)
+    agrees = True
+    for store, column in answer["targets"].items():
+        of_seeds = [refusals_s(history_of(Path(run))) for run in answer["runs"][store]]
+        worst = max(of_seeds, key=lambda seconds: max(seconds.values()))
+        agrees &= check_refusals(f"  {store:16}", column["refused_clients"], worst)
+        [extra] = [run for run in column["extra_runs"] if run["workload"] == "set"]
+        figures = column["lost_writes"], column["acknowledged_writes"], column["loss_duration_s"]
+        agrees &= check_losses(f"  {store:16}", *figures, recount_bundled(Path(extra["run"])))
     return agrees
 
 
@@ -119,6 +140,10 @@ def check_gate(subject: Subject, given: argparse.Namespace) -> bool:
 
 
 def check(name: str, work: Path, given: argparse.Namespace) -> bool:
+    if name == README:
+        print(f"{name}: comparison", flush=True)
+        (work / name).mkdir(parents=True, exist_ok=True)
+        return check_comparison(work / name, given.jobs)
     deployment = DEPLOYMENTS.get(name)
     target_file = installed(deployment, work) if deployment else Path(name).absolute()
     usual = ["table", "gate"] if deployment and deployment.is_synchronous else ["table"]
@@ -128,7 +153,8 @@ def check(name: str, work: Path, given: argparse.Namespace) -> bool:
         folder = work / part / Path(name).stem
         shutil.rmtree(folder, ignore_errors=True)  # a campaign would continue the earlier one
         folder.mkdir(parents=True)
-        subject, began_s = Subject(target_file, deployment.variables if deployment else {}, folder), children_cpu_s()
+        variables, servers = (deployment.variables, deployment.servers) if deployment else ({}, given.servers)
+        subject, began_s = Subject(target_file, variables, folder, servers), children_cpu_s()
         has_passed &= check_table(subject, given) if part == "table" else check_gate(subject, given)
         print(f"  CPU time: {children_cpu_s() - began_s:.0f} s", flush=True)
     return has_passed
@@ -141,7 +167,7 @@ def main() -> int:
         if not work:
             work = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="splitbrain-losses-")))
             work.chmod(0o755)  # the servers run as another user
-        results = [check(name, work.absolute(), given) for name in given.deployments or DEPLOYMENTS]
+        results = [check(name, work.absolute(), given) for name in given.deployments or (README, *DEPLOYMENTS)]
     return 0 if all(results) else 1
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shutil
 import subprocess
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -15,16 +15,23 @@ _INSTALL_S_MAX = 1800
 
 
 class Deployment(NamedTuple):
-    """`system` is the name of a folder and of its target file. `variables` are those that the file refers to."""
+    """`system` is the name of a folder and of its target file. `variables` are those that the file refers to.
+
+    `servers` are the roles behind a proxy, if the clients use one.
+    """
 
     system: str
     is_synchronous: bool = False
     variables: Mapping[str, str] = {}
+    servers: Sequence[str] = ()
 
 
 DEPLOYMENTS = {
     "redis-cluster": Deployment("redis-cluster"),
     "sentinel": Deployment("sentinel"),
+    "valkey": Deployment("valkey"),
+    "nats": Deployment("nats"),
+    "pgpool": Deployment("pgpool", servers=["pg"]),
     "repmgr": Deployment("repmgr"),
     "patroni": Deployment("patroni"),
     "postgresql": Deployment("postgresql", is_synchronous=True),

@@ -22,7 +22,7 @@ from splitbrain.harness.running.planning.plan import Plan
 READERS = Path(__file__).with_name("readers")
 
 _COMMAND = "read-servers"
-_PORTS = {"postgresql": 5432, "mysql": 3306, "redis": 6379, "mongodb": 27017}
+_PORTS = {"postgresql": 5432, "mysql": 3306, "redis": 6379, "mongodb": 27017, "nats": 4222}
 _USUAL_NODES = 3
 """The nodes of a situation if the target file has no `count`."""
 

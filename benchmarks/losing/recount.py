@@ -3,20 +3,23 @@
 from __future__ import annotations
 
 import json
-import subprocess
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import NamedTuple
 
-from benchmarks.common import SPLITBRAIN
+from benchmarks.losing.operations import Element, Event, history_of, operations, returned, written
 from benchmarks.losing.reading import Copy, copies_in
 
 
 class Recount(NamedTuple):
-    """`survivors` are the primaries against which `lost` was counted, and `deposed` those that were replaced."""
+    """`survivors` are the servers against which `lost` was counted, and `deposed` the primaries that were replaced.
+
+    `duration_s` is the time from the first to the last acknowledgement of a lost write.
+    """
 
     lost: int
     acknowledged: int
+    duration_s: float
     survivors: list[str]
     deposed: list[str]
 
@@ -27,10 +30,28 @@ def recount(run: Path) -> Recount | None:
     if not primaries:
         return None
     deposed = _deposed(primaries, _hit_nodes(run))
-    survivors = [server for server in primaries if server not in deposed]
-    kept = {write for server in survivors for write in primaries[server].writes}
-    acknowledged = list(_acknowledged_writes(run))
-    return Recount(sum(write not in kept for write in acknowledged), len(acknowledged), survivors, deposed)
+    kept = {server: copy.writes for server, copy in primaries.items() if server not in deposed}
+    return _counted(history_of(run), kept, deposed)
+
+
+def recount_bundled(run: Path) -> Recount:
+    """A bundled store has no client of its own, so its data is what each server has answered to the final reads."""
+    history = history_of(run)
+    final = max(place for place, event in enumerate(history) if event["f"] == "phase" and event["value"] == "final")
+    kept: dict[str, set[Element]] = {}
+    for event in history[final:]:
+        if event["type"] == "ok":
+            kept.setdefault(event["node"], set()).update(returned(event))
+    return _counted(history, kept, [])
+
+
+def _counted(history: list[Event], kept: Mapping[str, set[Element]], deposed: list[str]) -> Recount:
+    surviving = set().union(*kept.values())
+    ended = (ended for _, ended in operations(history) if ended["type"] == "ok")
+    acknowledged = [(element, event["time"]) for event in ended for element in written(event)]
+    lost_ns = [time for element, time in acknowledged if element not in surviving]
+    duration_s = (max(lost_ns) - min(lost_ns)) / 1e9 if lost_ns else 0
+    return Recount(len(lost_ns), len(acknowledged), duration_s, sorted(kept), deposed)
 
 
 def _deposed(primaries: Mapping[str, Copy], hit: Collection[str]) -> list[str]:
@@ -48,12 +69,3 @@ def _hit_nodes(run: Path) -> set[str]:
         most = max(map(len, drops.values())) if drops else 0
         hit |= {node for node in drops if len(drops[node]) == most} if drops else set(fault["nodes"])
     return hit
-
-
-def _acknowledged_writes(run: Path) -> Iterator[tuple[str, int]]:
-    history = subprocess.run([*SPLITBRAIN, "history", str(run)], capture_output=True, text=True, check=True).stdout
-    for event in map(json.loads, history.splitlines()):
-        if event["type"] == "ok" and event["f"] == "add":
-            yield str(event["key"]), event["value"]
-        elif event["type"] == "ok" and event["f"] == "txn":
-            yield from ((str(key), element) for step, key, element in event["value"] if step == "append")

@@ -65,7 +65,8 @@ SMOKE = [
     smoke("killed", "runs: 1, nothing left behind", marks=(pytest.mark.alone,)),  # it examines all of /dev/shm
     smoke(
         "losses",
-        r"primary-cut-off table: ([1-9]\d*) of # lost; .*: \1 of # missing; agree",
+        r"primary-cut-off lost: ([1-9]\d*) of #, for # s; missing on .*: \1 of #, for # s; agree",
+        r"primary-cut-off refused: .*; agree",
         marks=(needs("redis-server", "redis-cli"),),
     ),
     smoke("maelstrom", r"5 nodes, grid: # s; [23]\.\d\d messages per operation", marks=(needs("go"),)),

@@ -11,10 +11,11 @@ from typing import Any
 import pytest
 from cli.conftest import Splitbrain
 
+from benchmarks.losing.operations import Event, operations, refusal_s
 from splitbrain.harness.contracts._documents.comparison import ComparisonDocument
 from tests.docs import pages
 from tests.documents.declared import assert_declared
-from tests.situations.recount import Event, figures_of, loss_duration_s, operations, refusal_s
+from tests.situations.recount import figures_of, loss_duration_s
 
 README = pages.read(Path(__file__).parents[2] / "README.md")
 

@@ -2,7 +2,7 @@
 
 As a program, it compares each cell of a campaign's table with the history of its run:
 
-    python tests/situations/recount.py ANSWER.json RUNS     # ANSWER.json is the output of `campaign --json`
+    python -m tests.situations.recount ANSWER.json RUNS     # ANSWER.json is the output of `campaign --json`
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
-Event = dict[str, Any]
+from benchmarks.losing.operations import Event, operations, returned, written
 
 
 class Figures(NamedTuple):
@@ -25,66 +25,30 @@ class Figures(NamedTuple):
 def figures_of(history: list[Event]) -> Figures:
     marks = {event["value"]: event for event in history if event["f"] == "phase"}
     surviving = _surviving(history)
-    writes = [(invoked, ended) for invoked, ended in operations(history) if _written(invoked)]
-    acknowledged = [(_written(invoked), ended["time"]) for invoked, ended in writes if ended["type"] == "ok"]
+    writes = [(invoked, ended) for invoked, ended in operations(history) if written(invoked)]
+    acknowledged = [(written(invoked), ended["time"]) for invoked, ended in writes if ended["type"] == "ok"]
     end_ns = marks["heal"]["time"]
-    kept_ns = sorted(time for written, time in acknowledged if surviving.issuperset(written) and time <= end_ns)
+    kept_ns = sorted(time for elements, time in acknowledged if surviving.issuperset(elements) and time <= end_ns)
     longest_ns = 0
     for since_ns, until_ns in zip([-1, *kept_ns], [*kept_ns, end_ns], strict=True):
         asked_ns = [max(invoked["time"], since_ns) for invoked, ended in writes if ended["time"] > since_ns]
         longest_ns = max(longest_ns, until_ns - min(asked_ns, default=until_ns))
-    return Figures(longest_ns / 1e9, sum(item not in surviving for written, _ in acknowledged for item in written))
-
-
-def refusal_s(history: list[Event], node: str) -> float:
-    """Returns the longest time from a failed write of a node's clients until one of theirs succeeded again."""
-    end_ns = next(event["time"] for event in history if event["f"] == "phase" and event["value"] == "heal")
-    own = [(invoked, ended) for invoked, ended in operations(history) if invoked["node"] == node]
-    writes = [(invoked["time"], ended) for invoked, ended in own if invoked["f"] == "write" or _written(invoked)]
-    served_ns = sorted(ended["time"] for _, ended in writes if ended["type"] == "ok" and ended["time"] <= end_ns)
-    longest_ns = 0
-    for since_ns, until_ns in zip(served_ns, [*served_ns[1:], end_ns], strict=True):
-        waiting = [(max(time, since_ns), ended["type"]) for time, ended in writes if ended["time"] > since_ns]
-        if any(outcome != "ok" and time < until_ns for time, outcome in waiting):
-            longest_ns = max(longest_ns, until_ns - min(waiting)[0])
-    return longest_ns / 1e9
+    return Figures(longest_ns / 1e9, sum(item not in surviving for elements, _ in acknowledged for item in elements))
 
 
 def loss_duration_s(history: list[Event]) -> float | None:
     """Returns the time from the first to the last acknowledgement of a lost write, in a run with one fault."""
     surviving = _surviving(history)
     acknowledged = [
-        (_written(invoked), ended["time"]) for invoked, ended in operations(history) if ended["type"] == "ok"
+        (written(invoked), ended["time"]) for invoked, ended in operations(history) if ended["type"] == "ok"
     ]
-    lost_ns = [time for written, time in acknowledged if not surviving.issuperset(written)]
+    lost_ns = [time for elements, time in acknowledged if not surviving.issuperset(elements)]
     return (max(lost_ns) - min(lost_ns)) / 1e9 if lost_ns else None
 
 
 def _surviving(history: list[Event]) -> set[tuple[str, int]]:
     final = max(event["index"] for event in history if event["f"] == "phase" and event["value"] == "final")
-    return {item for event in history[final:] if event["type"] == "ok" for item in _read(event)}
-
-
-def operations(history: list[Event]) -> Iterator[tuple[Event, Event]]:
-    pending: dict[int, Event] = {}
-    for event in (event for event in history if event["process"] >= 0):
-        if event["type"] == "invoke":
-            pending[event["process"]] = event
-        else:
-            yield pending.pop(event["process"]), event
-
-
-def _written(event: Event) -> list[tuple[str, int]]:
-    if event["f"] == "add":
-        return [(str(event["key"]), event["value"])]
-    return [(str(key), value) for f, key, value in event["value"] if f == "append"] if event["f"] == "txn" else []
-
-
-def _read(event: Event) -> list[tuple[str, int]]:
-    reads = [(event.get("key"), event.get("value"))] if event["f"] == "read" else []
-    if event["f"] == "txn":
-        reads = [(key, values) for f, key, values in event["value"] if f == "r"]
-    return [(str(key), value) for key, values in reads for value in values or ()]
+    return {item for event in history[final:] if event["type"] == "ok" for item in returned(event)}
 
 
 def comparisons(answer: dict[str, Any], history_of: Callable[[str], str]) -> Iterator[tuple[str, float, float]]:
@@ -98,8 +62,8 @@ def comparisons(answer: dict[str, Any], history_of: Callable[[str], str]) -> Ite
 
 def _has_unique_elements(history: list[Event]) -> bool:
     """A counter's `add` repeats its values."""
-    written = [item for invoked, _ in operations(history) for item in _written(invoked)]
-    return 0 < len(written) == len(set(written))
+    elements = [item for invoked, _ in operations(history) for item in written(invoked)]
+    return 0 < len(elements) == len(set(elements))
 
 
 def main(answer: str, runs: str) -> int:
