@@ -58,7 +58,8 @@ def run_phases(
     """Executes the phases in turn. Each does nothing once the runner has reached a limit.
 
     They are the earlier failures, the overload, the first runs, a database's rows about its primary, its isolation
-    table, and the search. `splitbrain test` makes the first runs and its essentials before the overload.
+    table, and the search. `splitbrain test` makes the first runs, its essentials and those rows before the overload,
+    and may exceed its minute for them.
     """
     spaces, isolation, before = agenda.spaces, agenda.isolation, agenda.before
     seeds, first_seed = before.seeds(agenda.from_seed), next(before.seeds(agenda.from_seed))
@@ -75,11 +76,12 @@ def run_phases(
         if not do_essentials(space, profiles[space.target.name], earlier, runner, recorder, announce):
             _recorded_chooser(agenda, profiles, evidence, runner, recorder)  # its scope says what is untried
             return
+        runner.measure_for(SITUATION, failover_plans(agenda.tours, profiles, [*evidence, *runner.ended]))
     runner.end_overtime()
     Overloading(runner, recorder, seeds).search(agenda.subjects, is_whole_campaign=not spaces)
-    if not (agenda.is_blind or profiles):
-        profiles = stored_profiles.completed(spaces, recorder, runner, first_seed)
-    runner.measure_for(SITUATION, failover_plans(agenda.tours, profiles, [*evidence, *runner.ended]))
+    if not profiles:
+        profiles = {} if agenda.is_blind else stored_profiles.completed(spaces, recorder, runner, first_seed)
+        runner.measure_for(SITUATION, failover_plans(agenda.tours, profiles, [*evidence, *runner.ended]))
     end_measuring()
     isolation.profiles = profiles
     runner.survey(seeds, isolation, isolation.without_faults())
