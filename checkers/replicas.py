@@ -64,7 +64,7 @@ def _judged(value: Mapping[str, Any]) -> Result:
     if value["unanswered"] or len(value["answered"]) < 2:
         errors = value.get("errors", {})
         silent = [f"{node} ({errors[node]})" if node in errors else node for node in value["unanswered"]]
-        why = f"no copy to compare from {', '.join(silent) or 'all nodes but one'}"
+        why = f"no copy to compare from {', '.join(silent)}" if silent else "fewer than two copies were read"
         return Result(Verdict.INCONCLUSIVE, "replicas-agree", (), stats, why, is_outage=bool(errors))
     if not value["same"]:
         return Result(Verdict.INCONCLUSIVE, "replicas-agree", (), stats, "no two nodes hold an entry to compare")

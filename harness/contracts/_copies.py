@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
 
@@ -43,6 +43,8 @@ class Copies:
     """The reason for each server that has no copy to compare, such as an arbiter or a delayed replica."""
     serve_reads: bool = False
     """Whether the system sends a client's read to a copy of its own choice, so that the final reads can miss one."""
+    delayed: Collection[str] = ()
+    """Those of `unread` that receive every write, but apply it late on purpose."""
 
 
 @runtime_checkable
@@ -76,6 +78,11 @@ def recorded_comparison(history: History) -> Mapping[str, Any] | None:
     """Returns the result of the comparison of the replicas, if the run has made one."""
     recorded = [op.value for op in nemesis_ops(history) if op.f == REPLICAS and isinstance(op.value, Mapping)]
     return recorded[-1] if recorded else None
+
+
+def detached_nodes(history: History) -> set[str]:
+    """Returns the former primaries, and their standbys, that were left out of the comparison as serving no client."""
+    return {server.partition(":")[0] for server in (recorded_comparison(history) or {}).get("detached", ())}
 
 
 def is_by_reads(comparison: Mapping[str, Any]) -> bool:

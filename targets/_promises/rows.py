@@ -29,6 +29,10 @@ FOR_EACH_WRITE, FEWER_THAN_WRITES, NEVER = "for each write", "fewer than writes"
 REPLICATION = "replication"
 """The arrangement of the servers, as the protocol has found it."""
 
+PROXY = "proxy"
+"""The proxy before the servers, if a row depends on it. Any other proxy is empty, so that no note mentions it."""
+DETACHING, NO_PROXY = "Pgpool-II with failover", ""
+
 TAKEN_FOR_SYNCHRONOUS = ("synchronous", "unknown")
 """The kinds of SQL replication whose claims rely on a standby that has every commit."""
 
@@ -84,7 +88,10 @@ class Row:
     keeps: Sequence[str] = ()
     """The crashes that acknowledged writes survive, unless another row gives that up. No crash is safe otherwise."""
     loses: Sequence[str] = ()
-    """The faults under which acknowledged writes may be lost. Runs measure the losses."""
+    """The faults under which acknowledged writes may be lost. Runs measure the losses.
+
+    A row that gives up syncs also `damages` in a power loss, unless a crash sweep has shown that the server restarts.
+    """
     damages: Sequence[str] = ()
     """The faults after which the server may not work again, so that no claim covers them."""
     isolation: Mapping[str, str] = field(default_factory=dict)

@@ -45,7 +45,8 @@ class Holders(BaseModel):
 
     def copies(self, reader: Callable[[str, int], Client]) -> Copies:
         """Returns the copies, given the function that creates the reader of a node and a port."""
-        return Copies({name: partial(reader, *address) for name, address in self.by_name().items()}, self.unread)
+        readers = {name: partial(reader, *address) for name, address in self.by_name().items()}
+        return Copies(readers, self.unread, delayed=self.delayed)
 
 
 def agreement_claims(holders: Holders | None, workloads: Iterable[str], nemeses: Sequence[str]) -> list[dict[str, Any]]:

@@ -22,6 +22,7 @@ from pydantic import BaseModel, ConfigDict, ValidationError, ValidationInfo, mod
 from splitbrain.harness.contracts import options as plugin_options
 from splitbrain.harness.contracts import payloads, plugins
 from splitbrain.harness.contracts._copies import Copies, ReadsCopies
+from splitbrain.harness.contracts._permitted_losses import ReportsEvictions
 from splitbrain.harness.contracts._plugin_options import spelled_options
 from splitbrain.harness.contracts._replies import OfClient
 from splitbrain.harness.contracts._service_settings import ServiceSettings
@@ -260,6 +261,14 @@ class ProtocolService:
         if not isinstance(self.protocol, ReadsCopies) or workload not in self.protocol.workloads:
             return None
         return self.protocol.own_copies(workload, self._servers(cluster))
+
+    @property
+    def may_evict(self) -> bool:
+        return isinstance(self.protocol, ReportsEvictions) and self.protocol.may_evict
+
+    async def eviction(self, cluster: Cluster) -> str | None:
+        assert isinstance(self.protocol, ReportsEvictions), "only called if the servers may evict"
+        return await self.protocol.eviction(self._servers(cluster))
 
     def _servers(self, cluster: Cluster) -> Servers:
         port_of = partial(_port, self._port_of, self.protocol.port)

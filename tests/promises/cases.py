@@ -91,3 +91,17 @@ CASES: dict[str, Server] = {
     "zookeeper-no-force-sync": servers.zookeeper("forceSync=no"),
     "zookeeper-in-memory": servers.zookeeper("4lw.commands.whitelist=conf", store=IN_MEMORY),
 }
+
+SWEPT: dict[str, Server] = {
+    name: CASES[name]
+    for name in (
+        "postgresql-asynchronous-commit",
+        "mariadb-log-synced-each-second",
+        "mariadb-log-written-each-second",
+        "mariadb-unsynced-binary-log",
+        "mongodb-unjournaled",
+        "mongodb-majority-in-memory",
+        "mongodb-no-journal",
+    )
+}
+"""The rows that give up syncs, and still claim a restart after a power loss. A crash sweep must show each restart."""

@@ -125,6 +125,11 @@ HARMS: dict[str, Harm] = {
         _losing(_slow_syncs(0.7, targets=["replica"]), _ISOLATION, _REPLICA_LOSES_POWER, _FAILOVER, time=9),
         twin=servers.postgresql_with_standby(),
     ),
+    "postgresql-detaching-proxy": Harm(
+        servers.pgpool(),
+        _losing({"at": 1, "lasts": 2, "kill": {"targets": ["pg1", "pg2"]}}, time=4),
+        complaint="all backend nodes are down",
+    ),
     **_innodb("mariadb", servers.mariadb),
     **_semisynchronous("mariadb", servers.mariadb_semisynchronous, "master", "slave"),
     "mariadb-unsynced-relay-log": Harm(

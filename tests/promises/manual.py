@@ -24,6 +24,9 @@ reports the facts in its first column, and links to the vendor's statement. Seve
 | measure losses | Runs report the writes that these faults lose, and do not fail for them. |
 | omit | No default claim covers these faults, because the server may not work again after them. |
 
+A setting that gives up syncs omits power losses, unless splitbrain's tests show with a
+[crash sweep](crash-points.md) that the server starts again.
+
 Most facts are settings, under the server's own names. These are not:
 
 | fact | meaning |
@@ -32,6 +35,7 @@ Most facts are settings, under the server's own names. These are not:
 | `observed syncs` | How often the server [was seen to sync](database-rules.md#observed-syncs). |
 | `replication` | [How the servers replicate](database-rules.md#replication-and-durability-in-sql). |
 | `manager` | `patroni` if Patroni runs the server. |
+| `proxy` | `Pgpool-II with failover` if the clients use Pgpool-II, and its settings let it detach a server. |
 | `brokers for internal topics` | Whether the brokers suffice for the replicas of Kafka's own topics. |
 | `acks`, `sync`, `queues`, `write_concern`, `j` | The options of the clients. `j` is the option `journal`. |
 
@@ -52,6 +56,8 @@ The tables differ from the vendors in these cases. State your own `claims` if on
   truncated file, but a torn one may stop the server.
 - **NATS** without `sync_interval: always` gets none either. The vendor admits the loss of recent messages, but a whole
   stream may vanish.
+- **Kafka** must restart after a power loss although it does not sync its records. That is its default and its design. The
+  tests show it with a power loss of the whole broker, but with no crash sweep.
 - **Some unsafe settings are not asked for**, so the claims under crashes demand too much: MariaDB's `--debug-no-sync`,
   a disabled redo log in MySQL, unlogged tables in PostgreSQL, and TiKV's data in memory.
 - **Group Replication** with one primary owes the requested level under partitions. With
@@ -90,7 +96,8 @@ def _condition(name: str, condition: Condition) -> str:
 
 
 def _effects(row: Row) -> str:
-    by_faults = {"keep writes under": row.keeps, "measure losses under": row.loses, "omit": row.damages}
+    measured = row.loses if not row.damages else [fault for fault in row.loses if fault not in row.damages]
+    by_faults = {"keep writes under": row.keeps, "measure losses under": measured, "omit": row.damages}
     effects = [f"{effect} {_faults(faults)}" for effect, faults in by_faults.items() if faults]
     effects += [f"check `{level}` as `{model}`" for level, model in row.isolation.items()]
     return "; ".join([*effects, *([row.trait.value] if row.trait else [])])

@@ -23,6 +23,8 @@ _DEPLOYMENTS = Path(__file__).parents[1] / "targets" / "deployments"
 
 _PATRONI = Path(__file__).parents[2] / "examples" / "systems" / "patroni" / "patroni.yaml"
 
+_PGPOOL = Path(__file__).parents[2] / "benchmarks" / "systems" / "failovers" / "pgpool"
+
 _NATS_BUG = Path(__file__).parents[2] / "bugs" / "nats-power-loss-of-one.yaml"
 """A file that pins a release with `sync_interval`, which Debian's lacks."""
 
@@ -44,7 +46,7 @@ class Server:
     plan: Mapping[str, Any] = field(default_factory=dict)
     image: Callable[[Path], str] | None = None
     """Writes an image to an archive, and returns its reference. If it is set, `fields` is a compose service."""
-    add_files: Callable[[Path], None] | None = None
+    add_files: Callable[[Path], object] | None = None
     """Creates what the server needs in the folder of its target file."""
     restart_s: float = 0
     """The further time for which the load goes on after each fault."""
@@ -125,6 +127,23 @@ def patroni(*, synchronous_mode: bool) -> Server:
     files["patroni.yml"] = files["patroni.yml"].replace(mode, mode if synchronous_mode else by_hand)
     kept = {name: fields[name] for name in ("lists", "roles", "clients")}
     return Server(kept | {"client": "postgresql"}, (needs("patroni", "etcd"), NEEDS["postgresql"]))
+
+
+def pgpool() -> Server:
+    """Returns Pgpool-II before a primary and its standby. Its health check gives up within seconds."""
+    fields = yaml.safe_load((_PGPOOL / "pgpool.yaml").read_text())
+    fields["roles"]["pool"]["files"]["pgpool.conf"] += _IMPATIENT_PGPOOL
+    fields["client"] = {"postgresql": {"replication": "asynchronous"}}
+    add_script = partial(shutil.copy, _PGPOOL / "postgres.sh")
+    return Server(fields, (NEEDS["postgresql"], needs("pgpool", "psql")), add_files=add_script)
+
+
+_IMPATIENT_PGPOOL = """
+num_init_children = 16
+connect_timeout = 1000
+health_check_period = 1
+search_primary_node_timeout = 5
+"""
 
 
 _MARIADB = """

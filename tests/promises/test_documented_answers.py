@@ -288,18 +288,18 @@ def asked(script: Any, question: Any) -> Any:
 
 
 @pytest.mark.parametrize(
-    ("caching", "syncs", "faults"),
-    [("false", FOR_EACH_WRITE, 3), ("false", NEVER, 2), ("false", None, 2), ("true", FOR_EACH_WRITE, 1)],
+    ("caching", "syncs", "faults", "survived"),
+    [("false", FOR_EACH_WRITE, 3, 0), ("false", NEVER, 2, 0), ("false", None, 2, 3), ("true", FOR_EACH_WRITE, 1, 2)],
     ids=["production", "bypassed-fsync", "unobserved", "write-caching"],
 )
-def test_redpanda(caching: str, syncs: str | None, faults: int) -> None:
+def test_redpanda(caching: str, syncs: str | None, faults: int, survived: int) -> None:
     script = broker("redpanda.3f1c", {"write.caching": caching})
     assert asked(script, lambda servers, _: of_kafka.is_redpanda(servers))
     facts = facts_from(asked(script, of_kafka.of_redpanda))
     facts["db"] |= {SYNCS: syncs} if syncs else {}
     protocol = Kafka(accepted={"facts": facts})
     assert faults_with("log", protocol) == list(_FAULTS[:faults])
-    assert faults_with("no-crash", protocol) == (list(_FAULTS) if faults < len(_FAULTS) else [])
+    assert faults_with("no-crash", protocol) == list(_FAULTS[:survived])
 
 
 @pytest.mark.parametrize(

@@ -16,7 +16,7 @@ from splitbrain.targets._promises.products.postgresql import POSTGRESQL
 from splitbrain.targets._promises.rows import CRASHES, FEWER_THAN_WRITES, NEVER, PRODUCT, SYNCS, Product
 from splitbrain.targets._promises.terms import Terms
 from tests.promises import manual
-from tests.promises.cases import CASES, ROWS, name_of
+from tests.promises.cases import CASES, ROWS, SWEPT, name_of
 from tests.promises.harms import HARMS
 
 _OF_CLIENTS = {"acks": "all", "sync": "always", "queues": "quorum", "write_concern": "majority", "j": "off"}
@@ -33,6 +33,19 @@ def test_each_case_is_run_by_a_test() -> None:
     tests = Path(__file__).with_name("test_promises_of_real_servers.py").read_text()
     effects = {name: (row.keeps, row.loses, row.damages, row.isolation) for name, row in ROWS.items()}
     assert [name for name in CASES if not any(effects[name]) and f'@case("{name}")' not in tests] == []
+
+
+def test_a_row_that_gives_up_syncs_claims_a_restart_only_after_a_crash_sweep() -> None:
+    """The other rows lose writes in a failover, or in memory. Redis has no claim for a power loss at all."""
+    keeping_syncs = ("remote-write", "relay-log-recovery", "relay-log-with-gtids", "in-memory")
+    restarting = {
+        name_of(product, row)
+        for product in PRODUCTS
+        if "power" not in Terms.assumed(product).damaging
+        for row in product.rows
+        if "power" in set(row.loses) - set(row.damages) and "partition" not in row.loses and row.id not in keeping_syncs
+    }
+    assert restarting == {*SWEPT, "kafka-unsynced"}  # the manual names this exception
 
 
 def test_each_row_has_an_effect_and_a_source() -> None:

@@ -13,7 +13,7 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.results.outcome import Outcome
 from splitbrain.targets._promises.rows import Row
 from tests.promises import servers
-from tests.promises.cases import CASES, ROWS
+from tests.promises.cases import CASES, ROWS, SWEPT
 from tests.promises.harms import HARMS
 from tests.promises.running import Probed
 from tests.supervised import needs_namespaces
@@ -58,7 +58,7 @@ def test_a_promise_is_claimed_and_kept(tmp_path: Path, name: str) -> None:
     assert outcome.impact.to_json()["lost_writes"] == 0
 
 
-@cases(lambda row: row.loses and not row.unshown)
+@cases(lambda row: set(row.loses) - set(row.damages) and not row.unshown)
 def test_a_documented_loss_is_measured_and_explained(tmp_path: Path, name: str) -> None:
     row, server = ROWS[name], Probed(CASES[name], tmp_path)
     assert_named(row, server)
@@ -73,7 +73,16 @@ def _loses_only_unsynced_files(name: str) -> bool:
     return "kill" not in ROWS[name].loses or name == "kafka-leader-only"
 
 
-@cases(lambda row: row.damages and not row.unshown)
+@pytest.mark.parametrize("name", [pytest.param(name, marks=server.marks) for name, server in SWEPT.items()])
+def test_a_server_that_gives_up_syncs_survives_a_crash_sweep(tmp_path: Path, name: str) -> None:
+    server = Probed(SWEPT[name], tmp_path)
+    sweep = {"name": "power", "sync_setup": True, "trigger": {"point": "any", "first_start": False}}
+    outcome = server.run(nemeses=[sweep], time=10, expect=["no-crash", "works-again"])
+    assert_verdict(outcome, Verdict.PASS)
+    assert sum(sum(point["hits"].values()) for point in outcome.stats["crash_points"]) >= 3
+
+
+@cases(lambda row: row.damages and not row.loses and not row.unshown)
 def test_a_damaging_fault_is_not_claimed_and_would_not_pass(tmp_path: Path, name: str) -> None:
     row, server, workload = ROWS[name], Probed(CASES[name], tmp_path), CASES[name].workload
     assert_named(row, server)
@@ -143,11 +152,6 @@ def test_a_failed_default_claim_names_its_settings(tmp_path: Path, name: str) ->
     assert_verdict(outcome, Verdict.FAIL)
     [basis] = [note for note in outcome.to_json()["notes"] if note.startswith("the claim that failed rests on MariaDB")]
     assert "innodb_snapshot_isolation = on" in basis
-
-
-@case("etcd-no-fsync")
-def test_a_stated_claim_fails_although_no_sync_was_observed(tmp_path: Path, name: str) -> None:
-    assert_verdict(Probed(CASES[name], tmp_path).run("power", expect=["set-final"]), Verdict.FAIL)
 
 
 _AGENT = "import os, time; f = os.open('metrics', os.O_CREAT | os.O_WRONLY)\nwhile True: os.fsync(f); time.sleep(0.002)"

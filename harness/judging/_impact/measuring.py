@@ -9,6 +9,7 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import TYPE_CHECKING
 
+from splitbrain.harness.contracts._copies import detached_nodes
 from splitbrain.harness.contracts._documents.fields import Json
 from splitbrain.harness.contracts.checker import Anomaly, Result
 from splitbrain.harness.contracts.faults import phases
@@ -139,9 +140,11 @@ class Facts:
 
     @cached_property
     def rivals(self) -> Sequence[str]:
-        """The nodes that still act as the primary, if a replaced one is among them."""
+        """The nodes that still act as the primary, if a replaced one that serves clients is among them."""
         has_diverged = self.agreement.verdict is Verdict.FAIL
-        return recorded_rivals(self.history) or (rivals_seen_by_clients(self.history) if has_diverged else [])
+        rivals = recorded_rivals(self.history) or (rivals_seen_by_clients(self.history) if has_diverged else [])
+        served = [node for node in rivals if node not in detached_nodes(self.history)]
+        return served if len(served) > 1 else []
 
     def _is_between_clients(self, difference: Anomaly) -> bool:
         indices, processes = self.history.column("index"), self.history.column("process")

@@ -25,6 +25,7 @@ from splitbrain.harness.running._launch import (
     default_claims,
     failed_setups,
     fatal_refusals,
+    permitted_losses,
     promotions,
     stalled_runs,
 )
@@ -84,7 +85,8 @@ def _exceeded_quota(claims: _Claims, run: RecordedRun) -> RunResult | None:
 
 CORRECTIONS = (
     Correction("Wrong answer", _with_wrong_answers),
-    Correction("Promotion", promotions.without_unpromised),
+    Correction("Former primary", promotions.without_unpromised),
+    Correction("Permitted loss", permitted_losses.excused),
     Correction("Clock flaw", clock_flaws.doubted),
     Correction("Stall", stalled_runs.doubted),
     Correction("Fatal refusal", fatal_refusals.doubted, fatal_refusals.outage),

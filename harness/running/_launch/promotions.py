@@ -1,9 +1,10 @@
-"""What a promotion by hand means for the verdicts and the notes of a run."""
+"""What the replacement of a primary means for the verdicts and the notes of a run."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from splitbrain.harness.contracts._copies import recorded_comparison
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.observations import markers
@@ -18,7 +19,8 @@ _ABOUT_REPLICAS = ("replicas-agree", "converges")
 
 
 def notes(history: History) -> list[str]:
-    return [*(_about_vacancy(marker.value) for marker in markers(history, VACANCY)), *_failed_rejoins(history)]
+    vacancies = (_about_vacancy(marker.value) for marker in markers(history, VACANCY))
+    return [*vacancies, *_failed_rejoins(history), *_detached(history)]
 
 
 def _about_vacancy(details: Mapping[str, str]) -> str:
@@ -33,23 +35,36 @@ def _failed_rejoins(history: History) -> list[str]:
     return [f"{node} stayed retired, because `rejoin` failed: {problem}" for node, problem in retired if problem]
 
 
-def without_unpromised(claims: Sequence[ClaimVerdict], run: RecordedRun) -> Verdicts:
-    """Turns a protocol's claims about replicas into notes, if they did not hold after a promotion.
+def _detached(history: History) -> list[str]:
+    compared = recorded_comparison(history) or {}
+    return [f"{server} is detached: {compared['unread'][server]}" for server in compared.get("detached", ())]
 
-    A promotion may leave a single copy, or standbys that still wait for the old primary. That depends on the operator's
-    command, and not on the product. If the run has no other claim, it proves nothing.
+
+def without_unpromised(claims: Sequence[ClaimVerdict], run: RecordedRun) -> Verdicts:
+    """Turns a protocol's claims about replicas into notes, if a former primary has kept them from holding.
+
+    If the run has no other claim, it proves nothing.
     """
     experiment = run.experiment
-    if experiment.plan.expect or OfTarget(experiment.target).standbys_follow or not retirements(run.history):
+    if experiment.plan.expect or OfTarget(experiment.target).standbys_follow:
         return Verdicts(claims)
-    reasons = {
-        claim.id: f"{claim.id} is not claimed after a promotion: {claim.why}" for claim in claims if _is_waived(claim)
-    }
-    if reasons.keys() >= {claim.id for claim in experiment.claims} | {claim.id for claim in claims}:
+    about_replicas = (claim for claim in claims if Expectation.parse(claim.expect).name in _ABOUT_REPLICAS)
+    reasons = {claim.id: reason for claim in about_replicas if (reason := _waiver(claim, run.history))}
+    if reasons and reasons.keys() >= {claim.id for claim in experiment.claims} | {claim.id for claim in claims}:
         return Verdicts([withdrawn(claim, reasons[claim.id]) for claim in claims])
     return Verdicts([claim for claim in claims if claim.id not in reasons], list(reasons.values()))
 
 
-def _is_waived(claim: ClaimVerdict) -> bool:
-    has_not_held = claim.verdict in (Verdict.FAIL, Verdict.INCONCLUSIVE)
-    return has_not_held and Expectation.parse(claim.expect).name in _ABOUT_REPLICAS
+def _waiver(claim: ClaimVerdict, history: History) -> str:
+    """Returns why a claim about replicas is not made, or "" if it is.
+
+    A promotion by hand may leave a single copy, or standbys that still wait for the old primary. That depends on the
+    operator's command, and not on the product. A failover manager may leave a single copy too.
+    """
+    if retirements(history) and claim.verdict in (Verdict.FAIL, Verdict.INCONCLUSIVE):
+        return f"{claim.id} is not claimed after a promotion: {claim.why}"
+    compared = recorded_comparison(history) or {}
+    is_alone = bool(compared.get("detached")) and len(compared["answered"]) == 1 and not compared["unanswered"]
+    if is_alone and claim.verdict is Verdict.INCONCLUSIVE:
+        return f"{claim.id} is not claimed, because only the copy of {compared['answered'][0]} is still served"
+    return ""

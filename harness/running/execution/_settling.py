@@ -72,6 +72,17 @@ def claims_on_replicas(experiment: Experiment) -> list[Claim]:
     return [claim for claim in claims if claim.expect.name == "replicas-agree"]
 
 
+_STEP_S_MAX, _LAST_READS_S = 120.0, 30.0
+
+
+def step_limit_s(experiment: Experiment) -> float:
+    """Returns the longest time for a step of the harness, such as a heal or the comparison of the replicas.
+
+    That comparison waits for the time to recover, which is longer after a slow failover, and then reads once more.
+    """
+    return max(_STEP_S_MAX, patience_s(experiment) + _LAST_READS_S)
+
+
 def time_for_replicas_s(experiment: Experiment, history: History) -> float:
     """Returns the patience that is left for the nodes' own copies to become equal, or 0 if the run does not wait.
 

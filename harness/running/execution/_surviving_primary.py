@@ -24,7 +24,8 @@ from splitbrain.harness.judging._impact.survivors import EXAMINATION, answered_f
 from splitbrain.harness.judging._pass_rule.members import retirements
 from splitbrain.harness.running.execution._loads.commands.generators import Until
 from splitbrain.harness.running.execution._loads.load import HARNESS, Stage
-from splitbrain.harness.running.execution._observing.copies import copies_of, readers_of, stored_key
+from splitbrain.harness.running.execution._observing.copies import copies_of, readers_of
+from splitbrain.harness.running.execution._observing.reading import node_of, stored_key
 from splitbrain.harness.running.execution._probes.resuming import Deferred
 from splitbrain.harness.running.execution._settling import patience_s, time_for_replicas_s
 from splitbrain.harness.running.execution.interpreter import interpret
@@ -99,8 +100,7 @@ class SurvivingPrimary:
         if copies is None and isinstance(experiment.target, ConfinesClients):
             copies = experiment.target._confined_clients(experiment.plan.workload.name, cluster)
         readers = readers_of(experiment, copies, history) if copies else {}
-        nodes = {server: server.partition(":")[0] for server in readers}
-        return [(node, readers[server]) for server, node in nodes.items() if node in primaries]
+        return [(node_of(server), make) for server, make in readers.items() if node_of(server) in primaries]
 
     async def _read(self, node: str, make: Callable[[], Client], reads: Sequence[Operation]) -> None:
         """Records only the node's own answers. A read may fail because its key belongs to another shard."""

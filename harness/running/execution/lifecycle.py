@@ -50,7 +50,7 @@ from splitbrain.harness.running.execution._observing.quotas import within
 from splitbrain.harness.running.execution._observing.replicas import compare_replicas
 from splitbrain.harness.running.execution._observing.stalls import is_in_real_time, perform_on_time, watch_timers
 from splitbrain.harness.running.execution._observing.watchdog import WATCHDOG, Watchdog
-from splitbrain.harness.running.execution._settling import patience_s, settle_time, time_for_replicas_s
+from splitbrain.harness.running.execution._settling import patience_s, settle_time, step_limit_s, time_for_replicas_s
 from splitbrain.harness.running.execution._starting.running_system import RunningSystem
 from splitbrain.harness.running.execution.background import Spawn, background
 from splitbrain.harness.running.execution.interpreter import interpret
@@ -232,6 +232,7 @@ class _Lifecycle:
                 now=now,
                 random=self.experiment.load_streams.stream("ops"),
                 timeout_ns=round(plan.timeout * 1e9),
+                nemesis_timeout_ns=round(step_limit_s(self.experiment) * 1e9),
                 on_event=on_event,
                 latest_ns=self._latest_ns if plan.arrivals == "fixed" else None,
                 findings=changes.findings if changes else None,
@@ -298,7 +299,7 @@ class _Lifecycle:
 
     async def _compare_replicas(self, history: History) -> dict[str, Any]:
         if copies := copies_of(self.experiment, self.cluster):
-            return await compare_copies(self.experiment, copies, history)
+            return await compare_copies(self.experiment, self.cluster, copies, history)
         target, system = self.experiment.target, self.experiment.system
         assert isinstance(target, Replicated), "only scheduled for replicated targets"
         holders = system.select(OfTarget(target).replica_nodes) or system.serving

@@ -99,14 +99,15 @@ REDPANDA = Product(
         Row(
             id="write-caching",
             when={"write.caching": "on"},
-            loses=CRASHES,
+            loses=("kill",),
+            damages=POWER,
             says="with write caching, which development mode turns on, a write is acknowledged while it is in memory",
             source=f"{_REDPANDA}/reference/rpk/rpk-redpanda/rpk-redpanda-mode/",
         ),
         Row(
             id="bypassed-fsync",
             when={SYNCS: NEVER},
-            loses=POWER,
+            damages=POWER,
             says="development mode bypasses `fsync`",
             source=f"{_REDPANDA}/reference/rpk/rpk-redpanda/rpk-redpanda-mode/",
             excuse="`--unsafe-bypass-fsync` or development mode",

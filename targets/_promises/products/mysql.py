@@ -39,12 +39,14 @@ _TRANSACTIONS = "storage/innobase/trx/trx0trx.cc"
 
 
 def _innodb(
-    *, syncing: tuple[str, ...], variables: str, isolation: str, semisynchronous: str, code: str
+    *, syncing: tuple[str, ...], is_swept: bool, variables: str, isolation: str, semisynchronous: str, code: str
 ) -> tuple[Row, ...]:
     """Returns the rows that MySQL and MariaDB share.
 
-    `syncing` has the values of `FLUSH` that sync each commit. The other arguments are the vendor's pages.
+    `syncing` has the values of `FLUSH` that sync each commit. `is_swept` says whether a crash sweep has shown that the
+    server restarts with the other values. The remaining arguments are the vendor's pages.
     """
+    damages = () if is_swept else POWER
     return (
         Row(
             id="durable",
@@ -58,6 +60,7 @@ def _innodb(
             when={"default_storage_engine": "innodb", FLUSH: "2"},
             keeps=("kill",),
             loses=POWER,
+            damages=damages,
             says="InnoDB writes its log at each commit, but syncs it only once a second",
             source=variables,
         ),
@@ -65,6 +68,7 @@ def _innodb(
             id="log-written-each-second",
             when={FLUSH: "0"},
             loses=CRASHES,
+            damages=damages,
             says="InnoDB writes its log only once a second",
             source=variables,
         ),
@@ -126,6 +130,7 @@ MYSQL = Product(
     defaults={**_INNODB_DEFAULTS, "log_bin": "on", "sync_binlog": "1", "auto_position": "none"},
     rows=(
         *_innodb(
+            is_swept=False,
             syncing=("1",),
             variables=_MYSQL_VARIABLES,
             isolation=f"{_MYSQL}/innodb-consistent-read.html",
@@ -142,7 +147,7 @@ MYSQL = Product(
         Row(
             id="unsynced-binary-log",
             when={"log_bin": "on", "sync_binlog": Not("1")},
-            loses=POWER,
+            damages=POWER,
             says="recovery rolls back the commits that the binary log has lost",
             source=f"{_MYSQL}/replication-options-binary-log.html#sysvar_sync_binlog",
         ),
@@ -195,6 +200,7 @@ MARIADB = Product(
     },
     rows=(
         *_innodb(
+            is_swept=True,
             syncing=("1", "3"),
             variables=_MARIADB_VARIABLES,
             isolation=f"{_MARIADB}/reference/sql-statements/transactions/set-transaction",
@@ -249,7 +255,7 @@ MARIADB = Product(
         Row(
             id="unsynced-relay-log",
             when={**_CONFIRMING_REPLICA, "sync_relay_log": Not("1")},
-            loses=POWER,
+            damages=POWER,
             says="a replica confirms a commit before it syncs its relay log, and may then replace the source",
             source=_MARIADB_SEMISYNCHRONOUS,
         ),

@@ -4,7 +4,10 @@ from __future__ import annotations
 
 from splitbrain.targets._promises.rows import (
     CRASHES,
+    DETACHING,
+    NO_PROXY,
     POWER,
+    PROXY,
     REPLICATION,
     TAKEN_FOR_SYNCHRONOUS,
     Not,
@@ -23,6 +26,7 @@ POSTGRESQL = Product(
         "full_page_writes": "on",
         "synchronous_commit": "on",
         "manager": "none",
+        PROXY: NO_PROXY,
         REPLICATION: "none",
     },
     rows=(
@@ -61,6 +65,13 @@ POSTGRESQL = Product(
             loses=POWER,
             says="a standby confirms a commit before it syncs it, and may then replace the primary",
             source=f"{_MANUAL}/runtime-config-wal.html#GUC-SYNCHRONOUS-COMMIT",
+        ),
+        Row(
+            id="detaching-proxy",
+            when={PROXY: DETACHING},
+            damages=CRASHES,
+            says="Pgpool-II never attaches a failed server again by itself, so a few crashes can leave it with none",
+            source="https://www.pgpool.net/docs/latest/en/html/runtime-config-failover.html",
         ),
         Row(
             id="patroni-without-synchronous-mode",
@@ -129,7 +140,7 @@ YUGABYTEDB = Product(
         Row(
             id="periodic-wal-sync",
             when={"durable_wal_write": "off"},
-            loses=POWER,
+            damages=POWER,
             says="a tablet server syncs its log only at intervals",
             source=f"{_YUGABYTE}/reference/configuration/yb-tserver/#durable-wal-write",
         ),

@@ -28,7 +28,7 @@ ZOOKEEPER = Product(
         Row(
             id="no-force-sync",
             when={SYNCS: NEVER},
-            loses=POWER,
+            damages=POWER,
             says="with `forceSync=no`, ZooKeeper does not sync its transaction log",
             source=f"{_GUIDES}/zookeeperAdmin.html#Unsafe+Options",
             excuse="`forceSync=no`",
@@ -55,7 +55,7 @@ CLICKHOUSE_KEEPER = Product(
             id="no-force-sync",
             when={"force_sync": "off"},
             keeps=("kill",),
-            loses=POWER,
+            damages=POWER,
             says="the server does not sync its log",
             source=_KEEPER,
         ),

@@ -5,7 +5,7 @@ from __future__ import annotations
 from splitbrain.targets._promises.products.postgresql import POSTGRESQL
 from splitbrain.targets._protocols.postgresql.protocol import USER, PostgresSession
 from splitbrain.targets._protocols.postgresql.report import report
-from splitbrain.targets._protocols.postgresql.self_report import self_report
+from splitbrain.targets._protocols.postgresql.self_report import proxy_report, self_report
 from splitbrain.targets._protocols.sql.dialect import Autocommit, WriterTest
 from splitbrain.targets._protocols.sql.flavor import Begin, Errors, Flavor
 
@@ -35,6 +35,7 @@ FLAVOR = Flavor(
     replicates_despite=("partition", "packet", "pause", "clock", "kill", "power"),
     report=report,
     self_report=self_report,
+    proxy_report=proxy_report,
     usual_facts=POSTGRESQL.facts({}),
     code_pattern="[0-9A-Z]{5}",
     code_example="[40001, 40P01]",

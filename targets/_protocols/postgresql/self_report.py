@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 
 from splitbrain.targets._promises.products.postgresql import COCKROACHDB, POSTGRESQL, RAFT_LOG_UNSYNCED, YUGABYTEDB
+from splitbrain.targets._promises.rows import DETACHING, PROXY, Facts
 from splitbrain.targets._protocols.facts import SelfReport, switch
 from splitbrain.targets._protocols.monitoring import inside
 from splitbrain.targets._protocols.postgresql.report import value_of
@@ -33,6 +34,16 @@ async def self_report(ask: Ask, monitor: Monitor) -> SelfReport:
     if release := _POSTGRESQL_BANNER.match(banner):
         return await _postgresql(ask, monitor, release[1])
     return SelfReport(banner)
+
+
+async def proxy_report(ask: Ask) -> Facts:
+    """Pgpool-II detaches a server that fails a health check or a connection, unless that server's flag forbids it."""
+    answer = await ask("PGPOOL SHOW ALL")
+    settings = {str(row[0]): str(row[1]) for row in answer.rows if len(row) > 1} if answer else {}
+    periods = [value for name, value in settings.items() if name.startswith("health_check_period")]
+    flags = [value for name, value in settings.items() if name.startswith("backend_flag")]
+    notices_failures = settings.get("failover_on_backend_error") == "on" or any(period != "0" for period in periods)
+    return {PROXY: DETACHING} if notices_failures and any("DISALLOW" not in flag for flag in flags) else {}
 
 
 async def _postgresql(ask: Ask, monitor: Monitor, version: str) -> SelfReport:

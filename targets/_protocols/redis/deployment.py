@@ -61,7 +61,8 @@ class Deployment(BaseModel):
     """The option `accepted`. The defaults stand for servers that have not been probed.
 
     `facts` are those of a single server. `has_several_nodes` means that clients are bound to more than one node, so
-    that their reads can be compared. `sentinels` watch the servers to which the clients are bound.
+    that their reads can be compared. `sentinels` watch the servers to which the clients are bound. The settings of
+    the `evicting` servers let them evict any key.
     """
 
     model_config = ConfigDict(frozen=True, extra="forbid")
@@ -77,6 +78,7 @@ class Deployment(BaseModel):
     reports_holder: bool = True
     workloads: tuple[str, ...] = WORKLOADS
     holders: Holders | None = None
+    evicting: list[Address] = []
 
     @model_validator(mode="before")
     @classmethod

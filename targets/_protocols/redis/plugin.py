@@ -13,9 +13,10 @@ from splitbrain.harness.contracts._service_settings import ServiceSettings
 from splitbrain.harness.contracts._wire_protocol import Servers
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.workload import Workload
+from splitbrain.targets._protocols.copies import candidates
 from splitbrain.targets._protocols.facts import FactsByNode, facts_of
 from splitbrain.targets._protocols.observing import addition, writing
-from splitbrain.targets._protocols.redis import logins, survey, trials
+from splitbrain.targets._protocols.redis import evictions, logins, survey, trials
 from splitbrain.targets._protocols.redis.access import Access
 from splitbrain.targets._protocols.redis.clients import RedisClient
 from splitbrain.targets._protocols.redis.deployment import READABLE, Deployment
@@ -117,7 +118,9 @@ class Redis:
         deployment = await trials.tried(access, deployment)
         holders = await find_holders(access, deployment)
         facts = await _facts(access, deployment) if deployment.layout == "single" else {}
-        return deployment.model_copy(update={"holders": holders, "facts": facts}).model_dump(mode="json")
+        evicting = await evictions.evicting(access, holders.readable if holders else candidates(servers, self.port))
+        found = {"holders": holders, "facts": facts, "evicting": evicting}
+        return deployment.model_copy(update=found).model_dump(mode="json")
 
     async def prepare(self, workload: str, servers: Servers) -> None:
         access = self._access(servers)
@@ -134,6 +137,13 @@ class Redis:
 
     async def primaries(self, servers: Servers) -> Sequence[str]:
         return await survey.primaries(self._access(servers), self._deployment)
+
+    @property
+    def may_evict(self) -> bool:
+        return bool(self._deployment.evicting)
+
+    async def eviction(self, servers: Servers) -> str | None:
+        return await evictions.eviction(self._access(servers), self._deployment.evicting)
 
     def _access(self, servers: Servers) -> Access:
         uses_tls = self._deployment.tls if self._tls.wanted is None else self._tls.wanted

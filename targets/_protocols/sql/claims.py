@@ -13,7 +13,7 @@ from typing import Any
 from splitbrain.harness.contracts._statements import FORMS
 from splitbrain.harness.contracts.observations import WORKS_AGAIN
 from splitbrain.targets._promises.claims import WITHOUT_CRASHES, doubt, lost_under, reason, without
-from splitbrain.targets._promises.rows import CRASHES, REPLICATION, Trait
+from splitbrain.targets._promises.rows import CRASHES, NO_PROXY, PROXY, REPLICATION, Trait
 from splitbrain.targets._promises.terms import Terms
 from splitbrain.targets._protocols.sql.accepted import Accepted, Replication
 from splitbrain.targets._protocols.sql.flavor import Flavor
@@ -80,7 +80,8 @@ class Promises:
         """`stated` is the user's option."""
         unprobed: Replication = "unknown" if accepted.routing.replicated else "none"
         replication = stated or (accepted.safety.replication if accepted.safety else unprobed)
-        facts = Terms(accepted.facts).given({REPLICATION: replication}).servers
+        probed = {node: {PROXY: NO_PROXY, **facts} for node, facts in accepted.facts.items()}
+        facts = Terms(probed).given({REPLICATION: replication}).servers
         delayed = accepted.holders.delayed if accepted.holders else []
         replicas = {node: facts[node] for node in facts if _is_replica(accepted, node) and node not in delayed}
         never_promoted = {*replicas, *delayed} if replication in _WITHOUT_FAILOVER else set()

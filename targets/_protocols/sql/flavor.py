@@ -92,6 +92,8 @@ class Flavor:
 
     report: Callable[[Ask], Awaitable[Report]]
     self_report: Callable[[Ask, Monitor], Awaitable[SelfReport]]
+    proxy_report: Callable[[Ask], Awaitable[Facts]] | None = None
+    """Asks a proxy for the facts that it adds to those of its servers."""
     usual_facts: Facts
     """The facts of a server that has not been asked. They also define the isolation levels of an unknown product."""
 

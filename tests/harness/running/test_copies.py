@@ -18,7 +18,8 @@ from splitbrain.harness.contracts.checker import Budget, Result
 from splitbrain.harness.contracts.client import Failed
 from splitbrain.harness.contracts.operation import REPLICAS, Operation
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.execution._observing.copies import compare_by_reads, reads_of
+from splitbrain.harness.running.execution._observing.copies import compare_by_reads
+from splitbrain.harness.running.execution._observing.reading import reads_of
 from tests.histories import Script
 
 PATIENCE_S = 90

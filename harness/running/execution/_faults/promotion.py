@@ -12,15 +12,19 @@ from contextlib import suppress
 
 from splitbrain.harness.contracts._draws.parameters import LED
 from splitbrain.harness.contracts._held_nodes import RETIRED, holders
+from splitbrain.harness.contracts._permitted_losses import PERMITTED_LOSS
 from splitbrain.harness.contracts._rejoin import Rejoin
 from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import NodeError
+from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.optional_attributes import OfTarget
+from splitbrain.harness.contracts.suggestions import listed
 from splitbrain.harness.contracts.target import OperatorCommand
 from splitbrain.harness.judging._pass_rule.members import RETIREMENT
 from splitbrain.harness.running.execution._faults.active_faults import InForce
 from splitbrain.harness.running.execution._faults.primaries import PrimaryWatch
+from splitbrain.harness.running.execution._faults.standbys import Standbys, examine_standbys
 from splitbrain.harness.running.execution.journal import Journal
 from splitbrain.harness.running.planning._resolving.experiment import Experiment
 
@@ -37,6 +41,7 @@ class Operator:
     def __init__(
         self, experiment: Experiment, cluster: Cluster, in_force: InForce, watch: PrimaryWatch, journal: Journal
     ) -> None:
+        self._experiment = experiment
         self._system = experiment.system
         self._target = OfTarget(experiment.target)
         self._watch = watch
@@ -75,14 +80,21 @@ class Operator:
     ) -> dict[str, str]:
         command = self._target.promotion
         assert command is not None, "only called for a target that has the command"
-        standby = next(iter(self._promoters(command, primaries)), None)
-        if standby is None:
+        candidates, began_ns = self._candidates(command, primaries), self._journal.now()
+        running = self._in_force.running(candidates)
+        if not running:
             return {"problem": "no node that could run the promotion was up"}
+        standbys = await self._examined([node for node in candidates if node not in primaries], running)
+        writes, connected = standbys.writes, self._in_force.connected(running)
+        standby = max(running, key=lambda node: (writes.get(node, -1), node in connected, node not in primaries))
         try:
             async with asyncio.timeout(limit_s):
                 await command.run(self._cluster, standby)
         except (Failed, Indeterminate, NodeError, TimeoutError) as problem:
             return {"problem": f"the promotion on {standby} failed: {_text(problem)}"}
+        if unread := [node for node in standbys.unread if node != standby]:
+            why = f"{standby} was promoted while {listed(unread)} could not be read, and may have had more writes"
+            self._journal.mark(PERMITTED_LOSS, {"since_ns": began_ns, "why": why})
         for node in (node for node in stricken if node != standby):
             self._retired_during.setdefault(fault, []).append(node)
             await self._retire(node, standby)
@@ -94,17 +106,19 @@ class Operator:
             if self._target.rejoin:
                 await self._rejoin(node, self._target.rejoin)
 
-    def _promoters(self, command: OperatorCommand, primaries: Sequence[str]) -> Sequence[str]:
-        """Returns the nodes that may run the command, with a standby that the faults have spared first."""
+    def _candidates(self, command: OperatorCommand, primaries: Sequence[str]) -> Sequence[str]:
+        """Returns the nodes that may run the command, whether or not they are up."""
         system = self._system
         if command.on not in ("", *LED):
             nodes = system.select([command.on])
         else:
             peers = [peer for node in primaries for peer in system.roles[system.node(node).role]]
             nodes = [*peers, *system.serving]
-        running = self._in_force.running(nodes)
-        connected = self._in_force.connected(running)
-        return sorted(running, key=lambda node: (node not in connected, node in primaries))
+        return [node for node in dict.fromkeys(nodes) if node not in self._in_force.retired]
+
+    async def _examined(self, standbys: Sequence[str], running: Sequence[str]) -> Standbys:
+        history = History(self._journal.recorder.history())
+        return await examine_standbys(self._experiment, self._cluster, history, standbys, running)
 
     def _stricken(self, fault: str, hit: Collection[str], primaries: Sequence[str]) -> list[str]:
         """A partition hits the nodes on both sides, but an operator replaces only a primary that is cut off."""

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Collection, Sequence
+from contextlib import suppress
 from typing import Any
 
 from splitbrain.harness.contracts._data_effects import WRITE, EffectOf
@@ -34,6 +35,9 @@ _PAUSE_S_MIN, _PAUSE_S_MAX, _PAUSE_SHARE = 0.05, 1.0, 0.1
 
 _OPERATOR_S = 1.0
 """The time until a standby is promoted. The old primary can meanwhile accept writes that the standby lacks."""
+
+_PROXY_S_MAX = 30.0
+"""The time for a proxy to follow a failover. Pgpool-II first tries the old primary again, by default for 10 s."""
 
 _VACANCY_SHARE = 1 / 3
 """The share of the time to recover after which an operator gives up on the primary. The rest is for its successor."""
@@ -176,6 +180,8 @@ class Takeovers:
             return
         if self._in_force.retired:  # the remaining standbys may still follow that node, and lack every later write
             return
+        if not set(self._experiment.system.serving).issuperset(self.watch.rivals):  # a proxy has detached that node
+            return
         if self._deposing_fault():
             await self.watch.ask()  # the last report may be outdated
         if self._scheduled_left and not self.is_waiting and (fault := self._deposing_fault()):
@@ -213,6 +219,7 @@ class Takeovers:
                 await self.watch.ask()
             if self.watch.takeovers > takeovers:
                 ending = Ending.FAILOVER
+                await self._await_proxies(limit_s - waited_s)
                 break
             if not is_reported and self._is_served_again():
                 ending = Ending.RESUMED if self.writes.resumed else Ending.SERVED
@@ -221,6 +228,16 @@ class Takeovers:
         self._next_wait_ns = self._journal.now() + self._spacing_ns
         if ending is Ending.TIME_UP:  # another wait would most likely be as long, and in vain
             self._scheduled_left = 0
+
+    async def _await_proxies(self, limit_s: float) -> None:
+        """Waits until the clients reach a successor to which none is bound. A proxy may follow it much later."""
+        if not set(self.watch.primaries).isdisjoint(self._experiment.system.serving):
+            return
+        self.writes.restart()
+        with suppress(TimeoutError):
+            async with asyncio.timeout(min(limit_s, _PROXY_S_MAX)):
+                while not self.writes.served:  # noqa: ASYNC110 - `Writes` has no events
+                    await asyncio.sleep(_PAUSE_S_MIN)
 
     def _is_served_again(self) -> bool:
         """Returns whether a node has begun to serve writes, or the nodes that ought to serve them do."""

@@ -12,6 +12,7 @@ from splitbrain.harness.contracts._load.command_suite import (
     HasCommandSuite,
     ReadsSdkOutput,
 )
+from splitbrain.harness.contracts._permitted_losses import Evicts
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import NodeError
 from splitbrain.harness.contracts.generators import Generator, nemesis, sleep
@@ -22,6 +23,7 @@ from splitbrain.harness.contracts.system import SystemNode
 from splitbrain.harness.running.execution._faults.active_faults import InForce
 from splitbrain.harness.running.execution._loads.commands.generators import POLL_NS, Until
 from splitbrain.harness.running.execution._observing.capacities import Capacities
+from splitbrain.harness.running.execution._observing.evictions import EvictionObserver
 from splitbrain.harness.running.execution._observing.exits import ExitObserver
 from splitbrain.harness.running.execution._observing.health import HealthObserver
 from splitbrain.harness.running.execution._observing.liveness import Liveness
@@ -64,11 +66,14 @@ class Monitors:
         self._capacities = Capacities(experiment, cluster, journal, epoch_ns)
         restarted = [node for node in experiment.system.nodes if node.restarts_unhealthy]
         self._liveness = [Liveness(node, cluster, in_force, journal) for node in restarted]
+        self._evictions = EvictionObserver(target, cluster, journal) if isinstance(target, Evicts) else None
         self._last_checks: Callable[[], Awaitable[None]] | None = None
         self._finishing: asyncio.Task[None] | None = None
 
     def begin(self) -> None:
         self.spawn(self._watch_exits())
+        if self._evictions is not None:
+            self.spawn(self._evictions.watch())
         if self._health.nodes:
             self.spawn(self._health.watch_ports())
         if self.sdk is not None:
@@ -111,6 +116,8 @@ class Monitors:
                 await liveness.end()
         elif op.value == "end":
             await self.exits.look()
+            if self._evictions is not None:
+                await self._evictions.look()
             if self.sdk is not None:
                 await self.sdk.look(last=True)
         elif op.f == FINAL_COMMANDS:

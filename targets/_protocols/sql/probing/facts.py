@@ -35,4 +35,9 @@ async def find_facts(access: Access, layout: Layout, routing: Routing, holders: 
         with access.link(writer) as link:
             yield lambda number: link.alone(tables_of(layout).add("members", 0, _OBSERVED_ROWS + number))
 
-    return await facts_of(access.servers, reports, connected)
+    facts = await facts_of(access.servers, reports, connected)
+    if access.flavor.proxy_report is None or (writer, access.servers.port_of(writer)) in readable:
+        return facts
+    with access.link(writer) as link:
+        of_proxy = await access.flavor.proxy_report(partial(answer_of, link))
+    return {node: {**own, **of_proxy} for node, own in facts.items()}
