@@ -15,6 +15,9 @@ Event = dict[str, Any]
 Element = tuple[str, int]
 """A key, and a number in its set or list."""
 
+_IDLE_NS = 1_000_000_000
+"""If the clients ask nothing for this long after a failed write, the manual lets their refusal end with that write."""
+
 
 def history_of(run: Path) -> list[Event]:
     printed = subprocess.run([*SPLITBRAIN, "history", str(run)], capture_output=True, text=True, check=True).stdout
@@ -57,7 +60,9 @@ def refusal_s(history: list[Event], node: str) -> float:
     served_ns = sorted(ended["time"] for _, ended in writes if ended["type"] == "ok" and ended["time"] <= end_ns)
     longest_ns = 0
     for since_ns, until_ns in zip(served_ns, [*served_ns[1:], end_ns], strict=False):
-        waiting = [(max(time, since_ns), ended["type"]) for time, ended in writes if ended["time"] > since_ns]
-        if any(outcome != "ok" and time < until_ns for time, outcome in waiting):
-            longest_ns = max(longest_ns, until_ns - min(waiting)[0])
+        waiting = [(max(at, since_ns), ended) for at, ended in writes if ended["time"] > since_ns and at < until_ns]
+        if failed_ns := [ended["time"] for _, ended in waiting if ended["type"] != "ok"]:
+            asked_again_ns = min((time for time, ended in waiting if ended["type"] == "ok"), default=until_ns)
+            stop_ns = max(failed_ns) if asked_again_ns - max(failed_ns) >= _IDLE_NS else until_ns
+            longest_ns = max(longest_ns, stop_ns - min(time for time, _ in waiting))
     return longest_ns / 1e9

@@ -58,8 +58,10 @@ def test_the_standby_with_the_most_writes_is_promoted(tmp_path: Path, workload: 
     replicated = {"count": 3, "overrides": {"n1": {"files": {"redis.conf": ""}}}}
     promotion = {"operator": {"take-over": "redis-cli -h {address} replicaof no one"}, "promote": "take-over"}
     server = replace(alone, fields={**alone.fields, **replicated, **promotion}, workload=workload)
-    outcome = Probed(server, tmp_path).run(script=[_LAGGING, _FAILOVER], time=2.5, patience=3, expect=["no-crash"])
+    expect = ["replicas-agree"]  # nothing points n2 at its new primary, which is not the fault of Redis
+    outcome = Probed(server, tmp_path).run(script=[_LAGGING, _FAILOVER], time=2.5, patience=3, expect=expect)
     assert [(change.former, change.successor) for change in retirements(outcome.history)] == [("n1", "n3")]
+    assert outcome.verdict is Verdict.INCONCLUSIVE and "is not claimed after a promotion" in reasons(outcome)
 
 
 @needs("pgpool", "psql")

@@ -1,5 +1,6 @@
 # Prints the role and the stream of the NATS server at the address $1 and the port $2.
 # NATS ships no client with its server, so this asks JetStream's API for each message by its sequence number.
+# The script becomes a command of a target file, in which a name in braces would be a placeholder.
 python3 - "$1" "$2" <<'END'
 import base64, json, socket, sys
 
@@ -10,7 +11,7 @@ server.write(b'CONNECT {"verbose":false}\r\nSUB reply 1\r\n')
 
 def ask(request, body):
     text = json.dumps(body)
-    server.write(f"PUB $JS.API.STREAM.{request}.splitbrain reply {len(text)}\r\n{text}\r\n".encode())
+    server.write(("PUB $JS.API.STREAM.%s.splitbrain reply %d\r\n%s\r\n" % (request, len(text), text)).encode())
     server.flush()
     for line in server:
         if line.startswith(b"MSG"):

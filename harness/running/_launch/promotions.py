@@ -43,13 +43,17 @@ def _detached(history: History) -> list[str]:
 def without_unpromised(claims: Sequence[ClaimVerdict], run: RecordedRun) -> Verdicts:
     """Turns a protocol's claims about replicas into notes, if a former primary has kept them from holding.
 
-    If the run has no other claim, it proves nothing.
+    If the run has no other claim, it proves nothing. A plan that expects such a claim is inconclusive instead, because
+    that is how a gate checks the default claims.
     """
     experiment = run.experiment
-    if experiment.plan.expect or OfTarget(experiment.target).standbys_follow:
+    is_by_protocol = bool(OfTarget(experiment.target).claim_basis)
+    if OfTarget(experiment.target).standbys_follow or (experiment.plan.expect and not is_by_protocol):
         return Verdicts(claims)
     about_replicas = (claim for claim in claims if Expectation.parse(claim.expect).name in _ABOUT_REPLICAS)
     reasons = {claim.id: reason for claim in about_replicas if (reason := _waiver(claim, run.history))}
+    if experiment.plan.expect:
+        return Verdicts([withdrawn(claim, reasons[claim.id]) if claim.id in reasons else claim for claim in claims])
     if reasons and reasons.keys() >= {claim.id for claim in experiment.claims} | {claim.id for claim in claims}:
         return Verdicts([withdrawn(claim, reasons[claim.id]) for claim in claims])
     return Verdicts([claim for claim in claims if claim.id not in reasons], list(reasons.values()))
