@@ -138,7 +138,7 @@ def _show(measured: Targets, headline: Sequence[str], caption: str, page: Path |
     out.print(show.plain(caption), style="dim")
     (_show_everything if verbose else _show_answer)(out, measured)
     if page:
-        out.print(show.plain(page), style="dim", soft_wrap=True)
+        out.print(f"page: {show.plain(page)}", style="dim", soft_wrap=True)
 
 
 def _show_answer(out: Console, measured: Targets) -> None:
