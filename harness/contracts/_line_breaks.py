@@ -18,10 +18,14 @@ COMMANDS = (
 
 _COMMAND = rf"(?:\w+=\S+ )*+splitbrain (?:{'|'.join(COMMANDS)})\b"
 
+_REST = r"(?:(?!\ \ \#\ ).)*"
+"""Matches the rest of a line, up to a shell comment."""
+
 _WORD = re.compile(
     rf"""
-      ^\s*+(?:page|report|replay|repeat|next(?=:\ +splitbrain\ )):\ .*   # a label with its path or command
-    | (?:^|(?<=:\ )|(?<=\ \ ))(?-x:{_COMMAND}).*                         # a command that ends the line
+      ^\s*+(?:page|report|replay|repeat|next(?=:\ +splitbrain\ )):\ {_REST}  # a label with its path or command
+    | (?:^|(?<=:\ )|(?<=\ \ ))(?-x:{_COMMAND}){_REST}                    # a command that ends the line
+    | (?<=\S\ \ )\#\ .*                                                  # its comment
     | \(?`(?-x:{_COMMAND})[^`]*`\S*                                      # a quoted command
     | \S+(?:(?<=\d)\ (?:m?s|%)(?!\w)\S*)?                                # a word, or a number with its unit
     """,

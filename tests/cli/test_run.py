@@ -170,7 +170,7 @@ def test_a_verdict_is_for_people_too(splitbrain: Splitbrain) -> None:
     done = splitbrain("run", "raft", "--nemesis", "partition", "--time", "10s", "--seed", "5")
     assert done.returncode == 0
     assert "pass" in done.stdout
-    assert "raft-register-linearizable" in done.stdout
+    assert "✓ pass  linearizable: " in done.stdout and "could not be counted" not in done.stdout
     assert "\x1b[" not in done.stdout, "no colour where there is no terminal"
     assert done.stderr == ""
 

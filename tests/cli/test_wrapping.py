@@ -61,6 +61,10 @@ def test_a_command_or_a_path_in_a_sentence_stays_whole(lines: list[str]) -> None
     assert wrapped(" ".join(lines), 22) == "\n  ".join(lines)
 
 
+def test_the_comment_of_a_command_gets_a_line_of_its_own() -> None:
+    assert wrapped("next: splitbrain findings  # explains each", 30) == "next: splitbrain findings\n  # explains each"
+
+
 def test_every_command_is_recognized() -> None:
     assert isinstance(cli, click.Group)
     assert sorted(COMMANDS) == sorted(cli.list_commands(click.Context(cli)))
