@@ -64,7 +64,7 @@ COMMANDS = {
         "linux list",
         f"maelstrom test -w echo --bin {_NODE} --node-count 1 --time-limit 1",
         "selftest crdt --bug forgets-removals --clean-seeds 0 --jobs 1",
-        "campaign crdt --bug forgets-removals --workload cart --seeds 1 --jobs 1 --name at-{width}",
+        "campaign crdt --bug forgets-removals --workload cart --nemesis none --seeds 1 --jobs 1 --name at-{width}",
         "findings at-{width} --tries 1 --cpu-budget 3s --jobs 1",
     ],
 }
