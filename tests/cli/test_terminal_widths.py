@@ -22,7 +22,7 @@ WIDTHS = (60, 80, 100)
 
 _CONTROL = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
 _ERASED = re.compile(r".*(?:\r|\x1b\[2K)")
-_COPIED = re.compile(r"\s*(?:\w+: +)?(?:\S+|\(?`?(?:splitbrain|pytest|cd) .*)")
+_COPIED = re.compile(r"\s*(?:(?:for )?\w+: +)?(?:\S+|\(?`?(?:splitbrain|pytest|cd) .*)")
 """Matches a line with only a path or a command, and perhaps its label."""
 
 _SMALL = "--nodes 3 --nemesis partition --interval 1s --time 3s"
@@ -64,7 +64,7 @@ COMMANDS = {
         "linux list",
         f"maelstrom test -w echo --bin {_NODE} --node-count 1 --time-limit 1",
         "selftest crdt --bug forgets-removals --clean-seeds 0 --jobs 1",
-        "campaign crdt --bug forgets-removals --workload cart --seeds 1 --jobs 1 --name at-{width}",
+        "campaign crdt --bug forgets-removals --workload cart --nemesis none --seeds 1 --jobs 1 --name at-{width}",
         "findings at-{width} --tries 1 --cpu-budget 3s --jobs 1",
     ],
 }
