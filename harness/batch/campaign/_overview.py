@@ -344,7 +344,8 @@ def coverage_rows(found: CampaignDocument) -> Iterator[tuple[str, str]]:
         yield "missing", one_line((essential["text"], essential["role"]) for essential in missing)
     if coverage.held:
         yield "passed", _claims_in_words(found, coverage.held)
-    yield from _labelled("tried", _tried(coverage, done, _families(missing)))
+    if done or found["experiments"]:  # an interrupt may come before the account is begun
+        yield from _labelled("tried", _tried(coverage, done, _families(missing)))
     yield from _labelled("untried", _untried(found, coverage, _families(missing)))
 
 

@@ -15,7 +15,7 @@ from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._recording.builds import of_build
 from splitbrain.harness.batch.campaign._recording.record import Record, Recorder
 from splitbrain.harness.batch.campaign._recording.run import Run, without_repeats
-from splitbrain.harness.batch.campaign._results.own_evidence import LAST_FAILURE
+from splitbrain.harness.batch.campaign._results.own_evidence import LAST_FAILURE, earlier_outages
 from splitbrain.harness.batch.campaign._search.chooser import Chooser
 from splitbrain.harness.batch.campaign._search.overloading import Overloading
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace
@@ -69,6 +69,8 @@ def run_phases(
     profiles: dict[str, Profile] = {}
     if agenda.is_test and spaces:
         [space], earlier = spaces, counted_runs(record, call)
+        if earlier_outages(record, call):
+            runner.end_overtime()
         is_new_build = not any(run.is_measuring and run.schedule != LAST_FAILURE for run in earlier)
         profiles = stored_profiles.completed(spaces, recorder, runner, first_seed, again=is_new_build)
         if runner.has_mistake:

@@ -439,6 +439,8 @@ class Runner:
 
     def _record(self, run: Run, done: Done, seen: Observations | None = None) -> None:
         self._run_log.add(run, done, seen)
+        if run.is_unexplained_outage:  # the overtime is for reaching a pass
+            self._overtime_s = 0
         self._allow_overtime()
         if run.failures and run.folder and done.tag.plan.cluster.name == "sim":
             self.to_replay.append(run)

@@ -88,6 +88,11 @@ def test_a_repetition_forgets_no_outage_and_no_exit(later: dict[str, Any], is_pa
         assert (text in output) is not is_passed
 
 
+def test_an_interrupt_before_the_search_does_not_deny_the_first_runs(capsys: Capture) -> None:
+    record = Record((called(stopped=UNSURE),), (run_with([STEPS], is_measuring=True),))
+    assert "nothing yet" not in printed(document("raft", record, 0, 1.0), capsys)
+
+
 def test_no_budget_injects_an_impossible_fault(capsys: Capture) -> None:
     call = called(faults=(NamedFault("raft", "disk", "it has no files"),))
     output = printed(latest(run_with([STEPS]), calls=[call]), capsys)
