@@ -35,8 +35,11 @@ _ADMITTED_SHARE = 0.75
 _QUEUES_PER_TIMEOUT = 2
 """A timeout lasts this many times as long as the system needs to serve one request of every client."""
 
-_DRAINING_S = 30
-"""The time in which workers must be able to finish a load's backlog: a third of the usual time to recover."""
+_DRAINING_S = 45
+"""The time in which workers must be able to do all the work of a load, since faults may stall them until its end.
+
+It is half of the usual time to recover. The rest is for an extension of the load, and for work that is repeated.
+"""
 
 _CHURNED_KEYS, _CHURNED_LARGE_KEYS = 60, 40
 """The registers of a load that churns, with small and with large values. Every client reads each of them at the end."""
@@ -110,7 +113,7 @@ def _slowed_to_workers(profile: Profile, plan: Plan) -> Plan:
     """Lowers the rate of a system that accepts work faster than it does it. Work that is overdue looks lost."""
     if not profile.drain_rate or "rate" not in plan.workload.options:
         return plan
-    rate = min(plan.workload.options["rate"], ceil(profile.drain_rate * (1 + _DRAINING_S / plan.time)))
+    rate = min(plan.workload.options["rate"], ceil(profile.drain_rate * _DRAINING_S / plan.time))
     workload = PluginSpec(name=plan.workload.name, options=plan.workload.options | {"rate": rate})
     return plan.model_copy(update={"workload": workload})
 

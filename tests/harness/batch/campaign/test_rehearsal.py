@@ -138,7 +138,7 @@ def test_only_a_steady_growth_of_the_final_reads_is_a_backlog(sizes: tuple[int, 
 def test_a_load_leaves_slow_workers_no_more_than_they_can_finish() -> None:
     profile = Profile.model_validate({"drain_rate": 2, "services": [{"role": "", "nodes": 3}]})
     for name, plan in [("contention", contended(SETS, "set", profile).plan), *first_plans(SETS, profile)]:
-        assert (plan.workload.options["rate"] - 1) * plan.time <= 2 * (plan.time + 30), name
+        assert (plan.workload.options["rate"] - 1) * plan.time <= 2 * 45, name
 
 
 def test_only_a_measured_target_has_a_limit_and_it_is_far_above_the_estimate() -> None:
