@@ -57,15 +57,13 @@ COMMANDS = {
     ],
     "gate": ["gate stores.claims.yaml --jobs 1"],
     "compare": [f"compare quorum multi-leader {_SMALL} --seed 1 --seeds 1 --jobs 1"],
-    "campaign": ["campaign multi-leader --nodes 3 --cpu-budget 2s --jobs 1 --name at-{width}"],
+    "campaign": ["campaign multi-leader --nodes 3 --cpu-budget 2s --jobs 1 --name at-{width}", "findings at-{width}"],
     "test": ["test multi-leader --cpu-budget 2s --jobs 1 --runs runs-{width}"],
     "others": [
         "doctor",
         "linux list",
         f"maelstrom test -w echo --bin {_NODE} --node-count 1 --time-limit 1",
         "selftest crdt --bug forgets-removals --clean-seeds 0 --jobs 1",
-        "campaign crdt --bug forgets-removals --workload cart --nemesis none --seeds 1 --jobs 1 --name at-{width}",
-        "findings at-{width} --tries 1 --cpu-budget 3s --jobs 1",
     ],
 }
 DATA = {"history", "completion"}
