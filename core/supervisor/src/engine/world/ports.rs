@@ -1,5 +1,6 @@
 //! The table of bound ports and Unix socket names in each network namespace.
-use super::address::{accepted_addresses, is_wildcard, wildcard_like, Addressing};
+use super::address::{accepted_addresses, is_wildcard, wildcard_like, Address, Addressing};
+use super::stream::{Stage, Stream};
 use super::World;
 use crate::engine::collections::VecMap;
 use std::collections::BTreeMap;
@@ -120,6 +121,24 @@ impl Ports {
 }
 
 impl World {
+    /// Returns whether a TCP connection keeps `socket` from binding an address in a network namespace.
+    ///
+    /// A connection that was accepted, or that got its port from `connect`, has no entry in the table of bound ports.
+    pub fn is_port_of_connection(&self, namespace: usize, (ip, port): Address, socket: usize) -> bool {
+        let Some(addressing) = self.find_socket(socket).map(|socket| socket.addressing()) else { return false };
+        let owner = |ip, socket, addressing| Owner { ip, socket, addressing, is_listening: false };
+        let excludes = |other: usize, stream: &Stream| {
+            let old = owner(stream.socket.local.0, other, stream.socket.addressing());
+            accepted_addresses(ip, addressing).into_iter().any(|ip| old.excludes(&owner(ip, socket, addressing)))
+        };
+        let has_port = |stream: &&Stream| {
+            let is_open = matches!(stream.stage, Stage::Connecting | Stage::Connected) && !stream.tcp.is_aborted;
+            is_open && stream.socket.local.1 == port && self.nodes[stream.socket.node].namespace == namespace
+        };
+        (0..self.objects.len())
+            .any(|other| self.find_stream(other).filter(has_port).is_some_and(|it| excludes(other, it)))
+    }
+
     /// Returns an ephemeral port for traffic from `node` to the address `to`.
     pub(super) fn choose_port(&mut self, node: usize, protocol: Protocol, to: u32) -> u16 {
         let namespace = self.nodes[node].namespace;

@@ -41,7 +41,9 @@ impl Engine {
         let (protocol, addressing) = (if socket.is_tcp() { Protocol::Tcp } else { Protocol::Udp }, socket.addressing());
         let namespace = self.world.nodes[c.node].namespace;
         let port = if asked == 0 { self.world.ports.choose(namespace, protocol, false) } else { asked };
-        if !self.world.ports.take((namespace, protocol, port), ip, object, addressing) {
+        let is_asked_of_tcp = asked != 0 && protocol == Protocol::Tcp;
+        let is_in_use = is_asked_of_tcp && self.world.is_port_of_connection(namespace, (ip, port), object);
+        if is_in_use || !self.world.ports.take((namespace, protocol, port), ip, object, addressing) {
             return Err(EADDRINUSE);
         }
         self.world.socket(object).ok_or(ENOTSOCK)?.local = (ip, port);
