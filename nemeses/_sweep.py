@@ -25,14 +25,14 @@ from splitbrain.harness.contracts._draws.requests import (
     merged,
 )
 from splitbrain.harness.contracts._draws.unused_options import Source, unless_chosen
-from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.cluster import Cluster, Network
 from splitbrain.harness.contracts.dependencies import EXCHANGES, Dependency
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection, Status
 from splitbrain.harness.contracts.nemesis import FaultImpact
 from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.target import Target
-from splitbrain.nemeses import down
+from splitbrain.nemeses import down, graceful, grudges
 from splitbrain.nemeses.endpoints import OnDependencies, skipped
 from splitbrain.nemeses.victims import SEED_BITS
 
@@ -48,11 +48,14 @@ _DURATIONS_S: Mapping[str, Sequence[float]] = {
     "hold-request": (1.2, 4, 11),  # the caller's time to give up: beyond the usual timeouts of 1, 3 and 10 s
     "hold-reply": _HOLDS_S,
     "stall-thread": _HOLDS_S,
-    "kill-caller": (0.1,),
-    "kill-callee": (0.1,),
+    **dict.fromkeys(("kill-caller", "kill-callee", "stop-caller", "stop-callee"), (0.1,)),
+    **dict.fromkeys(("pause-caller", "pause-callee", "isolate-caller", "isolate-callee"), _HOLDS_S),
 }
 
-_DELAYING = ("hold-request", "hold-reply", "stall-thread")
+_DELAYING = ("hold-request", "hold-reply", "stall-thread", "pause-caller", "pause-callee")
+
+_ONLY_IF_NAMED = ("stop-", "pause-", "isolate-")
+"""The behaviours that are no default. Each holds a node up for seconds, in which the others would get no hits."""
 
 _OF_A_SERIES = ("interval", "tried", "eager", "rare", "then")
 """The options that choose among many hits."""
@@ -89,7 +92,8 @@ class _OnRequests(OnDependencies):
     ) -> None:
         super().__init__(interval=interval, callers=callers, callees=callees)
         own = [name for name, family in FAMILY_OF.items() if family == self.family]
-        self.behaviours = options.choices(self.family, "behaviours", own if behaviours is None else behaviours, own)
+        usual = [name for name in own if not name.startswith(_ONLY_IF_NAMED)]
+        self.behaviours = options.choices(self.family, "behaviours", usual if behaviours is None else behaviours, own)
         self.request, self.containing = self._text("request", request), self._text("containing", containing)
         self.tried = self._rows(tried)
         self.max_delay_s: float | None = None
@@ -178,7 +182,8 @@ class Sweep(_OnRequests):
 
     Args:
         behaviours: one or more of `lose-request`, `lose-reply`, `hold-request` (if its caller gives up, the request
-            arrives when the load ends) and `hold-reply`; all by default.
+            arrives when the load ends) and `hold-reply`, which are the default; and `isolate-caller` and
+            `isolate-callee`, which cut that node off from the others as the reply is sent.
         max_delay: the longest time for which a message is held; by default, the target's `max_delay`, or 2 minutes.
         eager: whether each kind of request that changes data or is rare is also held at its first occurrence, and soon
             loses a reply.
@@ -225,6 +230,30 @@ class Sweep(_OnRequests):
     def repetition(self, seed: int) -> Repetition:
         return replace(super().repetition(seed), eager=self.eager, rare=self.rare, then=self.then)
 
+    def check_nodes(self, nodes: Sequence[str]) -> None:
+        super().check_nodes(nodes)
+        if len({*nodes, *self._others}) < 2 and any(name.startswith("isolate") for name in self.behaviours):
+            raise UsageError(f"{self.family}: a single node cannot be isolated; add nodes, or change `behaviours`")
+
+    def toll(self, nodes: Sequence[str], draw: Mapping[str, Any]) -> FaultImpact:
+        return FaultImpact(drops=self._drops(nodes, draw["victim"])) if draw.get("victim") else FaultImpact()
+
+    async def complete(self, cluster: Cluster, fault: Fault, hit: Hit) -> Injection:
+        injection = hit.injection()
+        if hit.victim is None:
+            return injection
+        drops = self._drops(cluster.nodes, hit.victim)
+        evidence = await cast(Network, cluster.network).cut(fault.id, drops)
+        await down.processes(cluster).resume([hit.victim])
+        return replace(injection, resolved={**injection.resolved, "drops": drops}, nodes=evidence)
+
+    async def heal(self, cluster: Cluster, fault: Fault) -> Mapping[str, Evidence]:
+        released = await super().heal(cluster, fault)
+        return await cast(Network, cluster.network).mend(fault.id) if fault.draw.get("victim") else released
+
+    def _drops(self, nodes: Sequence[str], victim: str) -> dict[str, list[str]]:
+        return grudges.split([*nodes, *self._others], [[victim]])
+
     def _departure(self, raw: Any) -> Row:
         if not (isinstance(raw, Mapping) and _names_kind(raw) and raw.keys() <= {*_KIND_FIELDS, "tried"}):
             example = "{caller: api, callee: db, request: COMMIT}"
@@ -232,14 +261,23 @@ class Sweep(_OnRequests):
         return {**raw, "tried": self._rows(raw.get("tried", self.tried))}
 
 
-class SweepPause(_OnRequests):
-    """A sweep of stalls: after each kind of request, the thread that sent it is suspended while the others go on.
+class _OnNodes(_OnRequests):
+    """A nemesis whose hits act on the caller or the callee of a request."""
+
+    def candidates(self, nodes: Sequence[str]) -> list[Dependency]:
+        """Returns the dependencies of which a node may be hit. The other end may be a spared node."""
+        ends = [int(behaviour.endswith("-callee")) for behaviour in self.behaviours]
+        return [link for link in self.named_links() if any(link[end] in nodes for end in ends)]
+
+
+class SweepPause(_OnNodes):
+    """A sweep of stalls: at each kind of request, the thread that sent it or a whole node is suspended.
 
     Only for real programs in the simulator.
 
     Args:
-        behaviours: `stall-thread`, the only one.
-        max_delay: the longest stall; by default, the target's `max_delay`, or 2 minutes.
+        behaviours: one or more of `stall-thread`, `pause-caller` and `pause-callee`; `stall-thread` by default.
+        max_delay: the longest stall or pause; by default, the target's `max_delay`, or 2 minutes.
     """
 
     family: ClassVar[str] = "sweep-pause"
@@ -269,19 +307,26 @@ class SweepPause(_OnRequests):
             tried=tried,
         )
 
-    def candidates(self, nodes: Sequence[str]) -> list[Dependency]:
-        """Returns the dependencies whose caller may be stalled. The callee may be a spared node."""
-        return [(caller, callee) for caller, callee in self.named_links() if caller in nodes]
+    async def complete(self, cluster: Cluster, fault: Fault, hit: Hit) -> Injection:
+        if not hit.has_halted:
+            return hit.injection()
+        return replace(hit.injection(), nodes={fault.draw["victim"]: Evidence(Status.APPLIED, {"state": "paused"})})
+
+    async def heal(self, cluster: Cluster, fault: Fault) -> Mapping[str, Evidence]:
+        key = fault.draw.get("key")
+        hit = None if key is None else await _network(cluster).release(key, resume=True)
+        return hit.healed() if hit else {}
 
 
-class SweepKill(_OnRequests):
-    """A sweep of crashes: at the reply to each kind of request, its caller or its callee is killed and restarted.
+class SweepKill(_OnNodes):
+    """A sweep of restarts: at the reply to each kind of request, its caller or its callee is killed or stopped.
 
-    Only for real programs in the simulator.
+    A stop is a planned restart: the node gets its stop signal, and is killed after its grace period. Only for real
+    programs in the simulator.
 
     Args:
-        interval: the least time from a restart to the next kill, such as `5s`.
-        behaviours: one or both of `kill-caller` and `kill-callee`; both by default.
+        interval: the least time from a restart to the next hit, such as `5s`.
+        behaviours: one or more of `kill-caller`, `kill-callee`, `stop-caller` and `stop-callee`; the kills by default.
     """
 
     family: ClassVar[str] = "sweep-kill"
@@ -308,20 +353,24 @@ class SweepKill(_OnRequests):
             containing=containing,
             tried=tried,
         )
+        self._target: Target
 
-    def candidates(self, nodes: Sequence[str]) -> list[Dependency]:
-        """Returns the dependencies of which a node may be killed. The other end may be a spared node."""
-        ends = [int(behaviour == "kill-callee") for behaviour in self.behaviours]
-        return [link for link in self.named_links() if any(link[end] in nodes for end in ends)]
+    def meet(self, target: Target) -> None:
+        super().meet(target)
+        self._target = target
 
     def toll(self, nodes: Sequence[str], draw: Mapping[str, Any]) -> FaultImpact:
         return FaultImpact.holding(super().toll(nodes, draw).down)
 
     async def complete(self, cluster: Cluster, fault: Fault, hit: Hit) -> Injection:
         victims = [fault.draw["victim"]]
-        down.want(cluster, fault.id, victims)
-        evidence = await down.processes(cluster).kill(victims)
-        down.settle(cluster, fault.id, evidence)
+        if hit.behaviour.startswith("stop"):
+            await down.processes(cluster).resume(victims)  # it has to handle its signal
+            evidence: Mapping[str, Evidence] = await graceful.stop(cluster, self._target, fault.id, victims)
+        else:
+            down.want(cluster, fault.id, victims)
+            evidence = await down.processes(cluster).kill(victims)
+            down.settle(cluster, fault.id, evidence)
         if any(found.status is Status.SKIPPED for found in evidence.values()):
             await _network(cluster).release(hit.key, resume=True)
         return replace(hit.injection(), nodes=evidence)

@@ -31,6 +31,7 @@ from splitbrain.nemeses._sweep import Sweep, SweepKill, SweepPause
 from tests.supervised import needs_supervisor
 
 PASSWORD = "correct-horse-battery"
+ON_NODES = [f"{action}-{side}" for action in ("stop", "pause", "isolate") for side in ("caller", "callee")]
 FAMILIES = ["sweep", "sweep-pause", "sweep-kill"]
 
 
@@ -73,7 +74,7 @@ def test_a_correct_system_passes_all_sweeps_and_its_hits_repeat_as_a_script(tmp_
     outcome = run(file, time=30, nemeses=[*FAMILIES[:2], {"name": "sweep-kill", "interval": 2}])
     assert outcome.verdict is Verdict.PASS
     assert {fault["status"] for fault in outcome.faults} == {"applied"}
-    assert {fault["resolved"]["behaviour"] for fault in outcome.faults} == set(FAMILY_OF)
+    assert {fault["resolved"]["behaviour"] for fault in outcome.faults} == set(FAMILY_OF) - set(ON_NODES)
     rows = outcome.stats["request_kinds"]
     kinds = {row["request"]: row for row in rows if row["caller"] == "worker"}
     assert set(kinds) == {"INSERT orders", "UPDATE stock", "SELECT jobs", "LOGIN"}
@@ -86,6 +87,23 @@ def test_a_correct_system_passes_all_sweeps_and_its_hits_repeat_as_a_script(tmp_
     repeated = run(file, time=30, script=script)
     assert repeated.stats["simulation"]["hash"] == outcome.stats["simulation"]["hash"]
     assert [fault["id"] for fault in repeated.faults] == [fault["id"] for fault in outcome.faults]
+
+
+@needs_supervisor
+def test_a_busy_node_is_also_stopped_paused_and_cut_off(tmp_path: Path) -> None:
+    script = [
+        {"at": 1 + 1.5 * place, "lasts": 0.5, FAMILY_OF[name]: {"containing": "INSERT orders", "behaviours": name}}
+        for place, name in enumerate(ON_NODES)
+    ]
+    outcome = run(target(tmp_path, "none"), time=11, script=script)
+    assert outcome.verdict is Verdict.PASS
+    faults = {fault["resolved"]["behaviour"]: fault for fault in outcome.faults if fault["status"] == "applied"}
+    assert list(faults) == ON_NODES
+    for side, other in (("caller", "callee"), ("callee", "caller")):
+        stop, pause, cut = (faults[f"{action}-{side}"] for action in ("stop", "pause", "isolate"))
+        assert stop["nodes"][stop["resolved"][side]]["measured"]["signal"] == "SIGTERM"
+        assert pause["nodes"][pause["resolved"][side]]["measured"] == {"state": "paused", "held_ms": 500}
+        assert cut["resolved"][other] in cut["resolved"]["drops"][cut["resolved"][side]]
 
 
 @needs_supervisor
@@ -196,10 +214,9 @@ def test_bad_options_are_refused(options: dict[str, Any], message: str) -> None:
         aim_of(Sweep(**options))
 
 
-@pytest.mark.parametrize("name", FAMILIES)
-def test_a_cluster_that_does_not_see_requests_is_refused(tmp_path: Path, name: str) -> None:
-    with pytest.raises(Unsupported, match=f"does not support {name}"):
-        splitbrain.run("raft", runs=tmp_path, nemeses=[name])
+def test_a_cluster_that_does_not_see_requests_is_refused(tmp_path: Path) -> None:
+    with pytest.raises(Unsupported, match="does not support sweep"):
+        splitbrain.run("raft", runs=tmp_path, nemeses=["sweep"])
 
 
 def test_orders_that_cannot_be_placed_are_an_error_of_the_harness() -> None:

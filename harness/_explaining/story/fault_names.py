@@ -71,8 +71,13 @@ _HIT_ACTIONS = {
     "hold-request": "Hold the request `{request}` from {caller} to {callee}",
     "hold-reply": "Hold the reply from {callee} to {caller}'s `{request}`",
     "stall-thread": "Stall a thread of {caller} after its `{request}` to {callee}",
-    "kill-caller": "Kill {caller} before it gets {callee}'s reply to its `{request}`",
-    "kill-callee": "Kill {callee} just after its reply to {caller}'s `{request}`",
+} | {
+    f"{verb.lower()}-{side}": f"{verb} {moment}"
+    for verb in ("Kill", "Stop", "Pause", "Isolate")
+    for side, moment in (
+        ("caller", "{caller} before it gets {callee}'s reply to its `{request}`"),
+        ("callee", "{callee} just after its reply to {caller}'s `{request}`"),
+    )
 }
 """The actions of a fault that has hit one request, by its behaviour."""
 

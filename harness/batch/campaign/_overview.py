@@ -277,8 +277,8 @@ _WORDS = {
     "restart": "planned stops",
     "surge": "surges of load",
     "sweep": "lost or late messages",
-    "sweep-kill": "kills during a request",
-    "sweep-pause": "stalls during a request",
+    "sweep-kill": "kills or stops during a request",
+    "sweep-pause": "stalls or pauses during a request",
 }
 
 

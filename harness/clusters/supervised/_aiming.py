@@ -47,7 +47,7 @@ class Aiming:
         released = self._control.ask("sweep-release", key=key)
         self._known_hits = [hit for hit in self._known_hits if hit.key != key]
         hit = _hit(released) if released else None
-        if hit and resume and hit.behaviour.startswith("kill"):
+        if hit and resume and hit.has_halted:
             self._control.ask("resume", node=hit.victim)
         return hit
 

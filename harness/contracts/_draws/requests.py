@@ -41,6 +41,22 @@ class _Behaviour(NamedTuple):
 
 _KIND = "{caller} → {callee} `{request}`"
 
+
+def _at_reply(family: str, effect: Effect, verb: str, undo: str, outcome: str) -> dict[str, _Behaviour]:
+    """Returns the behaviours that act on either side of a request. The simulator halts it as the reply is sent."""
+    moments = {"caller": "before it receives the reply to {}", "callee": "just after its reply to {}"}
+    return {
+        f"{verb.lower()}-{side}": _Behaviour(
+            family,
+            effect,
+            verb + " {{" + side + "}} " + moment,
+            undo,
+            f"the {side} {outcome} {moment.replace('receives', 'received')}",
+        )
+        for side, moment in moments.items()
+    }
+
+
 _BEHAVIOURS = {
     "lose-request": _Behaviour(
         "sweep", Effect.DEGRADES, "Lose the request {}", "reset the connection", "the request {} was lost"
@@ -57,20 +73,10 @@ _BEHAVIOURS = {
     "stall-thread": _Behaviour(
         "sweep-pause", Effect.PAUSES, "Stall the thread that sent {}", "resume it", "the thread that sent {} stalled"
     ),
-    "kill-caller": _Behaviour(
-        "sweep-kill",
-        Effect.RESTARTS,
-        "Kill {{caller}} before it receives the reply to {}",
-        "restart",
-        "the caller crashed before it received the reply to {}",
-    ),
-    "kill-callee": _Behaviour(
-        "sweep-kill",
-        Effect.RESTARTS,
-        "Kill {{callee}} just after its reply to {}",
-        "restart",
-        "the callee crashed just after its reply to {}",
-    ),
+    **_at_reply("sweep-kill", Effect.RESTARTS, "Kill", "restart", "crashed"),
+    **_at_reply("sweep-kill", Effect.RESTARTS, "Stop", "start again", "got its stop signal"),
+    **_at_reply("sweep-pause", Effect.PAUSES, "Pause", "resume", "was paused"),
+    **_at_reply("sweep", Effect.CUTS, "Isolate", "reconnect it", "was cut off"),
 }
 
 FAMILY_OF = {name: behaviour.family for name, behaviour in _BEHAVIOURS.items()}
@@ -113,7 +119,7 @@ class Aim:
         behaviours: Keys of `FAMILY_OF`. A single hit takes the first that is possible.
         request: If not empty, the name of the only kind to hit.
         containing: If not empty, a text that the request, or its prepared statement, must contain.
-        exposed: The nodes that may be stalled or killed. The simulator only pauses a node that is to be killed.
+        exposed: The nodes that may be stalled or halted. A halted node stays paused until the harness acts on it.
         durations_s: For each behaviour, the durations from which a hit picks one. By default, a loss ends after
             `RESET_S`, and any other hit when it is released.
         period_ns: The times between which requests are hit, on the clock of `AimsAtRequests.time_ns`.
@@ -155,10 +161,15 @@ class Hit:
 
     @property
     def victim(self) -> str | None:
-        """The node that is stalled or killed."""
+        """The node that is stalled or halted."""
         if _BEHAVIOURS[self.behaviour].effect is Effect.DEGRADES:
             return None
-        return self.callee if self.behaviour == "kill-callee" else self.caller
+        return self.callee if self.behaviour.endswith("-callee") else self.caller
+
+    @property
+    def has_halted(self) -> bool:
+        """Whether the simulator has paused the `victim`."""
+        return self.behaviour.endswith(("-caller", "-callee"))
 
     @property
     def summary(self) -> str:
@@ -169,7 +180,7 @@ class Hit:
         return _BEHAVIOURS[self.behaviour].outcome.format(kind)
 
     def injection(self) -> Injection:
-        """Returns the hit as an injected fault. For a kill, the evidence of the kill must replace this evidence."""
+        """Returns the hit as an injected fault. For a halted node, the evidence of the action must replace this."""
         nodes = [self.victim] if self.victim else [node for node in (self.caller, self.callee) if node != CLIENTS]
         resolved = {
             "nodes": nodes,
@@ -220,7 +231,7 @@ class AimsAtRequests(Protocol):
         ...
 
     async def release(self, key: int, *, resume: bool = False) -> Hit | None:
-        """Ends a hit and forgets it. With `resume`, also resumes the node that was paused in order to be killed."""
+        """Ends a hit and forgets it. With `resume`, also resumes a node that the hit has halted."""
         ...
 
     async def hit_of(self, name: str) -> Hit | None:

@@ -242,12 +242,22 @@ def _lost_replies(subject: Subject, callers: dict[str, Any]) -> Schedule:
 
 
 def _sweep_of_crashes(subject: Subject, callers: dict[str, Any]) -> Schedule:
-    """Kills either side of each kind of request, between two steps that should have been one."""
+    """Takes either side of each kind of request away, between two steps that should have been one.
+
+    A run kills and stops nodes, or pauses them, or cuts them off. Only a stop runs the shutdown code with work in hand.
+    """
     interval_s = _KILL_INTERVAL_S + max(subject.restart_s, subject.space.recovery_s or 0)
     time_s = subject.script_s(_RATE, _SWEEP_S, restarts=round(_SWEEP_S / interval_s))
+    options = {"interval": f"{interval_s:.2f}s", **callers}
+    actions = [
+        fault("sweep-kill", behaviours=["kill-caller", "kill-callee", "stop-caller", "stop-callee"], **options),
+        fault("sweep-pause", behaviours=["pause-caller", "pause-callee"], **options),
+    ]
+    if len(subject.system.nodes) > 1:
+        actions.append(fault("sweep", behaviours=["isolate-caller", "isolate-callee"], **options))
     return RandomSchedule(
         "sweep-of-crashes",
-        [[fault("sweep-kill", interval=f"{interval_s:.2f}s", **callers)]],
+        [actions],
         time_s=_with_recoveries_s(subject, time_s),
         load=Load(rates=(_RATE,), crowds=0, operations=round(_RATE * _SWEEP_S), symptom=LOST_WRITES),
         conditions=_conditions(subject),

@@ -34,8 +34,8 @@ pub struct Flow {
     pub is_probe: bool,
 }
 
-#[derive(Clone, Copy, PartialEq)]
-enum Side {
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Side {
     Client,
     Server,
 }

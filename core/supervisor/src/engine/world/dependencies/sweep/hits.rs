@@ -112,8 +112,8 @@ impl World {
             Behaviour::HoldRequest => exchanges.hold(interception(key), Action::Delay, flow, forth, now),
             Behaviour::HoldReply => exchanges.hold(interception(key), Action::Delay, flow, back, now),
             Behaviour::StallThread => {}
-            Behaviour::KillCaller | Behaviour::KillCallee => {
-                // The node stays paused until the harness kills it. A node that another fault has paused is left alone.
+            Behaviour::Halt(..) => {
+                // The node stays paused until the harness has acted. One that another fault has paused is left alone.
                 let victim = choice.behaviour.victim(flow.link).map(|node| &mut self.nodes[node]);
                 let Some(victim) = victim.filter(|node| !node.paused) else { return };
                 victim.paused = true;
@@ -162,9 +162,9 @@ impl World {
     pub(super) fn release_hit(&mut self, key: u64) -> Value {
         self.end_hit(key);
         let Some(hit) = self.dependencies.sweep.hits.remove(&key) else { return Value::Null };
-        // After a kill, the node gets a whole interval in which to recover.
+        // A node that was halted gets a whole interval in which to recover.
         let order = self.dependencies.sweep.orders.iter_mut().find(|order| order.name == hit.choice.order);
-        if let Some(order) = order.filter(|_| hit.choice.behaviour.kills()) {
+        if let Some(order) = order.filter(|_| hit.choice.behaviour.halts()) {
             order.period.start = self.clock.now() + order.standing.as_ref().map_or(0, |standing| standing.interval);
         }
         self.describe_hit(key, &hit)

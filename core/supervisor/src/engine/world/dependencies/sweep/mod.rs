@@ -12,7 +12,7 @@ mod orders;
 mod rare;
 mod words;
 
-use super::Flow;
+use super::{Flow, Side};
 use crate::engine::collections::{VecMap, VecSet};
 use crate::engine::world::links::Link;
 use crate::engine::world::World;
@@ -37,38 +37,54 @@ pub enum Behaviour {
     HoldRequest,
     HoldReply,
     StallThread,
-    KillCaller,
-    KillCallee,
+    /// One side is paused as the reply is sent, so that the harness can act on it at this very moment.
+    Halt(NodeAction, Side),
 }
+
+/// What the harness does to a node that a sweep has halted. The supervisor only counts each separately.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum NodeAction {
+    Kill,
+    Stop,
+    Pause,
+    Isolate,
+}
+
+const BEHAVIOURS: [(&str, Behaviour); 13] = [
+    ("lose-request", Behaviour::LoseRequest),
+    ("lose-reply", Behaviour::LoseReply),
+    ("hold-request", Behaviour::HoldRequest),
+    ("hold-reply", Behaviour::HoldReply),
+    ("stall-thread", Behaviour::StallThread),
+    ("kill-caller", Behaviour::Halt(NodeAction::Kill, Side::Client)),
+    ("kill-callee", Behaviour::Halt(NodeAction::Kill, Side::Server)),
+    ("stop-caller", Behaviour::Halt(NodeAction::Stop, Side::Client)),
+    ("stop-callee", Behaviour::Halt(NodeAction::Stop, Side::Server)),
+    ("pause-caller", Behaviour::Halt(NodeAction::Pause, Side::Client)),
+    ("pause-callee", Behaviour::Halt(NodeAction::Pause, Side::Server)),
+    ("isolate-caller", Behaviour::Halt(NodeAction::Isolate, Side::Client)),
+    ("isolate-callee", Behaviour::Halt(NodeAction::Isolate, Side::Server)),
+];
 
 impl Behaviour {
     fn name(self) -> &'static str {
-        match self {
-            Self::LoseRequest => "lose-request",
-            Self::LoseReply => "lose-reply",
-            Self::HoldRequest => "hold-request",
-            Self::HoldReply => "hold-reply",
-            Self::StallThread => "stall-thread",
-            Self::KillCaller => "kill-caller",
-            Self::KillCallee => "kill-callee",
-        }
+        BEHAVIOURS.iter().find(|(_, behaviour)| *behaviour == self).map_or("", |(name, _)| name)
     }
     fn named(name: &str) -> Result<Self, String> {
-        use Behaviour::*;
-        let all = [LoseRequest, LoseReply, HoldRequest, HoldReply, StallThread, KillCaller, KillCallee];
-        all.into_iter().find(|behaviour| behaviour.name() == name).ok_or_else(|| format!("unknown behaviour {name:?}"))
+        let found = BEHAVIOURS.iter().find(|(known, _)| *known == name);
+        found.map(|(_, behaviour)| *behaviour).ok_or_else(|| format!("unknown behaviour {name:?}"))
     }
-    fn kills(self) -> bool {
-        matches!(self, Self::KillCaller | Self::KillCallee)
+    fn halts(self) -> bool {
+        matches!(self, Self::Halt(..))
     }
     fn needs_reply(self) -> bool {
-        self.kills() || matches!(self, Self::LoseReply | Self::HoldReply)
+        self.halts() || matches!(self, Self::LoseReply | Self::HoldReply)
     }
-    /// Returns the node that is stalled or killed.
+    /// Returns the node that is stalled or halted.
     fn victim(self, (caller, callee): Link) -> Option<usize> {
         match self {
-            Self::StallThread | Self::KillCaller => Some(caller),
-            Self::KillCallee => Some(callee),
+            Self::StallThread | Self::Halt(_, Side::Client) => Some(caller),
+            Self::Halt(_, Side::Server) => Some(callee),
             _ => None,
         }
     }

@@ -52,7 +52,7 @@ impl Order {
         [write.bytes, &seam, &request.text].iter().any(|bytes| words::find(bytes, wanted).is_some())
     }
 
-    /// Returns the behaviours that would affect no spared node. Commands are never stalled or killed.
+    /// Returns the behaviours that would affect no spared node. Commands are never stalled or halted.
     fn possible(&self, write: &Write) -> Vec<Behaviour> {
         let link = write.flow.link;
         let is_exposed = |node: usize| self.exposed.contains(&node) && !(node == link.0 && write.is_of_command);
@@ -116,10 +116,10 @@ impl Standing {
 }
 
 impl Sweep {
-    /// Returns whether an order must wait for an earlier choice. Single hits and kills do not overlap.
+    /// Returns whether an order must wait for an earlier choice. Single hits and halts do not overlap.
     fn is_busy(&self, order: &Order) -> bool {
         let mut choices = self.waiting.iter().chain(self.hits.values().map(|hit| &hit.choice));
-        choices.any(|choice| choice.order == order.name && (order.standing.is_none() || choice.behaviour.kills()))
+        choices.any(|choice| choice.order == order.name && (order.standing.is_none() || choice.behaviour.halts()))
     }
 
     /// Returns the positions of the orders that select a write, and notes which behaviours they could apply to it.

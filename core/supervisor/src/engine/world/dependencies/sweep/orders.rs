@@ -14,7 +14,7 @@ use serde_json::Value;
 pub struct Order {
     pub name: String,
     pub links: VecSet<Link>,
-    /// The nodes that may be stalled or killed.
+    /// The nodes that may be stalled or halted.
     pub exposed: VecSet<usize>,
     /// The behaviours, each with the durations from which a hit picks one. Without any, a hit lasts until its release.
     pub behaviours: VecMap<Behaviour, Vec<u64>>,
