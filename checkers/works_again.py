@@ -135,7 +135,10 @@ class WorksAgain(CountsTrueRefusals):
         since_heal = _with_true_refusals(since_heal, history, true_refusals(history, self._workload))
         works_after_s = _first_successes_s(since_heal)
         shortfalls, compared = recovery.shortfalls(history), recovery.comparison(history)
-        anomalies = list(self._outages(since_heal, kinds)) or list(self._overdue(shortfalls, since_heal, healed_ns))
+        has_faults = bool(recovery.injected_faults(history))
+        anomalies = list(self._outages(since_heal, kinds, "the last fault was healed" if has_faults else "the load"))
+        since = "the last heal" if has_faults else "the load"
+        anomalies = anomalies or list(self._overdue(shortfalls, since_heal, healed_ns, since))
         delays = [*self._long(shortfalls.values()), *self._late(kinds, works_after_s)]
         delays += [f"{refusal}; {_UNJUDGED}" for refusal in compared.unjudged]
         verdict, why = Verdict.PASS, f"{', '.join(kinds)} worked again after the faults"
@@ -156,15 +159,15 @@ class WorksAgain(CountsTrueRefusals):
                     f"{self._within_s:g} s: raise the bound, or lower `settle` so that it is tried sooner"
                 )
 
-    def _outages(self, attempts: Sequence[_Attempt], kinds: Collection[str]) -> Iterator[Anomaly]:
+    def _outages(self, attempts: Sequence[_Attempt], kinds: Collection[str], since: str) -> Iterator[Anomaly]:
         """Yields an anomaly for each kind that no node served until after the bound."""
         for f in kinds:
             own = (attempt for attempt in attempts if attempt.f == f)
             if self._is_overdue(failed := list(takewhile(lambda attempt: not attempt.is_served, own))):
-                yield self._no_service(failed)
+                yield self._no_service(failed, since)
 
     def _overdue(
-        self, shortfalls: Mapping[int, Shortfall], attempts: Sequence[_Attempt], healed_ns: int
+        self, shortfalls: Mapping[int, Shortfall], attempts: Sequence[_Attempt], healed_ns: int, since: str
     ) -> Iterator[Anomaly]:
         """Yields an anomaly for each shortfall that went on after the bound.
 
@@ -176,7 +179,7 @@ class WorksAgain(CountsTrueRefusals):
             failed = [one for one in own if not one.is_served and one.event < event]
             is_unbroken = self._is_overdue(list(takewhile(lambda one: not one.is_served, own)))
             if shortfall.has_worked and after_s >= self._within_s and (is_unbroken or not shortfall.has_ended):
-                message = f"{shortfall}, {after_s:.0f} s after the last heal; required: within {self._within_s:g} s"
+                message = f"{shortfall}, {after_s:.0f} s after {since}; required: within {self._within_s:g} s"
                 events = tuple(one.event for one in (*failed[:1], *failed[1:][-1:])) or (event,)
                 if shortfall.is_timeout:
                     yield Anomaly(
@@ -197,11 +200,11 @@ class WorksAgain(CountsTrueRefusals):
     def _is_overdue(self, failed: Sequence[_Attempt]) -> bool:
         return len(failed) >= PROBES_MIN and failed[-1].after_s >= self._within_s
 
-    def _no_service(self, failed: Sequence[_Attempt]) -> Anomaly:
+    def _no_service(self, failed: Sequence[_Attempt], since: str) -> Anomaly:
         first, last = failed[0], failed[-1]
         message = (
-            f"no node served {last.f} from {first.after_s:.0f} s to {last.after_s:.0f} s after the last fault was "
-            f"healed, in {count(len(failed), 'attempt')}; required: within {self._within_s:g} s; "
+            f"no node served {last.f} from {first.after_s:.0f} s to {last.after_s:.0f} s after {since}, "
+            f"in {count(len(failed), 'attempt')}; required: within {self._within_s:g} s; "
             f"the last error was {error_text(last.error)[:CHARS_MAX]}"
         )
         return Anomaly("no-service", message, (first.event, last.event), None, {"operation": last.f})

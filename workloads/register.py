@@ -23,7 +23,7 @@ from splitbrain.harness.contracts.generators import Context, Generator
 from splitbrain.harness.contracts.generators.protocol import Answer, node
 from splitbrain.harness.contracts.generators.table import Table
 from splitbrain.harness.contracts.operation import Operation, Type
-from splitbrain.harness.contracts.options import integer
+from splitbrain.harness.contracts.options import flag, integer
 from splitbrain.harness.contracts.workload import STALE_READS
 from splitbrain.workloads._keyed_load import KeyedLoad
 from splitbrain.workloads._ledgers import Registers
@@ -54,12 +54,19 @@ class Register(BaseWorkload):
         mix: relative frequency of `read`, `write`, `cas` and `delete`; `{read: 5, write: 4, cas: 1}` by default.
         writes_per_key: if set, the load uses eight keys at a time, and replaces the oldest after this many writes. The
             others keep old values and deletions, whose loss no write hides. The last eight stay in use.
+        cas_from_latest: whether a `cas` expects the latest value that any client saw, instead of its own client's. It
+            then succeeds unless it races with another write, even with many clients.
     """
 
     name: ClassVar[str] = "register"
     model: ClassVar[str] = "cas-register"
     _effects: ClassVar = {"read": READ, "write": WRITE, "cas": WRITE}
     detects: ClassVar[Sequence[str]] = (STALE_READS,)
+    _racing: ClassVar[Sequence[Mapping[str, object]]] = (
+        {"keys": 2, "mix": {"read": 3, "write": 1, "cas": 4}, "cas_from_latest": True},
+        {"keys": 2},
+    )
+    """The options with which requests race most, the best first. A `cas` reads and then writes, in one step."""
     expectations: ClassVar[Sequence[str]] = (
         "linearizable",
         "sequential",
@@ -87,11 +94,13 @@ class Register(BaseWorkload):
         rate: float = 200,
         mix: Mapping[str, int] | None = None,
         writes_per_key: int | None = None,
+        cas_from_latest: bool = False,
         concurrency: int = 10,
     ) -> None:
         usual = {"read": 5, "write": 4, "cas": 1, "delete": 0}
         super().__init__(rate=rate, concurrency=concurrency, mix=mix, default_mix=usual)
         self.keys = integer(self.name, "keys", keys, min=1, max=KEYS_MAX)
+        self._cas_from_latest = flag(self.name, "cas_from_latest", cas_from_latest)
         self._writes_per_key = 0
         if writes_per_key is not None:
             self._writes_per_key = integer(self.name, "writes_per_key", writes_per_key, min=1, max=_WRITES_MAX)
@@ -120,7 +129,8 @@ class Register(BaseWorkload):
     def operations(self) -> Generator:
         shares = tuple(accumulate(self.mix[f] for f in FUNCTIONS))
         nothing: Table[int | None] = Table.of([None] * self.keys)
-        return Load(shares, self.keys, 1, Table.of([nothing] * self.concurrency), self._writes_per_key)
+        seen = Table.of([nothing] * self.concurrency)
+        return Load(shares, self.keys, 1, seen, self._writes_per_key, self._cas_from_latest)
 
 
 @node
@@ -128,6 +138,11 @@ class Load(KeyedLoad[int | None]):
     """A generator of `read`, `write` and `cas` operations on registers."""
 
     writes_per_key: int = 0
+    cas_from_latest: bool = False
+
+    def _row(self, thread: int) -> int:
+        """Returns the row of `seen` that a thread uses."""
+        return 0 if self.cas_from_latest else thread
 
     def _key(self, fraction: float) -> int:
         if not self.writes_per_key:
@@ -136,7 +151,7 @@ class Load(KeyedLoad[int | None]):
         return (oldest + int(fraction * _KEYS_IN_USE)) % self.keys
 
     def _with(self, fresh: int, seen: Seen) -> Load:
-        return Load(self.shares, self.keys, fresh, seen, self.writes_per_key)
+        return Load(self.shares, self.keys, fresh, seen, self.writes_per_key, self.cas_from_latest)
 
     def _operation(self, draw: int, key: int, thread: int, process: int) -> Answer:
         reads, writes, swaps, _ = self.shares
@@ -147,7 +162,7 @@ class Load(KeyedLoad[int | None]):
             return Operation("write", key, fresh, process), self._with(fresh + 1, self.seen)
         if draw >= swaps:
             return Operation("write", key, None, process), self
-        seen = self.seen[thread][key]
+        seen = self.seen[self._row(thread)][key]
         if seen is None:
             return Operation("read", key, None, process), self
         return Operation("cas", key, [seen, fresh], process), self._with(fresh + 1, self.seen)
@@ -158,7 +173,7 @@ class Load(KeyedLoad[int | None]):
         value = seen_by(event)
         if value is None:
             return self
-        thread, key = ctx.crew.thread(event.process or 0), int(event.key or 0)
+        thread, key = self._row(ctx.crew.thread(event.process or 0)), int(event.key or 0)
         row = self.seen[thread]
         if row[key] == value:
             return self

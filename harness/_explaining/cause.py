@@ -95,7 +95,13 @@ def _without_faults(cause: Cause, *, had_faults: bool) -> str:
 
 
 def _needed_conditions(cause: Cause) -> list[str] | None:
-    """Describes the fewest unusual conditions under which a run has failed, if none did under the usual ones.
+    """Describes the conditions that `needed_conditions` names."""
+    names = needed_conditions(cause)
+    return names and [cause["conditions"][name] for name in names]
+
+
+def needed_conditions(cause: Cause) -> list[str] | None:
+    """Names the fewest unusual conditions under which a run has failed, if none did under the usual ones.
 
     Returns None if the replays have not shown whether the failure needs any.
     """
@@ -105,8 +111,8 @@ def _needed_conditions(cause: Cause) -> list[str] | None:
         return []
     if usual is None or "rate" not in cause or controls_left(cause["rate"], usual) != 0:
         return None
-    sufficient = [words for name, words in unusual.items() if name in under_only and under_only[name]["failed"]]
-    return sufficient or list(unusual.values())
+    sufficient = [name for name in unusual if name in under_only and under_only[name]["failed"]]
+    return sufficient or list(unusual)
 
 
 def _needed_families(cause: Cause) -> list[str]:
@@ -146,7 +152,7 @@ def _comparison_in_words(cause: Cause) -> Iterator[str]:
     for family, share in controls.items():
         counts.append(f"{_share(share)} without {'them' if has_one_family else f'the {family} faults'}")
     if _needed_conditions(cause):
-        counts.append(f"{_share(cause['under_only'][NO_CONDITION])} at the usual speed")
+        counts.append(f"{_share(cause['under_only'][NO_CONDITION])} under usual conditions")
     yield ", and ".join(filter(None, [", ".join(counts[:-1]), counts[-1]]))
 
 

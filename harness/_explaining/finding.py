@@ -19,6 +19,7 @@ from splitbrain.harness._explaining.cause import (
 )
 from splitbrain.harness._explaining.diagnosis.selection import PRINTED_MAX, Diagnosis
 from splitbrain.harness._explaining.headline import headline, in_seconds
+from splitbrain.harness._explaining.noise import conditions_of
 from splitbrain.harness._explaining.story.steps import Step, Story
 from splitbrain.harness._explaining.story.telling import Stories
 from splitbrain.harness.contracts import plugins
@@ -160,7 +161,10 @@ class Findings:
             of_claim = (other for judged in self._claims if judged.id == claim for other in _violations(judged))
             if any(is_about(stored, tested) and _kind(tested) == _kind(anomaly) for tested in of_claim):
                 return stored["cause"]
-        return without_replays("unknown" if self._faults else "no-fault")
+        cause = without_replays("unknown" if self._faults else "no-fault")
+        if noise := conditions_of(self._history):
+            cause["conditions"] = noise
+        return cause
 
     def _built(self, claim: str, anomaly: Anomaly, reduced: Reduced) -> Finding:
         history, cause = self._history, reduced.cause
@@ -211,7 +215,7 @@ class Findings:
         violated = [judged.id for judged in self._claims if judged.verdict is Verdict.FAIL]
         if self._run is None or claim not in violated:
             return ""
-        has_nothing_to_explain = is_settled(cause) and not cause["trials"]
+        has_nothing_to_explain = is_settled(cause) and not cause["trials"] and "conditions" not in cause
         verb = "verify" if is_ready_for_a_fix(cause) else "shrink" if has_nothing_to_explain else "explain"
         words = ["splitbrain", verb, str(self._run.path)]
         return shlex.join(words if claim == violated[0] else [*words, "--claim", printed(claim)])

@@ -21,6 +21,7 @@ concerned, and its value is one of these JSON objects:
     effect      {"f": "fetch", "effect": "read"}: see `harness.judging._recorded_effects`
     no-leader   {"answer": "10.9.9.9"}: the target's answer, if none in the run has named a node as the leader
     stall       {"since_ns": 4921000000}: see `harness.judging._stalls`
+    noise       see `harness.contracts._abilities.noise`
     extra-read  {"f": "read", "key": "3", "at_ns": 9000000000, "value": 7}: a final read of a node without a client
 
 `expected` is true if the node's restart policy covers the exit. `start` is `confirmed` if the node had been seen to be

@@ -56,6 +56,14 @@ def test_it_reads_writes_and_swaps_in_the_shares_asked_for() -> None:
     assert 0.45 < counts["cas"] / 5000 < 0.55
 
 
+def test_swaps_from_the_latest_value_succeed_even_with_many_clients() -> None:
+    def successes(**options: Any) -> int:
+        events = played(500, concurrency=48, keys=2, **options)
+        return sum(event.f == "cas" and event.type is Type.OK for event in events)
+
+    assert successes(cas_from_latest=True) > 40 > 4 * successes()
+
+
 def test_a_delete_writes_null_and_swaps_go_on_from_what_was_seen_before() -> None:
     events = played(mix={"read": 1, "write": 2, "cas": 3, "delete": 2}, keys=3)
     ops = invocations(events)

@@ -9,6 +9,7 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field, replace
 from itertools import count
 
+from splitbrain.harness._explaining.noise import noise_of
 from splitbrain.harness.batch._known_failures import doubts, log_patterns, objections
 from splitbrain.harness.batch._known_failures.evidence import Shown, evidence
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
@@ -17,6 +18,7 @@ from splitbrain.harness.batch._known_failures.run_times import RunTimes
 from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.batch._workers.parallel import processors
 from splitbrain.harness.batch._workers.worker_processes import Done, WorkerPool
+from splitbrain.harness.contracts._abilities.noise import Series
 from splitbrain.harness.contracts._checker_names import printed
 from splitbrain.harness.contracts._cost import process_cpu_s
 from splitbrain.harness.contracts._documents.fields import Json
@@ -72,6 +74,8 @@ class Attempt:
     """The hash of their system calls."""
     doubt: str = ""
     """Why the run says nothing about the cause of the known failure, if so (`doubts`)."""
+    noise: Mapping[str, Series] = field(default_factory=dict)
+    """The stalls and the splits of a run with noise."""
 
     @property
     def passed(self) -> bool:
@@ -81,6 +85,11 @@ class Attempt:
     def shows_failure(self) -> bool:
         """Whether the run has failed, and nothing suggests that this is another defect than the known one."""
         return self.failed and not self.doubt
+
+    @property
+    def shows_absence(self) -> bool:
+        """Whether the run would have shown the known failure, and did not."""
+        return not (self.failed or self.doubt or self.verdict is Verdict.ERROR)
 
     @property
     def injected(self) -> list[str]:
@@ -136,6 +145,7 @@ def _with_evidence(attempt: Attempt, outcome: Outcome, failure: KnownFailure, ot
         violations = [anomaly for claim in claims for anomaly in claim.anomalies if failure.matches(anomaly)]
         types = frozenset(anomaly.type for anomaly in violations)
         attempt = replace(attempt, times=RunTimes.of(outcome.history, violations), anomalies=types)
+        attempt = replace(attempt, noise=noise_of(outcome.history))
     if not attempt.failed:
         attempt = replace(attempt, doubt=doubts.about_absence(failure, outcome))
     elif doubts.has_other_text(failure, outcome):

@@ -8,6 +8,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
 from splitbrain.harness.batch._known_failures.run_times import RunTimes
+from splitbrain.harness.batch._reducing.conditions import noise_in
 from splitbrain.harness.contracts._documents.failures import FailingRunDocument
 from splitbrain.harness.contracts._documents.run import FaultDocument
 from splitbrain.harness.contracts._draws.points import TRIGGER
@@ -85,14 +86,17 @@ class FailingRun:
     def size(self) -> tuple[float, ...]:
         """A key that sorts the run that is easier to understand first."""
         plan, keys = self.plan, self.plan.workload.options.get("keys")
+        noise = [plan.cluster.options[option] for option in noise_in(plan)]
         return (
             len(self.faults),
             len(self.triggered_ids) + plan.failover_waits,
+            len(noise),
             plan.time + plan.extend,
             plan.nodes,
             plan.concurrency,
             keys if isinstance(keys, int) else math.inf,
             math.inf if plan.statements is None else len(plan.statements),
+            *(math.inf if limit is True else limit for limit in noise),
         )
 
     def with_first_faults(self, count: int) -> Plan:

@@ -8,13 +8,16 @@ import math
 from collections.abc import Callable, Iterable, Iterator
 from itertools import count, islice
 
-from splitbrain.harness._explaining.cause import FEW_FAULTS, NO_CONDITION, controls_left
+from splitbrain.harness._explaining.cause import FEW_FAULTS, NO_CONDITION, controls_left, needed_conditions
+from splitbrain.harness._explaining.noise import place_in_words
 from splitbrain.harness.batch._known_failures.attempts import Attempt, Attempts
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._reducing import conditions, reliable_plans
 from splitbrain.harness.batch._reducing.failing_run import FailingRun
 from splitbrain.harness.batch._reducing.failure_rate import FailureRate
+from splitbrain.harness.batch._reducing.places import needed_place
 from splitbrain.harness.batch._reducing.smaller_runs import FaultSearch, drop_clients_and_keys
+from splitbrain.harness.contracts._abilities.noise import SPLITS, STALLS
 from splitbrain.harness.contracts._documents.cause import Cause, FailingShare, Standing, Trial
 from splitbrain.harness.contracts._documents.failures import Stage
 from splitbrain.harness.contracts.claims import Expectation
@@ -63,6 +66,7 @@ class Reduction:
         rate: How often the reliable plan fails, once a plan has been chosen.
         without: How often that plan fails without each type of fault.
         under_only: How often it fails under none of the run's unusual conditions, and under only one.
+        places: A description of the one stall or split that the smallest run needs, by the name of its condition.
         finished: The stages that need no further replay.
         tried: A hash of each smaller plan that was tried.
         trials: The results of all replays.
@@ -75,6 +79,7 @@ class Reduction:
         self.rate: FailureRate | None = None
         self.without: dict[str, FailingShare] = {}
         self.under_only: dict[str, FailingShare] = {}
+        self.places: dict[str, str] = {}
         self.finished: list[Stage] = []
         self.tried: list[str] = []
         self.trials: list[Trial] = []
@@ -130,7 +135,8 @@ class Reduction:
         if self.rate and self._is_rate_of_smallest:
             cause["rate"] = self._rate_as_share
         if unusual := conditions.unusual(self.smallest.plan):
-            cause["conditions"], cause["under_only"] = unusual, dict(self.under_only)
+            cause["conditions"] = {name: self.places.get(name, words) for name, words in unusual.items()}
+            cause["under_only"] = dict(self.under_only)
         return cause
 
     @property
@@ -191,7 +197,7 @@ class Reduction:
             "faults": self._search().run,
             "rate": self._measure_rate,
             "cause": self._compare,
-            "load": self._drop_clients_and_keys,
+            "load": self._simplify_load,
         }
         steps[stage]()
         is_compared_with_old_rate = stage == "cause" and "rate" not in self.finished
@@ -204,9 +210,18 @@ class Reduction:
     def _search(self) -> FaultSearch:
         return FaultSearch(self, may_shorten=self._may_shorten)
 
-    def _drop_clients_and_keys(self) -> None:
+    def _simplify_load(self) -> None:
         if self._may_shorten:
             drop_clients_and_keys(self)
+        option = next((name for name in needed_conditions(self.cause) or () if name in (STALLS, SPLITS)), None)
+        if option and (place := needed_place(self.smallest.plan, option, self._replay)):
+            self.places = {option: place_in_words(option, place)}
+
+    def _replay(self, plan: Plan) -> Attempt | None:
+        attempts = list(self._results([plan]))
+        for attempt in attempts:
+            self.note(attempt)
+        return attempts[0] if attempts else None
 
     def find_smaller(self, plans: Iterable[Plan]) -> bool:
         """See `smaller_runs.Replays`."""
@@ -336,7 +351,7 @@ class Reduction:
         run = FailingRun.of(attempt.plan, attempt.faults, attempt.times)
         is_smaller = set(run.ids) <= set(self.recorded.ids) and run.size < self.smallest.size
         if trial["failed"] and is_smaller and not self._hides_symptom(attempt):
-            self.smallest = run
+            self.smallest, self.places = run, {}
         self.save()
 
     def _hides_symptom(self, attempt: Attempt) -> bool:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
+from splitbrain.harness.batch._reducing.conditions import noise_in, with_options
 from splitbrain.harness.batch._reducing.failing_run import FailingRun, without_failover_waits
 from splitbrain.harness.contracts._draws.points import ANY, TRIGGER
 from splitbrain.harness.contracts.faults import family_of
@@ -40,6 +41,7 @@ def candidates(smallest: FailingRun, recorded: FailingRun, *, may_shorten: bool)
     `recorded` is the original run, with its sweeps. A load that the search may not shorten is not crowded either.
     """
     alone = smallest.with_only(smallest.ids)
+    alone = with_options(alone, dict.fromkeys(noise_in(alone), True))  # a limit suits only one seed
     if not may_shorten:
         yield alone
     else:

@@ -14,6 +14,7 @@ from itertools import count, islice
 from typing import Protocol
 
 from splitbrain.harness._explaining.cause import FEW_FAULTS
+from splitbrain.harness.batch._reducing import conditions
 from splitbrain.harness.batch._reducing.failing_run import FailingRun, without_failover_waits
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
@@ -67,6 +68,7 @@ class FaultSearch:
         if self._may_shorten:
             self._end_load_early()
             self._begin_faults_early()
+        self._drop_noise()
 
     def drop_family(self, family: str) -> bool:
         """Searches harder for a run without a type of fault that the failure is known not to need."""
@@ -141,6 +143,14 @@ class FaultSearch:
         for id in run.triggered_ids if len(run.faults) <= FEW_FAULTS else ():
             plan = self._replays.smallest.without_trigger(id)
             self._replays.find_smaller([plan.model_copy(update={"load_seed": _FIRST_LOAD_SEED + _CHANCES_OF_ONE})])
+
+    def _drop_noise(self) -> None:
+        """Tries the run without any noise, and then without each kind."""
+        kinds = conditions.noise_in(self._replays.smallest.plan)
+        for dropped in [kinds, *([kind] for kind in kinds)]:
+            plan = self._replays.smallest.plan
+            if (quieter := conditions.without(plan, dropped)) != plan:
+                self._replays.find_smaller(islice(_with_other_loads([quieter]), _CHANCES))
 
     def _end_load_early(self) -> None:
         run = self._replays.smallest

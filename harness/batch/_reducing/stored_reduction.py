@@ -56,6 +56,7 @@ class StoredReduction(Reduction):
         if "cause" in stored:
             self.trials, self.without = stored["cause"]["trials"], stored["cause"].get("without", {})
             self.under_only = stored["cause"].get("under_only", {})
+            self.places = stored["cause"].get("conditions", {})
         rate = FailureRate.read(self.folder, self.failure)
         self.rate = rate if rate and rate.revision == REVISION else None
         if "smallest" in stored:

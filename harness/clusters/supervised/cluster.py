@@ -37,6 +37,7 @@ from splitbrain.harness.clusters.supervised.processes import Processes
 from splitbrain.harness.clusters.supervised.view import View, is_native
 from splitbrain.harness.contracts import _placement, dependencies
 from splitbrain.harness.contracts._abilities.clocks import CLOCK_RATE
+from splitbrain.harness.contracts._abilities.noise import SPLITS, STAGGER, STALLS, Series
 from splitbrain.harness.contracts._abilities.probes import IS_PROBING, PROBE_PRIORITY
 from splitbrain.harness.contracts._abilities.volumes import Volumes
 from splitbrain.harness.contracts.cluster import CAPABILITIES, IMPAIRMENTS, Cluster, Connection
@@ -84,6 +85,10 @@ class ProgramsCluster(Cluster):
             machine. 0 disables stalls.
         stall_ms_min: Minimum duration of a thread stall.
         stall_ms_max: Maximum duration of a thread stall.
+        stall_calls: Whether threads also stall at system calls, for 1 to 32 ms. A number allows only that many stalls.
+        split_writes: Whether TCP splits and joins the data that a node receives, at random places. A number allows
+            only that many splits.
+        stagger_held: Whether the TCP data that a fault has held back arrives at random times after the heal.
         split_input: Whether one read of a Maelstrom program's standard input may return part of a line or several
             lines, as on a real pipe.
     """
@@ -106,6 +111,9 @@ class ProgramsCluster(Cluster):
         stall_ms_max: float = 40.0,
         split_input: bool = False,
         file_system: str = "ext4",
+        stall_calls: bool | int = False,
+        split_writes: bool | int = False,
+        stagger_held: bool = False,
     ) -> None:
         if not programs:
             raise UsageError("sim: the option `programs` must be true, because this target's nodes are real programs")
@@ -119,6 +127,11 @@ class ProgramsCluster(Cluster):
             "stall": {
                 "reads": integer(self.name, "stall_reads", stall_reads, min=0, max=READS_MAX),
                 "ms": [one / 1000 for one in _range_us("stall", stall_ms_min, stall_ms_max)],
+            },
+            "noise": {
+                "stalls": _flag_or_count(STALLS, stall_calls),
+                "splits": _flag_or_count(SPLITS, split_writes),
+                "stagger_held": flag(self.name, STAGGER, stagger_held),
             },
         }
         self._sync_s = _range_us("sync", sync_ms_min, sync_ms_max)[1] / 1e6
@@ -267,6 +280,18 @@ class ProgramsCluster(Cluster):
         """See `harness.contracts.cluster.Reseeds`."""
         self._control.ask("reseed", seed=seed)
 
+    def begin_noise(self, seed: int) -> None:
+        """See `harness.contracts._abilities.noise.AddsNoise`."""
+        self._control.ask("begin-noise", seed=seed)
+
+    def noise(self) -> dict[str, Series]:
+        """See `harness.contracts._abilities.noise.AddsNoise`."""
+        noise = self._control.ask("noise")
+        for series in noise.values():
+            if series["last"] and series["last"].get("peer") == HARNESS:
+                series["last"]["peer"] = dependencies.CLIENTS
+        return {STALLS: noise["stalls"], SPLITS: noise["splits"]}
+
     async def exits(self, since: int = 0) -> Sequence[Exit]:
         """See `harness.contracts.cluster.ReportsExits`."""
         return self.processes.exits(since)
@@ -354,6 +379,10 @@ def _unavailable_reason() -> str | None:
         return reason
     why = machine.support().refusal
     return f"{why}; {INSTEAD}" if why else None
+
+
+def _flag_or_count(option: str, value: bool | int) -> bool | int:
+    return value if isinstance(value, bool) else integer(ProgramsCluster.name, option, value, min=0, max=READS_MAX)
 
 
 def _range_us(what: str, min_ms: float, max_ms: float) -> list[float]:

@@ -3,11 +3,13 @@ mod container;
 mod file_system;
 mod mounts;
 mod network;
+mod noise;
 
 pub use container::{Container, DEFAULT_CAPABILITIES, RESOURCES};
 pub use file_system::FileSystem;
 pub use mounts::{Image, Memory, Mount, MountSource};
 pub use network::{Forward, Network};
+pub use noise::Noise;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -35,6 +37,7 @@ pub struct Config {
     /// The mean number of clock reads between stalls. A stall suspends a thread briefly. Zero disables stalls.
     pub stall_reads: u64,
     pub stall_ns: (u64, u64),
+    pub noise: Noise,
     pub slack_ns: u64,
     pub call_ns: u64,
     pub compute_ns: u64,
@@ -149,6 +152,7 @@ impl Config {
             file_system: FileSystem::read(&value["file_system"])?,
             stall_reads: integer(&stall["reads"]).unwrap_or(0),
             stall_ns: range(stall, "ms", (10.0, 40.0), 1e6)?,
+            noise: Noise::read(&value["noise"])?,
             slack_ns: nanoseconds(&value, "slack_us", 1000.0, 1e3)?,
             call_ns: nanoseconds(&value, "call_ns", 1000.0, 1.0)?,
             compute_ns: nanoseconds(&value, "compute_ms", 1000.0, 1e6)?,
@@ -379,6 +383,7 @@ mod tests {
             ("\"seed\": 1,", "\"seed\": 1", "at line 1 column 12"),
             ("\"seed\": 1", "\"seed\": 1, \"until\": \"q\"", "until"),
             ("\"seed\": 1", "\"seed\": 1, \"latency_us\": [2, 1]", "latency_us"),
+            ("\"seed\": 1", "\"seed\": 1, \"noise\": {\"splits\": -1}", "splits"),
             ("\"seed\": 1", "\"seed\": 1, \"copy\": {\"folders\": [\"/a\"]}", "pairs of paths"),
         ] {
             let error = Config::parse(&SMALLEST.replace(from, to)).expect_err(to);

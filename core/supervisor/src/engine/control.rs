@@ -68,6 +68,11 @@ impl Engine {
                 self.reseed(command["seed"].as_u64().ok_or("seed: expected an integer")?);
                 Ok(json!({}))
             }
+            "begin-noise" => {
+                self.seed_noise(command["seed"].as_u64().ok_or("seed: expected an integer")?);
+                Ok(json!({}))
+            }
+            "noise" => Ok(self.report_noise()),
             "replaced" => {
                 self.files.forget_tree(command["path"].as_str().ok_or("path: expected a string")?.as_ref());
                 Ok(json!({}))

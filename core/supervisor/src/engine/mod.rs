@@ -15,6 +15,7 @@
 #![deny(non_snake_case)]
 
 mod arch;
+mod call_stalls;
 mod capacity;
 mod changes;
 mod clock;
@@ -34,6 +35,7 @@ mod kernel;
 mod launch;
 mod long_waits;
 mod lookups;
+mod noise;
 mod output;
 mod random;
 mod record;
@@ -130,6 +132,7 @@ pub struct Engine {
     next_observation: u64,
     ending: Option<Ending>,
     stall_random: Random,
+    call_stalls: call_stalls::CallStalls,
     disk_random: Random,
     triggers: triggers::Triggers,
     _signal: WakingSignal,

@@ -11,5 +11,8 @@ impl Engine {
         for random in [&mut self.stall_random, &mut self.disk_random].into_iter().chain(of_processes) {
             *random = Random::stream(seeds.next(), 0);
         }
+        if self.world.noise.began.is_some() {
+            self.seed_noise(seeds.next());
+        }
     }
 }

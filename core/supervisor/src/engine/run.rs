@@ -40,6 +40,7 @@ impl Engine {
                 return Ending::Limit;
             }
             match self.schedule.next(now) {
+                Some(tid) if self.stall_at_call(tid) => {}
                 Some(tid) if self.run_thread(tid) => {
                     meter.running = tid;
                     self.listen(is_interrupted, &mut meter);
@@ -194,6 +195,7 @@ impl Engine {
         while let Some(event) = self.world.events.due(self.clock.now()) {
             match event {
                 Event::Timeout { tid, wait } => self.time_out(tid, wait),
+                Event::EndOfStall { tid } => self.schedule.resume(Pause::Stalled(tid)),
                 Event::Timer { object, generation } => self.world.fire_timer(object, generation),
                 Event::Alarm { process, timer } => self.fire_alarm(process, timer),
                 Event::Arrival(message) => self.world.arrive(message),

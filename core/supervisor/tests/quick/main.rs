@@ -15,5 +15,6 @@ mod isolation;
 mod kernel;
 mod machine;
 mod network;
+mod noise;
 mod probe;
 mod sanitizers;

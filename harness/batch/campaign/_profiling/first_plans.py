@@ -10,6 +10,7 @@ from typing import NamedTuple
 from splitbrain.harness.batch.campaign._costs import as_burst
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._schedules import failover_probes, probe
+from splitbrain.harness.batch.campaign._schedules.any_system import NOISE_OF_RACES
 from splitbrain.harness.batch.campaign._schedules.probe import early_power_loss, rehearsal_of
 from splitbrain.harness.batch.campaign._schedules.subject import USUAL_NODES
 from splitbrain.harness.batch.campaign._search import scripts
@@ -55,8 +56,8 @@ _QUIET = RandomSchedule(
 
 _CONTENDED = RandomSchedule(
     "contention",
-    load=Load(rates=(300,), crowds=1, crowded_rates=(300,), patience=0, reveals=1),
-    conditions=Conditions(nodes=(USUAL_NODES,), variants=0, is_harsh=True),
+    load=Load(rates=(300,), crowds=1, crowded_rates=(300,), patience=0, reveals=1, races=True),
+    conditions=Conditions(nodes=(USUAL_NODES,), variants=0, is_harsh=True, noise=NOISE_OF_RACES),
 )
 """This has half of the operations of the search's schedule of that name, so that the first faults come soon."""
 
@@ -117,7 +118,7 @@ def contended(space: SearchSpace, workload: str, profile: Profile) -> FirstPlan 
         return None
     draft = max(own, key=lambda draft: (draft.can_be_harsh, len(draft.checked)))
     plan = plan_of(_with_short_load(space, workload), Profile(), draft, seed, 0)
-    plan = _under_usual_conditions(space, plan, _SYNCS_OF_RACES).model_copy(update={"extend": _LOAD_S})
+    plan = _under_usual_conditions(space, plan, _SYNCS_OF_RACES, NOISE_OF_RACES).model_copy(update={"extend": _LOAD_S})
     if profile.services:
         clients = max(CROWDS) if plan.concurrency in CROWDS else plan.concurrency
         plan = plan.model_copy(update={"concurrency": clients, "rehearse": False})
@@ -146,7 +147,8 @@ def of_schedule(space: SearchSpace, profile: Profile, schedule: Schedule) -> Fir
     if draft is None:
         return None
     plan = plan_of(space, profile, draft, profile.first_seed, 0)
-    return FirstPlan(_under_usual_conditions(space, plan), _intent(space, profile, draft))
+    plan = _under_usual_conditions(space, plan, noise=schedule.conditions.noise)
+    return FirstPlan(plan, _intent(space, profile, draft))
 
 
 def crashes(space: SearchSpace, profile: Profile, budget: float) -> FirstPlan | None:
@@ -210,7 +212,10 @@ def _as_situation(space: SearchSpace, plan: Plan) -> Plan:
     return _under_usual_conditions(space, plan).model_copy(update={"arrivals": arrivals})
 
 
-def _under_usual_conditions(space: SearchSpace, plan: Plan, syncs: Mapping[str, float] = _SYNCS) -> Plan:
-    """Returns the plan under mild conditions."""
-    cluster = PluginSpec(name=plan.cluster.name, options=dict(syncs) if space.runs_programs else {})
+def _under_usual_conditions(
+    space: SearchSpace, plan: Plan, syncs: Mapping[str, float] = _SYNCS, noise: Sequence[str] = ()
+) -> Plan:
+    """Returns the plan under mild conditions. Of its noise, it keeps only the given kinds."""
+    kept = {option: value for option, value in plan.cluster.options.items() if option in noise}
+    cluster = PluginSpec(name=plan.cluster.name, options={**syncs, **kept} if space.runs_programs else {})
     return plan.model_copy(update={"cluster": cluster})

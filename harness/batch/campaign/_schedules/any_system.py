@@ -16,6 +16,7 @@ from splitbrain.harness.batch.campaign._search.schedule import (
     ScriptedSchedule,
     fault,
 )
+from splitbrain.harness.contracts._abilities import noise
 from splitbrain.harness.contracts._load.traits import LOST_UPDATES, traits_of
 from splitbrain.harness.contracts.units import format_duration
 from splitbrain.harness.contracts.workload import LOST_WRITES
@@ -30,6 +31,9 @@ _SLOWDOWNS_S = (0.06, 0.15)
 
 _STRAGGLERS_OF_PROGRAMS, _STRAGGLERS_OF_PYTHON = 4, 12
 """The number of pauses in one run. Time costs far less in a Python store."""
+
+NOISE_OF_RACES = (noise.STALLS, noise.SPLITS)
+"""A run without faults has the most requests, and so the most chances for a stall or a split to meet a defect."""
 
 # The other schedules combine faults on purpose. This one finds what their authors did not think of.
 SWARM = RandomSchedule("swarm", others=0.4, conditions=Conditions(nodes=(3, 3, 4, 5)))
@@ -58,8 +62,12 @@ def contention(subject: Subject) -> Schedule:
     return RandomSchedule(
         "contention",
         time_s=None if has_own_pace else subject.first_or_any((4, 7)),
-        load=Load(rates=(400,), crowds=1, crowded_rates=(400,), operations=2800, symptom=LOST_UPDATES, reveals=1),
-        conditions=Conditions(nodes=(nodes,), variants=0, slow=[STALLS] if has_own_pace else [], is_harsh=True),
+        load=Load(
+            rates=(400,), crowds=1, crowded_rates=(400,), operations=2800, symptom=LOST_UPDATES, reveals=1, races=True
+        ),
+        conditions=Conditions(
+            nodes=(nodes,), variants=0, slow=[STALLS] if has_own_pace else [], is_harsh=True, noise=NOISE_OF_RACES
+        ),
     )
 
 

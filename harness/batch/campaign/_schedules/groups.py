@@ -9,16 +9,22 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+from splitbrain.harness.batch.campaign._schedules.scripts import within
 from splitbrain.harness.batch.campaign._schedules.subject import Subject
+from splitbrain.harness.batch.campaign._search.failover_waits import pacing_failover_s
 from splitbrain.harness.batch.campaign._search.given_schedules import given
 from splitbrain.harness.batch.campaign._search.schedule import (
     Alternatives,
     Conditions,
+    Episode,
     Load,
     RandomSchedule,
     Schedule,
+    ScriptedSchedule,
     fault,
 )
+from splitbrain.harness.contracts._abilities.noise import STAGGER
+from splitbrain.harness.contracts._draws.parameters import ONE_PRIMARY
 from splitbrain.harness.contracts.workload import LOST_WRITES, STALE_READS
 from splitbrain.harness.running.planning.swarm import LATENCY, SYNC
 
@@ -28,6 +34,12 @@ WRITING = ["before-sync", "during-sync", "after-sync", "before-rename", "after-r
 _DOWNTIME = "50ms"
 """A node that is back this soon returns to the election or the transfer that its crash interrupted."""
 
+_FAILOVERS, _LEADS_S = 8, 1.2
+"""The failovers of `late-replies`, and the time between two. Each has only a small chance of the worst order."""
+
+_DEPOSED_S = 0.15
+"""The time in which a new leader takes a few writes that its predecessor has missed."""
+
 _MOSTLY_LEADERS = ["primaries", "primaries", "one"]
 """A system without failover serves nothing while its leader is faulty, so a pass needs a fault on another node too."""
 
@@ -35,7 +47,25 @@ _MOSTLY_LEADERS = ["primaries", "primaries", "one"]
 def schedules(subject: Subject) -> list[Schedule]:
     own = given(subject.space.schedules)
     usual = OF_A_GROUP if subject.profile.has_elections else _WITHOUT_ELECTIONS
-    return [_within(group, schedule) for group in subject.groups for schedule in (usual if own is None else own)]
+    random = [_within(group, schedule) for group in subject.groups for schedule in (usual if own is None else own)]
+    elects_quickly = subject.profile.has_elections and pacing_failover_s(subject.profile)
+    can_stagger = own is None and subject.space.runs_programs and elects_quickly
+    return [*random, *(map(_late_replies, subject.groups) if can_stagger else ())]
+
+
+def _late_replies(group: Sequence[str]) -> Schedule:
+    """Reconnects each deposed leader at once, before it has stepped down. Old replies then meet its newer requests.
+
+    With a slow network, some reply is nearly always on its way when the leader is cut off.
+    """
+    cut = within(group, "partition", targets=ONE_PRIMARY)
+    return ScriptedSchedule(
+        "late-replies",
+        [Episode(cut, _LEADS_S * (1 + turn), _DEPOSED_S, until_failover=True) for turn in range(_FAILOVERS)],
+        about="partition",
+        load=Load(crowds=1, crowded_rates=(50,), is_impatient=True, symptom=STALE_READS, races=True),
+        conditions=Conditions(nodes=(3,), variants=0, slow=[LATENCY], is_harsh=True, noise=[STAGGER]),
+    )
 
 
 def _within(group: Sequence[str], schedule: Schedule) -> Schedule:

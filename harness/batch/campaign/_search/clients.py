@@ -76,6 +76,8 @@ def plan_fields(
     usual_share = 0.75 if load.symptom else 0.5
     if revealing and random.random() < (usual_share if load.reveals is None else load.reveals):
         options = {**options, **random.choice(revealing)}
+    if load.races and is_crowded and space.has_programs:
+        options = {**options, **space.racing.get(draft.workload, {})}
     if load.writes_only and not any(map(measures_time, draft.checked)):
         options = {**options, **_without_reads(space, draft.workload)}
     clients = random.choice(CROWDS if is_crowded else load.clients or CLIENTS)

@@ -51,6 +51,12 @@ def revealing(target: Target, workload: str) -> list[dict[str, Any]]:
     return [dict(one) for one in listed if is_accepted(target, PluginSpec(name=workload, options=one))]
 
 
+def racing(target: Target, workload: str) -> dict[str, Any]:
+    """Returns the first option set in a workload's attribute `_racing` that the target accepts, or else none."""
+    listed = getattr(make("workloads", PluginSpec(name=workload), concurrency=CLIENTS), "_racing", ())
+    return next((dict(one) for one in listed if is_accepted(target, PluginSpec(name=workload, options=one))), {})
+
+
 def detected(workload: str) -> tuple[str, ...]:
     """Returns the symptoms that a workload lists in its attribute `detects`."""
     return tuple(getattr(make("workloads", PluginSpec(name=workload), concurrency=CLIENTS), "detects", ()))

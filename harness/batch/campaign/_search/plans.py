@@ -150,6 +150,9 @@ def _unfitted_plan(space: SearchSpace, profile: Profile, draft: Draft, seed: int
         if schedule.conditions.sync_ms:
             conditions["sync_ms_min"], conditions["sync_ms_max"] = schedule.conditions.sync_ms
         conditions = _fast_enough_to_start(conditions, space, profile)
+        if is_harsh and space.runs_programs:
+            conditions |= swarm.noise_options(Streams(seed).stream("noise"))
+            conditions |= dict.fromkeys(schedule.conditions.noise, True)
     is_varied = space.variants and random.random() < schedule.conditions.variants
     variant = random.choice(space.variants) if is_varied else {}
     fields = {

@@ -46,6 +46,7 @@ PRIORS = {
     # name                             group  app.  server Python
     "rotation":                  Prior(0.30,  0.10, 0,     0.20, "pysyncobj-restart"),
     "failover":                  Prior(0.45,  0.08, 0,     0.20, "etcd/reads-unconfirmed"),
+    "late-replies":              Prior(0.35,  0.08, 0,     0,    "an old heartbeat confirms a new read"),
     "returning-leader":          Prior(0.25,  0.08, 0,     0.20, "etcd-watch-back-in-time"),
     "unsynced-acknowledgement":  Prior(0.20,  0.06, 0,     0.15, "hashicorp-raft/follower-acks-early"),
     "deposed-leader":            Prior(0.20,  0.10, 0,     0.30, "raft/stale-leader-reads"),

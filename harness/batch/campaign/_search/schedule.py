@@ -65,6 +65,7 @@ class Load:
         churns: Whether a load of registers mostly overwrites and deletes, so that the store has garbage to collect.
         sizes: The possible sizes of values, if the target accepts them. By default, most runs have integers.
         clients: The possible numbers of clients outside a crowd, if not the usual ones.
+        races: Whether a crowd gets the options with which its workload races most, unless the nodes are Python stores.
         keys_max: Outside a crowd, the load has as many keys as its variants allow up to this number.
     """
 
@@ -81,6 +82,7 @@ class Load:
     clients: Sequence[int] = ()
     churns: bool = False
     keys_max: int | None = None
+    races: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,6 +99,7 @@ class Conditions:
         is_fast: Whether no condition is slow even in a harsh run, so that the load makes as many requests as it can.
         sync_ms: The least and the greatest duration of a sync of a simulated program, if they are not random.
         synced_setups: The probability that the files from the first start are synced before any power loss.
+        noise: The kinds of noise that every harsh run of real programs has. Such a run may get others at random.
     """
 
     nodes: Sequence[int] = (3, 3, 3, 5)
@@ -107,6 +110,7 @@ class Conditions:
     is_fast: bool = False
     sync_ms: tuple[float, float] | None = None
     synced_setups: float = SYNCED_SETUPS
+    noise: Sequence[str] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field, replace
 
 from splitbrain.harness.batch._overload import share_claims
 from splitbrain.harness.batch.campaign._search.given_schedules import UsualSchedules
-from splitbrain.harness.batch.campaign._search.loads import detected, loads, revealing
+from splitbrain.harness.batch.campaign._search.loads import detected, loads, racing, revealing
 from splitbrain.harness.contracts._documents.fields import Json, JsonObject
 from splitbrain.harness.contracts.claims import TIMED as TIMED
 from splitbrain.harness.contracts.claims import Claim
@@ -84,7 +84,8 @@ class SearchSpace:
     is possible with a number of nodes, and `refusal` gives the reason if it is not. `admits` tells whether the
     caller has left open what a fault's options choose. `has_capacity` and `of_overload` say what the plans must leave
     to the search for a tipping point: the target's capacity, and its claims about a share. `has_programs` is false
-    if the nodes are Python objects, and `has_promotion` is true if the target can promote a standby.
+    if the nodes are Python objects, and `has_promotion` is true if the target can promote a standby. `racing` maps a
+    workload to the options with which its requests race most.
     `deletions` has the workloads whose clients can delete keys. `is_database` is true for a bundled real database, and
     for a target whose client is a protocol. `may_reuse_disks` is true if the target leaves that to a trial.
     """
@@ -113,6 +114,7 @@ class SearchSpace:
     admits: Callable[[PluginSpec], bool] = field(default=lambda fault: True)
     has_capacity: bool = False
     of_overload: Sequence[Claim] = ()
+    racing: Mapping[str, JsonObject] = field(default_factory=dict)
     has_programs: bool = False
     has_promotion: bool = False
     deletions: Sequence[str] = ()
@@ -206,6 +208,7 @@ def menu(
         loads={workload: loads(target, workload) for workload in regimes},
         recovery_s=OfTarget(target).recovery_s or None,
         revealing={workload: revealing(target, workload) for workload in regimes},
+        racing={workload: racing(target, workload) for workload in regimes},
         timed={name: [covered(one.nemeses, named or ()) for one in claims[name] if is_timed(one)] for name in regimes},
         variants=[one for one in OfTarget(target).variants if _keeps_claims(own_offer, asked, one)],
         cluster=cluster_type,

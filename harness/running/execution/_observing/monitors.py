@@ -27,6 +27,7 @@ from splitbrain.harness.running.execution._observing.evictions import EvictionOb
 from splitbrain.harness.running.execution._observing.exits import ExitObserver
 from splitbrain.harness.running.execution._observing.health import HealthObserver
 from splitbrain.harness.running.execution._observing.liveness import Liveness
+from splitbrain.harness.running.execution._observing.noise import Noise
 from splitbrain.harness.running.execution._observing.sdk_messages import POLL_S, SdkObserver
 from splitbrain.harness.running.execution._observing.watchdog import LOOK_S
 from splitbrain.harness.running.execution._settling import patience_s
@@ -64,6 +65,7 @@ class Monitors:
         self._expects_faults = experiment.may_have_faults
         self._health = self._health_observer()
         self._capacities = Capacities(experiment, cluster, journal, epoch_ns)
+        self._noise = Noise(experiment, cluster, journal)
         restarted = [node for node in experiment.system.nodes if node.restarts_unhealthy]
         self._liveness = [Liveness(node, cluster, in_force, journal) for node in restarted]
         self._evictions = EvictionObserver(target, cluster, journal) if isinstance(target, Evicts) else None
@@ -108,6 +110,7 @@ class Monitors:
     async def follow(self, op: Operation) -> None:
         """Handles an operation of the harness's own thread, such as the start of a phase."""
         self._capacities.follow(op)
+        self._noise.follow(op)
         if op.value == "load":
             for liveness in self._liveness:
                 self.spawn(liveness.watch())

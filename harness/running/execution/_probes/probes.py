@@ -16,6 +16,7 @@ from functools import cached_property, partial
 from typing import Any
 
 from splitbrain.harness.contracts import generators
+from splitbrain.harness.contracts._abilities.noise import is_noisy
 from splitbrain.harness.contracts._data_effects import READ
 from splitbrain.harness.contracts._load.arrivals import PROBING, STAND_INS
 from splitbrain.harness.contracts.faults import Effect, load_end_ns, phases, spans
@@ -95,7 +96,8 @@ def bound_s(experiment: Experiment) -> float:
     """Returns the time after the last heal by which operations must work, or 0 if the run does not check that."""
     if claimed := _claimed_bounds_s(experiment):
         return max(claimed)
-    is_default = experiment.nemeses and WORKS_AGAIN not in OfTarget(experiment.target).dropped_claims
+    is_disturbed = experiment.nemeses or is_noisy(experiment.plan.cluster.options)
+    is_default = is_disturbed and WORKS_AGAIN not in OfTarget(experiment.target).dropped_claims
     return experiment.plan.recovery if is_default else 0.0
 
 

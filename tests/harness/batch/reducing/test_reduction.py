@@ -171,8 +171,49 @@ def test_only_the_conditions_that_a_failure_needs_are_named(options, guilty, sen
     system = System(lambda plan, ids: set(guilty) <= set(ids) and set(options) <= set(plan.cluster.options))
     cause = reduced(system, reduction_of(plan_with(1).model_copy(update={"cluster": SLOW}))).cause
     assert conclusion(cause, [], []) == sentence
-    assert replays_in_words(cause).endswith("0 of 4 at the usual speed") == bool(options)
+    assert replays_in_words(cause).endswith("0 of 4 under usual conditions") == bool(options)
     assert all(plan.cluster.options["stall_reads"] == 0 for plan in system.plans)
+
+
+NOISY = PluginSpec(name="sim", options={"stall_calls": True, "split_writes": True, "stagger_held": True})
+
+
+class Stalling(System):
+    """A system whose runs have 200 stalls, one every millisecond. It fails from the 37th on."""
+
+    def __init__(self, passes_are_counted: bool) -> None:
+        super().__init__(lambda plan, _: self._stalls(plan) >= 37)
+        self._passes_are_counted = passes_are_counted
+
+    def _stalls(self, plan: Plan) -> int:
+        limit = plan.cluster.options.get("stall_calls", 0)
+        return 200 if limit is True else limit
+
+    def of(self, plans: Iterable[Plan]) -> Iterator[Attempt]:
+        for attempt in super().of(plans):
+            count = self._stalls(attempt.plan)
+            last = {"node": "n1", "after_ns": count * 10**6, "lasted_ns": 10**6, "data": None, "call": "fsync"}
+            doubt = "ended in an outage" if count == 36 and not self._passes_are_counted else ""
+            yield replace(attempt, noise={"stall_calls": {"count": count, "last": last}}, doubt=doubt)
+
+
+@pytest.mark.parametrize(
+    ("passes_are_counted", "words"),
+    [
+        (True, "a stall of 1 ms in a thread of n1, before a `fsync` (at 0.037 s)"),
+        (False, "threads that stall at system calls"),
+    ],
+)
+def test_a_stall_is_named_only_if_the_replay_without_it_passed(passes_are_counted, words) -> None:
+    reduction = reduced(Stalling(passes_are_counted), reduction_of(plan_with(1).model_copy(update={"cluster": NOISY})))
+    assert conclusion(reduction.cause, [], []) == f"Cause: {words}. No other fault is needed."
+    assert reduction.smallest.plan.cluster.options == {"stall_calls": 37}
+    assert reduction.rate.plan_of(reduction.recorded.plan).cluster.options == {"stall_calls": True}
+
+
+def test_needless_noise_is_left_out_of_the_smallest_run() -> None:
+    reduction = reduced(needing("kill-1"), reduction_of(plan_with(1).model_copy(update={"cluster": NOISY})))
+    assert (conclusion(reduction.cause, [], []), reduction.smallest.plan.cluster.options) == ("Cause: kill-1.", {})
 
 
 def test_a_condition_that_no_replay_has_left_out_is_neither_blamed_nor_hidden() -> None:

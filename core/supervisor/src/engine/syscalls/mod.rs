@@ -13,6 +13,7 @@ pub use host::{container_files, Identity, Limits, SYS_FILES};
 pub use processes::semaphores::Semaphores;
 pub use refusals::{Death, Refusals, Request};
 
+use super::call_stalls::FILE_READS;
 use super::clock::code::STALL;
 use super::kernel::{baseline, listener::Call};
 use super::threads::WaitFor;
@@ -118,7 +119,7 @@ impl Engine {
             STALL => return self.stall(),
             ATTACH_STDIO if self.container(c.node).is_some() => return self.attach_log(c),
             ATTACH_STDIO => return self.attach_stdio(c),
-            _ if self.is_preparation(c) => return Ok(Kernel),
+            _ if self.is_preparation(c) || FILE_READS.contains(&c.number) => return Ok(Kernel),
             _ => {}
         }
         self.authorize(c)?;

@@ -105,6 +105,11 @@ pub fn is_recent(number: i64) -> bool {
     number >= FIRST_RECENT
 }
 
+/// Returns whether a call is one of the supervisor's own.
+pub fn is_private(number: i64) -> bool {
+    OWN.iter().any(|own| own.0 == number)
+}
+
 fn emulations() -> impl Iterator<Item = &'static Emulation> {
     [descriptors::CALLS, files::CALLS, host::CALLS, processes::CALLS].into_iter().flatten()
 }
@@ -122,7 +127,7 @@ pub fn container_handler(number: i64) -> Option<Handler> {
 }
 
 pub fn treatment(number: i64) -> Treatment {
-    if handler(number).is_some() || OWN.iter().any(|own| own.0 == number) {
+    if handler(number).is_some() || is_private(number) {
         return Emulated;
     }
     NOT_EMULATED.iter().find(|call| call.0 == number).map_or(ABSENT, |call| call.2)

@@ -9,6 +9,10 @@ pub enum Event {
         tid: i32,
         wait: u64,
     },
+    /// A thread that has stalled at a system call may run again.
+    EndOfStall {
+        tid: i32,
+    },
     /// A timerfd expires. The event is ignored if the timer has since been reset.
     Timer {
         object: usize,

@@ -36,6 +36,7 @@ pub mod traffic;
 mod unix;
 
 use super::clock::Clock;
+use super::noise::Noise;
 use crate::engine::collections::VecMap;
 use address::Address;
 use dependencies::Dependencies;
@@ -54,6 +55,8 @@ pub struct World {
     pub events: EventQueue,
     pub nodes: Vec<Node>,
     pub links: Links,
+    pub noise: Noise,
+    cuts: tcp::splitting::Cuts,
     dependencies: Dependencies,
     pub traffic: traffic::Traffic,
     pub ports: Ports,
@@ -88,6 +91,8 @@ impl World {
             events: EventQueue::default(),
             nodes,
             links,
+            noise: Noise::default(),
+            cuts: Default::default(),
             dependencies: Dependencies::default(),
             traffic: Default::default(),
             ports: Ports::default(),

@@ -58,6 +58,11 @@ impl Stream {
     pub fn is_backlog_full(&self) -> bool {
         self.backlog.len() > self.backlog_max
     }
+    /// Notes that no more data will arrive. All that has arrived can then be read.
+    pub(super) fn end(&mut self) {
+        self.received.extend(std::mem::take(&mut self.tcp.withheld));
+        self.is_ended = true;
+    }
     /// Returns the number that Linux uses for the state of a TCP socket.
     pub fn tcp_state(&self) -> u8 {
         match (self.stage, self.is_shut, self.is_ended) {
@@ -108,7 +113,7 @@ impl World {
     pub fn unread_and_capacity(&self, stream: &Stream) -> (usize, usize) {
         let (mut unread, mut capacity) = (stream.tcp.in_flight, stream.socket.send_buffer());
         if let Some(peer) = stream.peer.and_then(|peer| self.find_stream(peer)) {
-            unread += peer.received.len() + peer.records.count() * charge(0);
+            unread += peer.received.len() + peer.tcp.withheld.len() + peer.records.count() * charge(0);
             capacity += if peer.socket.is_inet() { peer.socket.receive_buffer() } else { 0 };
         }
         (unread, capacity)
@@ -223,7 +228,9 @@ impl World {
             Stage::Connected if stream.tcp.is_aborted => return Err(ENOTCONN),
             Stage::Connected => {
                 let sends_end = writing && !stream.is_shut;
-                stream.is_ended |= reading;
+                if reading {
+                    stream.end();
+                }
                 stream.is_shut |= writing;
                 if !stream.socket.is_inet() {
                     self.shut_down_unix_peer(object, reading, writing);

@@ -94,6 +94,7 @@ impl World {
                 self.end_discarded_streams(fault()?);
                 let hits = self.describe_hits(fault()?);
                 self.end_disruption(fault()?);
+                self.stagger_freed_connections();
                 hits
             }
             "intercept" => {

@@ -222,7 +222,7 @@ impl World {
         hit.ended = Some(self.clock.now());
         let (held, sockets, (client, server)) = (std::mem::take(&mut hit.held), hit.sockets, hit.flow.link);
         match order.action {
-            Action::Delay => held.into_iter().for_each(|message| self.resend(message)),
+            Action::Delay => self.resend_all(held),
             Action::Lose => self.reset_both(sockets),
             Action::Pause(side) => self.nodes[if side == Side::Client { client } else { server }].paused = true,
         }

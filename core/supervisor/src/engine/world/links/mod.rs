@@ -198,7 +198,9 @@ impl World {
     }
     /// Removes the fault `name`. Returns the number of messages that the fault affected on each link.
     pub fn mend_links(&mut self, name: &str) -> VecMap<Link, u64> {
-        self.links.remove_fault(name)
+        let hits = self.links.remove_fault(name);
+        self.stagger_freed_connections();
+        hits
     }
 
     /// Delivers a packet that has reached the end of its link.

@@ -2,6 +2,8 @@
 //!
 //! Acknowledgements are not simulated as packets. Instead, a segment counts as acknowledged when it arrives, unless the
 //! link back to its sender is cut. The `timers` module handles unacknowledged segments.
+pub mod splitting;
+mod staggering;
 pub mod timers;
 
 use super::address::{is_wildcard, source, target, Address};
@@ -38,6 +40,8 @@ pub struct Connection {
     pub is_aborted: bool,
     /// The number of bytes that have been sent but have not yet arrived.
     pub in_flight: usize,
+    /// The bytes that have arrived, but cannot be read yet; see `splitting`.
+    pub withheld: Vec<u8>,
     pub bytes_sent: u64,
     pub bytes_received: u64,
     /// The arrival time of the last segment that is on its way to this socket.
@@ -202,8 +206,12 @@ impl World {
             Some(receiver) => {
                 receiver.tcp.bytes_received += bytes.len() as u64;
                 (receiver.tcp.last_heard, receiver.tcp.probes) = (now, 0);
-                receiver.received.extend(&bytes);
-                receiver.is_ended |= is_end;
+                if is_end || receiver.is_ended {
+                    receiver.end();
+                    receiver.received.extend(&bytes);
+                } else {
+                    self.receive(to, &bytes);
+                }
                 self.end_call(to, Some(&bytes));
                 self.notify(to);
             }
@@ -250,7 +258,8 @@ impl World {
         self.fail_connect(socket, error);
         let is_live = |stream: &&mut Stream| stream.stage == Stage::Connected && !stream.tcp.is_aborted;
         let Some(stream) = self.stream(socket).filter(is_live) else { return };
-        (stream.socket.error, stream.tcp.is_aborted, stream.is_ended, stream.is_shut) = (error, true, true, true);
+        (stream.socket.error, stream.tcp.is_aborted, stream.is_shut) = (error, true, true);
+        stream.end();
         if let Some(peer) = stream.peer {
             self.abandon(peer);
         }

@@ -27,6 +27,8 @@ pub enum Timer {
     },
     /// A fault on an exchange has something to do.
     Exchange,
+    /// The socket has withheld some bytes for long enough.
+    Split,
     /// A relay has something to deliver.
     Relay {
         due: u64,
@@ -39,7 +41,7 @@ pub enum Timer {
 
 /// The retransmission state of a socket with unacknowledged segments. The state can outlive the socket.
 pub struct Stall {
-    link: Link,
+    pub(super) link: Link,
     /// The socket at the other end of the connection, or `None` during the handshake.
     pub(super) peer: Option<usize>,
     since: u64,
@@ -99,6 +101,12 @@ impl World {
         stall.due = (now + stall.retry).min(stall.since + patience);
         self.events.add(stall.due, Event::Tcp { socket, timer: Timer::Retransmission { due: stall.due } });
     }
+    /// Brings the next retransmission of `socket` forward to the time `due`.
+    pub(super) fn retransmit_by(&mut self, socket: usize, due: u64) {
+        let Some(stall) = self.stalls.get_mut(&socket).filter(|stall| due < stall.due) else { return };
+        stall.due = due;
+        self.events.add(due, Event::Tcp { socket, timer: Timer::Retransmission { due } });
+    }
     /// Acknowledges a segment that `socket` sent over `link`. If the reverse link is cut, retransmits instead.
     pub(super) fn acknowledge(&mut self, link: Link, socket: usize, peer: usize) {
         if self.links.is_cut((link.1, link.0)) {
@@ -132,6 +140,7 @@ impl World {
             Timer::Retransmission { due } => self.retransmit(socket, due),
             Timer::Keepalive { due } => self.keep_alive(socket, due),
             Timer::Exchange => self.end_due_actions(),
+            Timer::Split => self.end_split(socket),
             Timer::Relay { due } => self.relay_is_due(socket, due),
             Timer::Hit { key } => self.hit_is_due(key),
         }
@@ -148,9 +157,7 @@ impl World {
         if let Some(peer) = peer.filter(|_| waiting.is_empty()) {
             self.probe(link, socket, peer);
         }
-        for message in waiting {
-            self.resend(message);
-        }
+        self.resend_all(waiting);
     }
 
     /// Restarts the keepalive timer of a connection, if `SO_KEEPALIVE` is set.
