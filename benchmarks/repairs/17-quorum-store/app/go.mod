@@ -1,3 +1,0 @@
-module quorum-store
-
-go 1.22

@@ -1,3 +1,0 @@
-module chat-server
-
-go 1.22

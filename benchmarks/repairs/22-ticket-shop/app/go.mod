@@ -1,3 +1,0 @@
-module ticket-shop
-
-go 1.22
