@@ -82,7 +82,7 @@ def systems() -> list[Path]:
 
 
 def parser() -> Parser:
-    parser = Parser(__doc__, names=["24-hit-counter"], change=["unrelated"])
+    parser = Parser(__doc__, names=["32-till-relay"], change=["unrelated"])
     known = one_of(*(system.name for system in systems()))
     parser.add_argument("names", nargs="*", metavar="NAME", type=known, help="by default, all")
     parser.add_argument("--change", action="append", choices=(FIX, *STILL_BROKEN), help="by default, all")

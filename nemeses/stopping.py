@@ -71,9 +71,7 @@ class Hits:
             if node in self.files
         }
         words = " and ".join(_PHRASES[self.event].format(node=node, file=file) for node, file in self.files.items())
-        return Injection(
-            {"nodes": nodes, "aimed": words or f"although no {self.event} occurred"}, {**evidence, **met}
-        )
+        return Injection({"nodes": nodes, "aimed": words or f"although no {self.event} occurred"}, {**evidence, **met})
 
 
 class Stopping(Targeted):

@@ -138,7 +138,7 @@ def _search_in_words(cause: Cause) -> str:
     if fewest == injected:
         return replays
     if fewest == 0:
-        return f"in {replays}, it also failed without {'the fault' if injected == 1 else f'the {injected} faults'}"
+        return f"{replays} reduced it to a run without faults"
     return f"{replays} reduced the {injected} faults to {fewest}"
 
 

@@ -104,7 +104,7 @@ def command(
             verification.notes.append(f"variables that are not set kept their values from the run: {', '.join(used)}")
         try:
             with (
-                AttemptsProgress("verifying", lambda: verification.stage, budget_s, cpu_budget_s) as progress,
+                AttemptsProgress("verifying", lambda: verification.activity, budget_s, cpu_budget_s) as progress,
                 attempts(jobs_for(plan, jobs), failure, progress.tell, others=others) as pool,
             ):
                 verification.run(pool, budget_s, cpu_budget_s)

@@ -59,7 +59,7 @@ SMOKE = [
     smoke("frameworks fastapi", "10 of 10 resources", "1 of 1 runs pass", marks=(pytest.mark.network,)),
     smoke("first_minute", "02-quorum bad 1", "bugs: [01] of 1 found", marks=(needs("go", "cc"),)),
     smoke("first_rows", "redis-cluster: 3 of 3 rows in # CPU s", marks=(needs("redis-server", "redis-cli"),)),
-    smoke("fixes", "== 24-hit-counter: # CPU s", "unrelated: fail", marks=(needs("cc", "patch"),)),
+    smoke("fixes", "== 32-till-relay: # CPU s", "unrelated: fail", marks=(needs("patch"),)),
     smoke("gate", "pass multi-leader-loses", "claims: 1, runs: #, wall time: # s"),
     smoke("interpreter", "One repeated read 100 # #", "with four nemeses 1,024 # #"),
     smoke("killed", "runs: 1, nothing left behind", marks=(pytest.mark.alone,)),  # it examines all of /dev/shm

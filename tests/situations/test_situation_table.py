@@ -100,7 +100,7 @@ def test_a_served_minority_does_not_hide_a_refused_majority() -> None:
     assert cells(measured(refused_clients=()))[1] == "none"
     assert cells(measured(refused_clients=()), refused)[1:3] == [
         "n1+n2 96.0 s (until the heal)",
-        "9 of 646, for 10.0 s",
+        "9 of 646, in 10.0 s",
     ]
     assert Run.from_json(json.loads(json.dumps(refused.to_json())), 0) == refused
 

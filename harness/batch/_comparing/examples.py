@@ -100,7 +100,7 @@ def _costs(column: TargetFigures) -> list[str]:
     if column["refused_clients"]:
         lines.append(f"writes refused: {cells.refused_clients(column)}")
     if duration_s := column["loss_duration_s"]:
-        lines.append(f"writes lost for {seconds(duration_s)}")
+        lines.append(f"the losses span {seconds(duration_s)}")
     if column["outage"]:
         lines.append(f"outage: {column['outage']}")
     return lines or [_NO_COST]

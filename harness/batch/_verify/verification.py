@@ -53,6 +53,8 @@ SECOND_FAULTS = PACKAGES["standard"]
 _RECURRENCE = 0.99
 """The probability with which an old build should show its failure when its rate is measured again."""
 
+_ACTIVITIES = {"old build": "counting how often it fails", "new build": "testing the changed system"}
+
 _CONCLUSIONS = {Verdict.PASS: "fixed", Verdict.FAIL: "still failing"}
 
 
@@ -350,6 +352,11 @@ class Verification:
             return Verdict.FAIL
         has_enough = self.passed >= (self.needed or math.inf)
         return self.new.verdict(is_enough=has_enough and not self.obstacle)
+
+    @property
+    def activity(self) -> str:
+        """What is going on, for a progress line."""
+        return _ACTIVITIES.get(self.stage, self.stage)
 
     @property
     def conclusion(self) -> str:

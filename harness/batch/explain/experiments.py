@@ -113,7 +113,7 @@ class Experiments:
         measured = {continuation.at_s: continuation for continuation in self.found.continuations}
         early_s, late_s, at_s = 0.0, max(seen, default=times[-1]) / 1e9, 0.0
         for _ in range(_BISECTIONS):
-            self._stage = f"replaying until {at_s:.2f} s, and going on with other seeds"
+            self._stage = "finding the moment from which the failure is likely"
             share: Share | None = measured.get(at_s)
             if share is None:
                 branches = (Branch(at=at_s, load_seed=seed) for seed in range(self._samples))

@@ -26,7 +26,7 @@ def affected(share: float | None) -> str:
 
 def lasting(loss_duration_s: float | None) -> str:
     """Returns the words that follow the number of lost writes. The loss of a single write has no duration."""
-    return f", for {seconds(loss_duration_s)}" if loss_duration_s else ""
+    return f", in {seconds(loss_duration_s)}" if loss_duration_s else ""
 
 
 def time_refused(refused: RefusedClientsDocument) -> str:

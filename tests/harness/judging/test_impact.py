@@ -133,7 +133,7 @@ def failover(*, old_primary: list[int] | None = None, is_read: bool = True) -> S
 def test_lost_writes_do_not_shorten_an_outage() -> None:
     found = measure(failover())
     assert wording.line(found.figures, found.doubts) == (
-        "longest outage of writes 10.0 s; 2 of 4 acknowledged writes were lost, for 5.0 s"
+        "longest outage of writes 10.0 s; 2 of 4 acknowledged writes were lost, in 5.0 s"
     )
     assert found.figures.models == {"linearizable": False, "strong eventual": False, "eventual": True}
     assert found.proofs["lost_writes"].message.startswith("the add of 2 to key x was acknowledged at 5.010 s")

@@ -236,7 +236,7 @@ def test_the_rate_of_a_plan_with_other_faults_is_kept_but_not_presented() -> Non
     system, reduction = System(lambda plan, ids: bool(ids) or plan.load_seed is not None), reduction_of(plan_with(1))
     reduction.run(system, lambda _share: reduction.cause["standing"] != "no-fault")
     assert reduction.rate.failed == 6 and not reduction.smallest.faults
-    assert replays_in_words(reduction.cause).endswith("it also failed without the fault")
+    assert replays_in_words(reduction.cause).endswith("reduced it to a run without faults")
 
 
 def test_a_fault_that_only_shifts_the_timing_is_not_blamed() -> None:
