@@ -54,6 +54,10 @@ _ISOLATION = {"at": 1, "lasts": 7, "partition": {"targets": ["source"]}}
 _FAILOVER = {"at": 5, "until": "failover", "lasts": 0.5, "kill": {"targets": ["source"]}}
 _REPLICA_LOSES_POWER = _power(1.01, targets=["replica"], loses="all")
 _REPLICA_IS_KILLED = {"at": 0.5, "lasts": 0.6, "kill": {"targets": ["replica"]}}
+_EACH_SERVER_IS_KILLED = (
+    {"at": 1, "lasts": 1, "kill": {"targets": ["pg1"]}},
+    {"at": 4, "lasts": 6, "kill": {"targets": ["pg2"]}},
+)
 
 _SOURCE_ALONE = _losing(_ISOLATION, _FAILOVER, time=9)
 _AFTER_KILL = _losing(_REPLICA_IS_KILLED, _ISOLATION, _FAILOVER, time=9)
@@ -127,7 +131,7 @@ HARMS: dict[str, Harm] = {
     ),
     "postgresql-detaching-proxy": Harm(
         servers.pgpool(),
-        _losing({"at": 1, "lasts": 2, "kill": {"targets": ["pg1", "pg2"]}}, time=4),
+        _losing(*_EACH_SERVER_IS_KILLED, time=11, patience=3, workload={"name": "set", "rate": 5}),
         complaint="all backend nodes are down",
     ),
     **_innodb("mariadb", servers.mariadb),
