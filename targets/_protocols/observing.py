@@ -36,6 +36,7 @@ _FAILURES = (Unanswered, Failed, Indeterminate, OSError)
 _Step = Callable[[], Awaitable[object]]
 
 _WRITES = 8
+"""The observed writes. They follow each other within milliseconds, so a timer hardly causes as many syncs."""
 
 _PAUSE_S_MIN = 0.005
 """The least pause after an observed write. The server that answers may be a few syncs ahead of its followers."""

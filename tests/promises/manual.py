@@ -8,7 +8,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from splitbrain.targets._promises.products import PRODUCTS
-from splitbrain.targets._promises.rows import ANY_FAULT, AtLeast, Below, Condition, Not, Product, Row
+from splitbrain.targets._promises.rows import ANY_FAULT, AtLeast, Below, Condition, Not, Product, Row, in_memory
 
 PAGE = Path(__file__).parents[2] / "docs" / "database-promises.md"
 
@@ -26,6 +26,10 @@ reports the facts in its first column, and links to the vendor's statement. Seve
 
 A setting that gives up syncs omits power losses, unless splitbrain's tests show with a
 [crash sweep](crash-points.md) that the server starts again.
+
+A restart erases [data that is stored in memory](https://docs.docker.com/engine/storage/tmpfs/). If `storage` is
+memory or perhaps memory, the default claims therefore omit `kill` and `power`. That holds for every product except
+TiDB, unless its table has its own row for `storage`.
 
 Most facts are settings, under the server's own names. These are not:
 
@@ -56,8 +60,8 @@ The tables differ from the vendors in these cases. State your own `claims` if on
   truncated file, but a torn one may stop the server.
 - **NATS** without `sync_interval: always` gets none either. The vendor admits the loss of recent messages, but a whole
   stream may vanish.
-- **Kafka** must restart after a power loss although it does not sync its records. That is its default and its design. The
-  tests show it with a power loss of the whole broker, but with no crash sweep.
+- **Kafka** must restart after a power loss although it does not sync its records. That is its default and its design.
+  The tests show it with a power loss of the whole broker, but with no crash sweep.
 - **Some unsafe settings are not asked for**, so the claims under crashes demand too much: MariaDB's `--debug-no-sync`,
   a disabled redo log in MySQL, unlogged tables in PostgreSQL, and TiKV's data in memory.
 - **Group Replication** with one primary owes the requested level under partitions. With
@@ -74,7 +78,7 @@ def page() -> str:
 
 def _section(product: Product) -> str:
     head = "| if | the default claims | because | test |\n| --- | --- | --- | --- |\n"
-    return f"\n## {product.name}\n\n{head}" + "".join(_line(product, row) for row in product.rows)
+    return f"\n## {product.name}\n\n{head}" + "".join(_line(product, row) for row in product.rows if row != in_memory())
 
 
 def _line(product: Product, row: Row) -> str:

@@ -3,6 +3,9 @@
 An error that occurs before `COMMIT` is sent is definite, because the database rolls back uncommitted work, unless the
 server says that the transaction had ended. Each database's `Dialect` classifies the errors of the `COMMIT` itself. The
 clients do not retry a rejected transaction. A statement that runs without a transaction is its own `COMMIT`.
+
+No error at `COMMIT` is definite by default, because transactions have committed despite PgBouncer's `08P01`, Pgpool's
+`XX000` and Group Replication's `3100`.
 """
 
 from __future__ import annotations
