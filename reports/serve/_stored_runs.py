@@ -13,6 +13,7 @@ from splitbrain.reports.serve import facts
 from splitbrain.reports.serve.store import Missing, RunName, Store, entries
 
 HISTORY_BYTES_MAX = 48 << 20
+"""The largest history that the server loads. A larger run of an earlier release is shown with its stored report."""
 
 
 @only_installed_plugins()

@@ -24,6 +24,7 @@ _FAILING_RUNS_MAX = 12
 """The most runs that are made to show that a failure has become constant. After 1 of 3, nine are needed."""
 
 _OCCASIONAL_SHARE = 0.5
+"""A failed test is one violation of its run, so an entry without a rate and with at most this mean was occasional."""
 
 _RUNS_FOR_WORDS_MAX = 20
 """The runs that may be made to see a word vary. They show five values of a failure that one run in four has."""
