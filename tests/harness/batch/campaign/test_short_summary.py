@@ -25,8 +25,7 @@ def test_a_pass_names_the_faults_that_it_has_not_tried(capsys: Capture) -> None:
     verdict, *lines = printed(answer([run_with([STEPS])], scope([STEPS, kill("db")])), capsys)
     assert lines == [
         "",
-        "coverage: 2 of 4 checks made (one for each claim, kind of fault and part of the system); "
-        "untried faults: kills",
+        "coverage: 2 of 4 checks made (each claim, with each fault on each role or request); untried faults: kills",
         "page:     campaign.html",
         "next:     the same command continues the search",
     ]
@@ -37,7 +36,7 @@ def test_a_fault_that_the_table_has_measured_is_not_called_untried(capsys: Captu
     searched = run_with([STEPS])
     measuring = replace(searched, attempt=None, is_measuring=True, applied=("kill",), situation="all-killed")
     found = answer([searched, measuring], scope([STEPS, kill("db")]))
-    assert printed(found, capsys)[2].endswith("system); tried only for the table: kills")
+    assert printed(found, capsys)[2].endswith("request); tried only for the table: kills")
     [account] = found["experiments"].values()
     assert describe(account["gaps"][0], 5) == "kill, with any claim (measured, but not searched: kill)"
 
