@@ -61,6 +61,7 @@ WITH_EVERY_FIELD = run_with(
     has_missed_load=True,
     exits=(Exits("n1", "TypeError", 2),),
     refused=("io_uring_setup",),
+    is_unconnected=True,
 )
 
 

@@ -82,5 +82,5 @@ class Comparison(NamedTuple):
 
 def comparison(history: History) -> Comparison:
     """Returns an empty comparison if the run has recorded none."""
-    recorded = next((marker.value for marker in markers(history, RECOVERY)), {})
+    recorded: dict[str, Any] = next((marker.value for marker in markers(history, RECOVERY)), {})
     return Comparison(**{name: recorded[name] for name in Comparison._fields if name in recorded})

@@ -119,7 +119,7 @@ def test_an_outage_that_ended_early_with_the_load_does_not_count(tmp_path: Path,
     outcome: Any = SimpleNamespace(
         folder=RunFolder(tmp_path), faults=faults, claims=[], stats={}, isolation=None, history=None
     )
-    outcome.experiment, outcome.impact = observer.experiment, None
+    outcome.experiment, outcome.impact, outcome.unconnected = observer.experiment, None, None
     assert bool(observer.seen(outcome).applied) == counts
 
 
