@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import ClassVar
 
-from splitbrain.checkers._replica_reads.levels import NAME
+from splitbrain.checkers._replica_reads import NAME
 from splitbrain.harness.contracts._data_effects import READ, WRITE
 from splitbrain.harness.contracts.generators import Context, Generator, lift
 from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, node

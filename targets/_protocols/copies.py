@@ -9,7 +9,7 @@ from typing import Any
 
 from pydantic import BaseModel, ConfigDict
 
-from splitbrain.checkers._replica_reads.levels import Level
+from splitbrain.checkers._replica_reads import Level
 from splitbrain.harness.contracts._copies import Copies
 from splitbrain.harness.contracts._wire_protocol import Servers
 from splitbrain.harness.contracts.client import Client

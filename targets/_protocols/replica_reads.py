@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple, Protocol
 
-from splitbrain.checkers._replica_reads.levels import NAME, Level, weaker
-from splitbrain.checkers._replica_reads.operations import PRIMARY, REPLICA
+from splitbrain.checkers._replica_reads import NAME, PRIMARY, REPLICA, Level, weaker
 from splitbrain.harness.contracts._replies import OfClient
 from splitbrain.harness.contracts._wire_protocol import Servers
 from splitbrain.harness.contracts.client import Client

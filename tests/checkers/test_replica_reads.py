@@ -10,8 +10,7 @@ from random import Random
 
 import pytest
 
-from splitbrain.checkers._replica_reads.checker import ReplicaReads
-from splitbrain.checkers._replica_reads.levels import ANOMALIES, LEVELS
+from splitbrain.checkers._replica_reads import ANOMALIES, LEVELS, ReplicaReads
 from splitbrain.harness.contracts.checker import Budget
 from splitbrain.harness.contracts.errors import HistoryError
 from splitbrain.harness.contracts.verdict import Verdict

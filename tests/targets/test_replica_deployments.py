@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.checkers._replica_reads.checker import ReplicaReads
+from splitbrain.checkers._replica_reads import ReplicaReads
 from splitbrain.harness.contracts.checker import Budget
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.results.outcome import Outcome

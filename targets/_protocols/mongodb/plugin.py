@@ -9,8 +9,8 @@ from typing import Any
 
 from pydantic import ValidationError
 
-from splitbrain.checkers._replica_reads.levels import NAME as REPLICA_READS
-from splitbrain.checkers._replica_reads.levels import Level
+from splitbrain.checkers._replica_reads import NAME as REPLICA_READS
+from splitbrain.checkers._replica_reads import Level
 from splitbrain.harness.contracts._copies import OUTDATED_PROBE, Copies
 from splitbrain.harness.contracts._service_settings import ServiceSettings
 from splitbrain.harness.contracts._wire_protocol import Servers

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from splitbrain.checkers._replica_reads.levels import Level
+from splitbrain.checkers._replica_reads import Level
 from splitbrain.targets._protocols.access import Access
 from splitbrain.targets._protocols.answers import reading, stored_list
 from splitbrain.targets._protocols.mongodb.clients import DATABASE, finding, found

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial
 from typing import Any
 
-from splitbrain.checkers._replica_reads.levels import NAME as REPLICA_READS
+from splitbrain.checkers._replica_reads import NAME as REPLICA_READS
 from splitbrain.harness.contracts import payloads
 from splitbrain.harness.contracts._copies import OUTDATED_PROBE, Copies
 from splitbrain.harness.contracts._statements import FORMS, Form, Variation

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from splitbrain.checkers._replica_reads.levels import Level, weaker
+from splitbrain.checkers._replica_reads import Level, weaker
 from splitbrain.harness.contracts.client import Client
 from splitbrain.targets import request_errors
 from splitbrain.targets._promises.claims import except_under, reason
