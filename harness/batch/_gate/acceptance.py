@@ -50,9 +50,12 @@ class Counterexample:
     """See `PlannedRun.remark`."""
     basis: str = ""
     """See `Judged.basis`."""
+    worsening: str = ""
+    """The comparison with the baseline, if that accepts the violation only while it is rarer or less severe."""
 
     def __str__(self) -> str:
-        return f"{run_name(self.seed, self.remark)}: {self.sighting.message}"
+        lead = f"a known violation has become worse ({self.worsening}): " if self.worsening else ""
+        return f"{run_name(self.seed, self.remark)}: {lead}{self.sighting.message}"
 
 
 @dataclass(slots=True)
@@ -176,8 +179,7 @@ class Acceptance:
                 change = f"in {rate} runs, where the baseline has {entry.rate or severity.text(entry.severity)}"
             else:
                 continue
-            message = f"a known violation has become worse ({change}): {example.sighting.message}"
-            return replace(example, sighting=replace(example.sighting, message=message))
+            return replace(example, worsening=change)
         return None
 
     def _may_be_constant(self, entry: Accepted) -> bool:
