@@ -91,7 +91,7 @@ def test_a_value_that_was_written_twice_leaves_it_open() -> None:
         "it is unknown which of the two it saw; 0 of 3 acknowledged writes were certainly lost"
     )
     back = [Op("write", 1, 0, 10), Op("write", None, 20, 30), Op("cas", [None, 3], 40, 50)]
-    assert "which is the initial value and again by" in LostWrites().check(recorded(back), budget=BUDGET).why
+    assert "is the initial value, and was also written by" in LostWrites().check(recorded(back), budget=BUDGET).why
     unseen = [*twice[:3], Op("read", 2, 30, 35), Op("write", 3, 55, 58), Op("read", 3, 70, 80)]
     assert LostWrites().check(recorded(unseen, marks=[(60, "final")]), budget=BUDGET).verdict is Verdict.PASS
     certain = [*twice[:3], Op("write", 3, 55, 58), Op("read", 1, 70, 80)]

@@ -252,11 +252,12 @@ fn ambiguous_text(register: &Register<'_, Timeline<'_>>, found: &Ambiguous) -> S
     let op = |index: u32| &register.history.ops[index as usize];
     let (observer, second) = (op(found.observer), op(found.second));
     let by = |op: &RegisterOp| format!("process {} at {}", register.process(op.id), register.moment(op.call));
-    let first = found
-        .first
-        .map_or_else(|| "is the initial value".to_owned(), |first| format!("was written by {}", by(op(first))));
+    let first = found.first.map_or_else(
+        || "is the initial value, and was also written".to_owned(),
+        |first| format!("was written by {} and again", by(op(first))),
+    );
     format!(
-        "process {} saw {} at {}, which {first} and again by {}: it is unknown which of the two it saw",
+        "process {} saw {} at {}, which {first} by {}: it is unknown which of the two it saw",
         register.process(observer.id),
         register.value(observer.action.observed().unwrap_or_default()),
         register.moment(observer.ret),
