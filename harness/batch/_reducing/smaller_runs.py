@@ -10,12 +10,13 @@ may vanish by chance. The faults that were found therefore get several chances t
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import count, islice
+from itertools import cycle, islice
 from typing import Protocol
 
 from splitbrain.harness._explaining.cause import FEW_FAULTS
 from splitbrain.harness.batch._reducing import conditions
 from splitbrain.harness.batch._reducing.failing_run import FailingRun, without_failover_waits
+from splitbrain.harness.contracts.faults import family_of
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 
@@ -24,6 +25,9 @@ _CHANCES = 2
 
 _CHANCES_OF_ONE = 4
 """The replays for a single fault. Most failures need only one, and finding it ends the search."""
+
+_LAST_CHANCES = 10
+"""The replays before a fault is kept for good. They miss a failure of one run in four once in eighteen searches."""
 
 _FIRST_LOAD_SEED = 100
 """Users choose smaller load seeds, and variations larger ones."""
@@ -73,7 +77,7 @@ class FaultSearch:
     def drop_family(self, family: str) -> bool:
         """Searches harder for a run without a type of fault that the failure is known not to need."""
         others = [fault["id"] for fault in self._replays.smallest.faults if fault["family"] != family]
-        return self._replays.find_smaller(self._chances(others, 2 * _CHANCES_OF_ONE))
+        return self._replays.find_smaller(self._chances(others, _LAST_CHANCES))
 
     def _drop_later_faults(self) -> None:
         """Bisects for the fewest first faults with which the run fails."""
@@ -116,12 +120,18 @@ class FaultSearch:
         return earlier[:failing]
 
     def _drop_single_faults(self) -> None:
-        """A bisection keeps a fault that has only prolonged the load, or whose absence has spoiled the timing."""
+        """A bisection keeps a fault that has only prolonged the load, or whose absence has spoiled the timing.
+
+        The later comparison leaves out whole types of fault. For a fault that another of its type follows, this is
+        therefore the only test.
+        """
         ids = self._replays.smallest.ids
         for id in reversed(ids) if len(ids) <= FEW_FAULTS + 1 else ():
             left = self._replays.smallest.ids
             if id in left and len(left) > 1:
-                self._replays.find_smaller(self._chances([other for other in left if other != id], _CHANCES))
+                later_families = map(family_of, left[left.index(id) + 1 :])
+                chances = _LAST_CHANCES if family_of(id) in later_families else _CHANCES
+                self._replays.find_smaller(self._chances([other for other in left if other != id], chances))
 
     def _chances(self, ids: Sequence[str], number: int) -> list[Plan]:
         """Returns plans with some of the faults. The load ends early or as before, and then has other seeds."""
@@ -192,7 +202,7 @@ def with_keys(plan: Plan, keys: int) -> Plan:
 
 
 def _with_other_loads(plans: Sequence[Plan]) -> Iterator[Plan]:
-    """Yields the plans, and then all of them with one load seed after another."""
+    """Yields the plans, and then each in turn with a new load seed. With one seed, their runs would begin alike."""
     yield from plans
-    for seed in count(_FIRST_LOAD_SEED) if plans else ():
-        yield from (plan.model_copy(update={"load_seed": seed}) for plan in plans)
+    for seed, plan in enumerate(cycle(plans), start=_FIRST_LOAD_SEED):
+        yield plan.model_copy(update={"load_seed": seed})

@@ -353,3 +353,11 @@ def test_a_lone_fault_at_a_crash_point_may_wait_for_it_as_long_as_the_recorded_l
     run = FailingRun.of(PLAN, [*hits, *faults_of(PLAN)[1:]], seen_by_final_reads(PLAN))
     short = run.ending_at(PLAN, 2)
     assert (run.awaiting(short, ["kill-1"]).extend, run.awaiting(short, ["pause-1"]).extend) == (PLAN.time, 0)
+
+
+def test_an_innocent_fault_of_the_guilty_type_is_dropped_although_most_runs_without_it_pass() -> None:
+    def fails(plan: Plan, ids: Sequence[str]) -> bool:
+        is_lucky = "kill-1" in ids or (plan.load_seed or 0) % 4 == 3
+        return "kill-2" in ids and is_lucky
+
+    assert reduced(System(fails)).cause["fewest"] == ["kill-2"]
