@@ -1,8 +1,8 @@
 """The `splitbrain docs` command, which prints or searches the installed manual.
 
 A search uses SQLite's full-text search, and builds its indexes in memory. A section's score is a weighted sum of BM25
-scores: those of its text, its best passage, its heading, the links to it, and its page. docs/benchmarks.md says how
-often the first result has the answer.
+scores: those of its text, its best passage, its heading, its keywords and the links to it. docs/benchmarks.md says
+how often the first result has the answer.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ import re
 import shutil
 import sqlite3
 import textwrap
+import tomllib
 from collections import Counter
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
@@ -34,6 +35,9 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts._documents.listings import FoundSection, ManualPageDocument, ManualSearchDocument
 
 MANUAL = Path(splitbrain.__file__).parent / "docs"
+
+KEYWORDS = Path(__file__).with_name("_manual_keywords.toml")
+"""The words that readers use for a section's subject, by page and anchor."""
 
 
 @click.command("docs")
@@ -102,7 +106,7 @@ def _text(file: Path, anchor: str) -> str:
 def _search(files: Mapping[str, Path], query: str) -> list[FoundSection]:
     pages = {page: file.read_text(encoding="utf-8") for page, file in files.items() if file.suffix == ".md"}
     del pages[REDIRECTS_PAGE], pages["contents"]  # they only name other pages
-    return search(pages, query)
+    return search(pages, tomllib.loads(KEYWORDS.read_text(encoding="utf-8")), query)
 
 
 def _print_sections(query: str, sections: list[FoundSection], as_json: bool) -> None:
@@ -224,43 +228,83 @@ _SECTIONS_OF_PAGE_MAX = 2
 _EXCERPT_WORDS = 28
 """This many words fill about two lines."""
 
-_CONTEXT_WEIGHT = 0.5
-"""The weight of a section's links and page. They name its topic, but only the section itself can hold an answer."""
+_KEYWORDS_WEIGHT = 3
+"""A keyword counts like a word of the heading, which scores three times: in the text, the passage and the heading."""
+
+_LINKS_WEIGHT = 0.5
+"""The links to a section name its topic, but only the section itself can hold an answer."""
+
+_PHRASE_WORDS = 4
+"""This many words in a row suggest a quotation, as of an error message. Fewer often match by chance."""
 
 _STOP_WORD = re.compile(
     r"about|after|all|also|am|an?|and|any|are|as|at|be|been|before|but|by|can|could|did|do|does|doesn|don|for|from|get"
     r"|give|had|has|have|how|i|if|in|into|is|isn|it|its|make|me|much|my|no|not|of|on|or|our|out|s|should|so|some|t|than"
     r"|that|the|their|them|then|there|these|they|this|to|us|use|was|we|were|what|when|where|whether|which|while|who|why"
     r"|will|with|works?|would|you|your|between|means?|want|way|possible|splitbrain"
+    r"|actually|already|although|anything|everything|something|things?|even|just|really|still|via|under|now|please"
+    r"|says?|happens?|let|put|see|tell|ve|ll|m|re|d|didn|won|wasn|aren"
+    r"|those|mine|myself|someone|think|going|got|like|instead|soon|better|best|wrote|whatever|anyway|somehow|maybe|up"
+    r"|each|every|others?|another|two|three|five|ten"
 )
 """Matches the words that only make a question. The manual seldom says `my`, so that word would weigh the most."""
 
-_SYNONYMS = (
-    ("postgres", "postgresql"),
-    ("mongo", "mongodb"),
-    ("mac", "macos", "macbook", "osx"),
-    ("k8s", "kubernetes"),
-    ("reproduce", "replay", "rerun"),
-    ("minimize", "minimise", "shrink"),
-    ("leader", "primary"),
-    ("nemesis", "nemeses"),
-    ("netsplit", "partition"),
-    ("app", "application"),
-    ("spec", "specification", "description"),
-    ("swagger", "openapi"),
-    ("licence", "license"),
-    ("custom", "own"),
-    ("delete", "remove"),
-    ("password", "credential"),
-    ("ssl", "tls"),
-    ("skew", "drift"),
-    ("pipeline", "ci"),
-    ("golang", "go"),
-    ("javascript", "js", "typescript"),
-)
-"""Words that mean the same in a question, but that the stemmer does not join."""
+_SYNONYMS = {
+    "accept": "ignore tolerate suppress silence mute",
+    "application": "app",
+    "authentication": "auth",
+    "cause": "culprit reason",
+    "ci": "pipeline",
+    "clean": "tidy cleanup",
+    "configuration": "config",
+    "corruption": "garble mangle",
+    "database": "db",
+    "delete": "remove purge prune",
+    "directory": "folder dir",
+    "disk": "drive ssd",
+    "duplicate": "twice",
+    "environment": "env",
+    "fault": "chaos disruption",
+    "find": "catch detect discover hunt uncover spot",
+    "fix": "repair patch solve cure",
+    "go": "golang",
+    "interrupt": "cancel",
+    "javascript": "js typescript",
+    "kill": "terminate murder",
+    "kubernetes": "k8s",
+    "large": "big huge",
+    "latency": "lag sluggish",
+    "leader": "primary master",
+    "licence": "license",
+    "limit": "restrict cap",
+    "load": "pressure stress",
+    "login": "username credential password",
+    "macos": "mac macbook osx",
+    "memory": "ram",
+    "mongodb": "mongo",
+    "nemeses": "nemesis",
+    "nemesis": "nemeses",
+    "node": "instance",
+    "openapi": "swagger spec specification",
+    "own": "custom",
+    "partition": "netsplit split disconnect sever",
+    "pause": "freeze frozen unresponsive",
+    "postgresql": "postgres pg",
+    "power": "unplug blackout",
+    "primary": "leader master",
+    "remove": "delete",
+    "replay": "reproduce rerun",
+    "reproduce": "replay rerun repro reproduction recreate",
+    "restart": "reboot bounce",
+    "root": "admin administrator sudo",
+    "shrink": "minimize minimise",
+    "simulate": "mimic emulate imitate fake",
+    "tls": "ssl https",
+    "variable": "var",
+}
+"""Maps a term of the manual to the everyday words for it. A query with one of these words also looks for the term."""
 
-_PAGE_WEIGHTS = {"questions": 1.5, "benchmarks": 0.7, "database-promises": 0.7}
+_PAGE_WEIGHTS = {"questions": 1.25, "benchmarks": 0.7, "database-promises": 0.7}
 """A short answer comes before the longer section that it links to, although its own link raises that section's score.
 A higher weight would put a short answer first even for a query such as `gate`, which names a page.
 The long tables of measurements and of vendors' promises mention many words that they do not explain."""
@@ -277,6 +321,7 @@ class _Entry:
     title: str
     section: Section
     passages: list[str]
+    keywords: str
     link_texts: list[str] = field(default_factory=list)
 
     @property
@@ -284,35 +329,58 @@ class _Entry:
         return " ".join(self.passages)
 
 
-def search(pages: Mapping[str, str], query: str) -> list[FoundSection]:
-    """Returns the best sections that have any word of the query, in any inflection. `pages` maps names to Markdown."""
-    expression = " OR ".join(f'"{word}"' for word in _with_synonyms(_keywords(query)))
-    if not expression:
+def search(pages: Mapping[str, str], keywords: Mapping[str, Mapping[str, str]], query: str) -> list[FoundSection]:
+    """Returns the best sections that have any word of the query, in any inflection.
+
+    `pages` maps names to Markdown, and `keywords` has the contents of `KEYWORDS`.
+    """
+    words = _content_words(query)
+    if not words:
         return []
-    best = _few_of_each_page(_ranked(_entries(pages), expression))
+    expression = _any_of([*_with_synonyms(words), *_phrases(query)])
+    best = _few_of_each_page(_ranked(_entries(pages, keywords), expression))
     last = None if "upgrad" in query.lower() else _LAST_PAGE
     return [_found(entry, expression) for entry in sorted(best, key=lambda one: one.page == last)[:_SECTIONS_MAX]]
 
 
-def _keywords(text: str) -> list[str]:
+def _words(text: str) -> list[str]:
+    return re.findall(r"[^\W_]+", text.lower())
+
+
+def _phrases(query: str) -> list[str]:
+    """Returns each run of consecutive words, or all of a short query. Stop words alone make no phrase."""
+    words = _words(query)
+    length = min(len(words), _PHRASE_WORDS)
+    runs = (words[start : start + length] for start in range(len(words) - length + 1))
+    return [" ".join(run) for run in runs if not all(map(_STOP_WORD.fullmatch, run))]
+
+
+def _content_words(text: str) -> list[str]:
     """Returns the words that carry meaning, or all words if none does."""
-    words = list(dict.fromkeys(re.findall(r"[^\W_]+", text.lower())))
+    words = list(dict.fromkeys(_words(text)))
     return [word for word in words if not _STOP_WORD.fullmatch(word)] or words
 
 
 def _with_synonyms(words: Sequence[str]) -> list[str]:
-    forms = {form for word in words for form in (word, word.removesuffix("s"))}
-    return list(dict.fromkeys([*words, *(one for group in _SYNONYMS if not forms.isdisjoint(group) for one in group)]))
+    """Adds the terms of the manual for the words, in any inflection."""
+    return [*words, *_scores(_any_of(words), list(_SYNONYMS.items()))]
 
 
-def _entries(pages: Mapping[str, str]) -> list[_Entry]:
+def _any_of(terms: Iterable[str]) -> str:
+    """Returns a full-text query. A term is a word, or a phrase of words without punctuation."""
+    return " OR ".join(f'"{term}"' for term in dict.fromkeys(terms))
+
+
+def _entries(pages: Mapping[str, str], keywords: Mapping[str, Mapping[str, str]]) -> list[_Entry]:
     """Returns the sections that have text. A link to a whole page counts for its first section."""
     entries = []
     by_address: dict[tuple[str, str], _Entry] = {}
     for page, markdown in sorted(pages.items()):
         sections = list(sections_of(markdown))
         for section in sections:
-            entry = _Entry(page, sections[0].heading, section, section.passages())
+            entry = _Entry(
+                page, sections[0].heading, section, section.passages(), keywords.get(page, {}).get(section.anchor, "")
+            )
             if entry.passages:
                 entries.append(entry)
                 by_address.setdefault((page, ""), entry)
@@ -338,22 +406,20 @@ def _ranked(entries: Sequence[_Entry], expression: str) -> list[_Entry]:
     BM25 discounts every word of a long section, although one row of its table may be the whole answer. The best
     passage therefore counts as much as the section.
     """
-    texts_of_pages: dict[str, list[str]] = {}
-    for entry in entries:
-        texts_of_pages.setdefault(entry.page, []).extend([entry.section.heading, entry.text])
-
     texts = _scores(expression, [(one, f"{one.title} {one.section.heading} {one.text}") for one in entries])
     passages = _scores(expression, [(one, f"{one.section.heading} {text}") for one in entries for text in one.passages])
-    headings = _scores(expression, [(one, " ".join(_keywords(one.section.heading))) for one in entries])
+    headings = _scores(expression, [(one, " ".join(_content_words(one.section.heading))) for one in entries])
     links = _scores(expression, [(one, " ".join(one.link_texts)) for one in entries])
-    pages = _scores(expression, [(page, " ".join(parts)) for page, parts in texts_of_pages.items()])
+    keywords = _scores(expression, [(one, " ".join(_content_words(one.keywords))) for one in entries if one.keywords])
 
     def score(entry: _Entry) -> float:
-        context = links.get(entry, 0) + pages.get(entry.page, 0)
-        total = texts.get(entry, 0) + passages.get(entry, 0) + headings.get(entry, 0) + _CONTEXT_WEIGHT * context
+        own = texts.get(entry, 0) + passages.get(entry, 0) + headings.get(entry, 0)
+        total = own + _KEYWORDS_WEIGHT * keywords.get(entry, 0) + _LINKS_WEIGHT * links.get(entry, 0)
         return total * _PAGE_WEIGHTS.get(entry.page, 1)
 
-    return sorted((entry for entry in entries if entry in texts or entry in links), key=score, reverse=True)
+    return sorted(
+        (entry for entry in entries if entry in texts or entry in links or entry in keywords), key=score, reverse=True
+    )
 
 
 def _scores(expression: str, texts: Sequence[tuple[_Key, str]]) -> dict[_Key, float]:

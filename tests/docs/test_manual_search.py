@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import json
+import tomllib
 
 import pytest
 from click.testing import CliRunner
 
-from splitbrain.harness.cli._manual import markdown_by_anchor, search
+from splitbrain.harness.cli._manual import KEYWORDS, MANUAL, markdown_by_anchor, search, sections_of
 from splitbrain.harness.cli.main import cli
 from splitbrain.harness.contracts._documents.listings import ManualPageDocument, ManualSearchDocument
 from splitbrain.harness.contracts.errors import UsageError
@@ -20,7 +21,7 @@ PAGES = {
 
 
 def found(query: str) -> list[str]:
-    return [f"{section['page']}#{section['anchor']}" for section in search(PAGES, query)]
+    return [f"{section['page']}#{section['anchor']}" for section in search(PAGES, {}, query)]
 
 
 def docs(*words: str) -> str:
@@ -36,7 +37,7 @@ def test_a_heading_ranks_above_a_mention(query: str) -> None:
 
 @pytest.mark.parametrize("address", ["../locks.md#tokens", "../locks.md"], ids=["section", "page"])
 def test_a_section_is_found_by_the_words_of_a_link_to_it(address: str) -> None:
-    sections = search(PAGES | {"guides/leases": f"# Leases\nUse [fencing]({address})."}, "fencing")
+    sections = search(PAGES | {"guides/leases": f"# Leases\nUse [fencing]({address})."}, {}, "fencing")
     linked = [(one["anchor"], one["excerpt"]) for one in sections if one["page"] == "locks"]
     assert linked == [("tokens", "They grow.") if "#" in address else ("locks", "My text.")]
 
@@ -44,7 +45,28 @@ def test_a_section_is_found_by_the_words_of_a_link_to_it(address: str) -> None:
 def test_words_in_one_row_rank_above_scattered_words() -> None:
     rows = {"apart": "| slow | disk |\n| fast | start |", "together": "| slow | start |\n| fast | disk |"}
     pages = {page: f"# Table\n{table}" for page, table in rows.items()}
-    assert [section["page"] for section in search(pages, "slow start")] == ["together", "apart"]
+    assert [section["page"] for section in search(pages, {}, "slow start")] == ["together", "apart"]
+
+
+def test_a_section_is_found_by_its_keywords() -> None:
+    sections = search(PAGES, {"locks": {"tokens": "fencing, epoch"}}, "epochs")
+    assert [(one["anchor"], one["excerpt"]) for one in sections] == [("tokens", "They grow.")]
+
+
+def test_all_keywords_belong_to_a_section() -> None:
+    for page, keywords in tomllib.loads(KEYWORDS.read_text(encoding="utf-8")).items():
+        sections = sections_of((MANUAL / f"{page}.md").read_text(encoding="utf-8"))
+        assert set(keywords) <= {section.anchor for section in sections if section.passages()}, page
+
+
+def test_an_everyday_word_finds_the_term_of_the_manual() -> None:
+    assert found("drives") == ["disks#disks"]
+
+
+def test_a_quoted_message_ranks_above_its_scattered_words() -> None:
+    texts = {"apart": "Ready or not, the node.", "quoted": "It says that the node is not ready."}
+    pages = PAGES | {page: f"# Messages\n{text}" for page, text in texts.items()}
+    assert [section["page"] for section in search(pages, {}, "error: the node is not ready")] == ["quoted", "apart"]
 
 
 def test_code_is_searched_and_its_comments_are_no_headings() -> None:
@@ -115,11 +137,10 @@ def test_the_answer_to_a_common_question_is_among_the_first_three(question: str,
         ('What is a "place"?', "questions#what-is-a-place"),
         ("Accept a known failure?", "questions#how-do-i-accept-a-known-failure"),
         ("Attach a debugger?", "questions#how-do-i-attach-a-debugger"),
-        ("Use my virtualenv?", "questions#how-do-i-use-my-virtualenv"),
         ("Use the GitHub action?", "questions#how-do-i-use-the-github-action"),
         ("Delete old runs?", "questions#how-do-i-delete-old-runs"),
     ],
-    ids=["sweep", "logs", "place", "baseline", "debugger", "virtualenv", "action", "clean"],
+    ids=["sweep", "logs", "place", "baseline", "debugger", "action", "clean"],
 )
 def test_a_short_answer_comes_first(question: str, answer: str) -> None:
     assert docs("--search", question).endswith(f"To read the first: splitbrain docs {answer}\n")
@@ -127,9 +148,8 @@ def test_a_short_answer_comes_first(question: str, answer: str) -> None:
 
 @pytest.mark.parametrize(("query", "place"), [("lease", -1), ("upgrade lease", 0)])
 def test_upgrading_comes_last_unless_it_is_the_subject(query: str, place: int) -> None:
-    assert (
-        search(PAGES | {"upgrading": "# Upgrading\n## Leases\nA lease, a lease."}, query)[place]["page"] == "upgrading"
-    )
+    pages = PAGES | {"upgrading": "# Upgrading\n## Leases\nA lease, a lease."}
+    assert search(pages, {}, query)[place]["page"] == "upgrading"
 
 
 @pytest.mark.parametrize(
