@@ -57,6 +57,7 @@ class Budget:
         limit: The budget as the user has set it.
         reserved: What is held back for work that follows the runs, such as a replay.
         overtime: What the runs may use beyond the limit, for as long as the caller leaves it set.
+        made_up_s_max: The most wall time that is added because a busy machine has left the command less than one core.
         is_exhausted: Set by a caller whose next run does not fit, and who therefore needs no further plans.
     """
 
@@ -65,6 +66,7 @@ class Budget:
         self.estimates = Estimates()
         self.reserved = Cost()
         self.overtime = Cost()
+        self.made_up_s_max = 0.0
         self.is_exhausted = False
         self._meter = Meter(may_include_start=may_include_start and self.is_limited)
         steps = _steps.finished() if self._meter.is_of_whole_command else _steps.Finished()
@@ -79,7 +81,19 @@ class Budget:
     @property
     def _end(self) -> Cost:
         """The time at which the runs are to have ended."""
-        return self._usual_end + self.overtime
+        return self._usual_end + self._added
+
+    @property
+    def made_up_s(self) -> float:
+        """The wall time that is added because the command has had less than one core so far."""
+        if not self.made_up_s_max:
+            return 0.0
+        used = self.used
+        return min(max(used.wall_s - used.cpu_s, 0), self.made_up_s_max)
+
+    @property
+    def _added(self) -> Cost:
+        return Cost(max(self.overtime.wall_s, self.made_up_s), self.overtime.cpu_s)
 
     @property
     def _stop(self) -> Cost:
@@ -105,7 +119,8 @@ class Budget:
     def used_share(self) -> float:
         """The share of whichever budget is closer to its end, with the runs in progress."""
         used = self.used + Cost(cpu_s=self._running_cpu_s)
-        return max(_share(used.wall_s, self.limit.wall_s), _share(used.cpu_s, self.limit.cpu_s))
+        wall_s = used.wall_s - self.made_up_s
+        return max(_share(wall_s, self.limit.wall_s), _share(used.cpu_s, self.limit.cpu_s))
 
     @property
     def is_spent(self) -> bool:
@@ -221,7 +236,7 @@ class Budget:
 
     def _excuse(self, steps: _steps.Finished) -> None:
         """Says so if a preparation has outlasted the budget. It is never stopped, because later commands reuse it."""
-        if steps.last and not self.used.is_below(self.limit * (1 + 2 * _GRACE) + self.overtime):
+        if steps.last and not self.used.is_below(self.limit * (1 + 2 * _GRACE) + self._added):
             _log.warning("note: the budget was exceeded to finish %s (%.0f s)", steps.last, steps.cost.wall_s)
 
 

@@ -102,7 +102,8 @@ class Settings:
 
     `budget_s` and `cpu_budget_s` are the wall time and the CPU time of the whole command. `recovery_s` is the
     `recovery` of every plan; by default, it depends on the target. `overtime_s` is the wall time by which the
-    essentials may outlast the budget. With `finishes_one_run`, no budget applies until a run of the search has ended.
+    essentials, or simulations on a busy machine, may outlast the budget. With `finishes_one_run`, no budget applies
+    until a run of the search has ended.
     """
 
     runs_root: Path
@@ -207,6 +208,8 @@ class Runner:
         """The profiles that are known so far, by target. They improve the estimates of what a plan costs."""
         self.budget = Budget(settings.budget_s, settings.cpu_budget_s)
         self.budget.estimates.size_of = lambda plan: cost_s(plan, self.profiles.get(plan.target.name) or Profile())
+        if all(menu.bounds.cluster == "sim" for menu in menus):  # real runs mostly wait, even on an idle machine
+            self.budget.made_up_s_max = settings.overtime_s
         self.unrecorded = 0
         """The number of measuring runs that ended, but are not in the record."""
         self.runs_left = settings.runs_max

@@ -130,6 +130,9 @@ class CampaignProgress(Ticker):
         spent = budget.used_share if budget else 0
         if budget and spent >= 1 and budget.overtime.wall_s and self._missing:
             return f"{self._title}: {elapsed_s:.0f} s{self._overtime(budget)} · {self._status}"
+        if budget and budget.made_up_s and elapsed_s > self._budget_s:
+            reason = "going on, because the machine is busy"
+            return f"{self._title}: {elapsed_s:.0f} s · {min(spent, 1) * 100:.0f} % done · {reason} · {self._status}"
         is_typical = spent > max(self._share, _TYPICAL_SHARE) or self._searched >= _TYPICAL_RUNS
         of_budget = f" of {format_duration(self._budget_s)}" if math.isfinite(self._budget_s) else ""
         limit_s = self._budget_s

@@ -13,7 +13,7 @@ from splitbrain.harness.cli._options.repeated_options import CommaList
 from splitbrain.harness.cli.completion import names, names_with_commas
 
 _BUDGET, _OVERTIME = "1m", "9m"
-"""The default search lasts a minute. Its essentials may take ten in all, which suffices on a fifth of a core."""
+"""The default search lasts a minute. It may take ten in all, which suffice for the essentials on a fifth of a core."""
 
 
 @click.command("test", cls=GroupedCommand)
@@ -21,7 +21,7 @@ _BUDGET, _OVERTIME = "1m", "9m"
 @click.option(
     "--budget",
     metavar="DURATION",
-    help="How long to search, such as 5m.  [default: 1m, or up to 10m until the essentials are done]",
+    help="How long to search, such as 5m.  [default: 1m, or up to 10m for the essentials or on a busy machine]",
 )
 @click.option(
     "--cpu-budget", metavar="DURATION", help="Limit the CPU time instead, which depends less on the number of cores."

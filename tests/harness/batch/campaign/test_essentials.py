@@ -186,6 +186,21 @@ def test_the_work_ends_without_progress(verdict: Any, runs_max: int, rounds: int
     assert essential.obstacle == ("it met no request" if runs_max else "")
 
 
+@pytest.mark.parametrize(
+    ("used", "is_spent"),
+    [(Cost(61, 110), True), (Cost(200, 40), False), (Cost(310, 61), True), (Cost(601, 30), True)],
+    ids=["idle", "busy", "busy, after a CPU minute", "at the limit"],
+)
+def test_a_busy_machine_gets_a_minute_of_cpu_time(monkeypatch: pytest.MonkeyPatch, used: Cost, is_spent: bool) -> None:
+    budget = Budget(wall_s=60, may_include_start=False)
+    budget.made_up_s_max = 540
+    monkeypatch.setattr(Budget, "used", used)
+    assert budget.is_spent == is_spent
+    progress = CampaignProgress("shop", float("inf"), 60, is_test=True)
+    progress.follow(SimpleNamespace(budget=budget), 0)
+    assert is_spent or "200 s · 67 % done · going on, because the machine is busy" in progress.line()
+
+
 def test_overtime_outlasts_a_budget_and_is_explained() -> None:
     budget = Budget(wall_s=1e-9, may_include_start=False)
     assert budget.is_spent
