@@ -1,7 +1,8 @@
 # mypy: disallow-any-explicit
 """The plans with which half of a fix may still fail, after the reduced plan has passed.
 
-A change often only moves a defect: behind more data, or behind a second fault that must coincide with the first.
+A change often only moves a defect: behind more data, behind a second fault that must coincide with the first, or into
+state that a restart forgets.
 """
 
 from __future__ import annotations
@@ -14,12 +15,16 @@ from splitbrain.harness.contracts.faults.description import installed_descriptio
 from splitbrain.harness.contracts.units import format_duration
 from splitbrain.harness.running.planning._resolving.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
+from splitbrain.harness.running.planning.variations import variation
 
 LONGER = 4
 """The factor by which the load of the recorded run grows. Its run then costs about as much as all the others here."""
 
 _SECOND_FAULTS = 4
 """The number of times that a second fault comes during a load, so that some of them overlap with the first."""
+
+_RESTARTS_RUNS, _RESTART = 3, "50ms"
+"""A restart must fall into the window of the defect, and leave time for requests. About every second run has one."""
 
 
 def with_longer_load(reduced: Plan, recorded: Plan) -> Plan:
@@ -45,5 +50,18 @@ def with_second_faults(reduced: Plan, failure: KnownFailure, families: Collectio
         is_covered = any(claim.speaks_for(reduced.workload.name, [*reduced.families, family]) for claim in claims)
         has_enough_nodes = reduced.nodes >= installed_description(family).nodes_min
         if is_covered and has_enough_nodes and family not in reduced.families:
-            second = PluginSpec(name=family, options={"interval": interval})
-            yield reduced.model_copy(update={"nemeses": [*reduced.nemeses, second], "faults": []})
+            yield _with_fault(reduced, PluginSpec(name=family, options={"interval": interval}))
+            if family == "kill":
+                yield from _with_restarts(reduced, interval)
+
+
+def _with_restarts(reduced: Plan, interval: str) -> Iterator[Plan]:
+    """Yields variations in which the nodes that the scripted faults name are also killed, and restarted at once."""
+    targets = (entry.options.get("targets") for entry in reduced.script)
+    if nodes := sorted({node for named in targets if isinstance(named, list) for node in named}):
+        restarts = PluginSpec(name="kill", options={"interval": interval, "lasts": _RESTART, "targets": nodes})
+        yield from (variation(_with_fault(reduced, restarts), number) for number in range(_RESTARTS_RUNS))
+
+
+def _with_fault(plan: Plan, nemesis: PluginSpec) -> Plan:
+    return plan.model_copy(update={"nemeses": [*plan.nemeses, nemesis], "faults": []})
