@@ -43,8 +43,8 @@ def refused_clients(history: History, writes: Sequence[Write], true_refusals: Co
     of_sides: defaultdict[SideName, list[_Refusal]] = defaultdict(list)
     for node, own in of_nodes.items():
         for gap in of_all_keys(own, rejected[node], (), true_refusals, end_ns):
-            found = _without_idle_end(gap, own)
-            if _is_refusal(found, faults):
+            asked = _without_overtaken_writes(gap, own)
+            if asked and _is_refusal(found := _without_idle_end(asked, own), faults):
                 outage = replace(found, stalled_ns=stalls.lost_ns(found.start_ns, found.end_ns))
                 of_sides[_side(node, outage, faults, nodes)].append(_Refusal(node, outage))
     return [_longest(side, of_sides[side], faults) for side in SIDES if side in of_sides]
@@ -55,6 +55,17 @@ def _by_node(writes: Iterable[Write]) -> defaultdict[str, list[Write]]:
     for write in writes:
         grouped[write.node].append(write)
     return grouped
+
+
+def _without_overtaken_writes(outage: Outage, writes: Sequence[Write]) -> Outage | None:
+    """Lets no write begin an outage if it has hung while the node served others, as it does behind a full pool."""
+    recent_ns = outage.start_ns - _NOTICEABLE_NS
+    if outage.asked[0].invoked_ns >= recent_ns:
+        return outage
+    first, stop = (bisect_left(writes, ns, key=lambda write: write.invoked_ns) for ns in (recent_ns, outage.end_ns))
+    waiting = (write for write in writes[first:stop] if (write.completed_ns or outage.end_ns) > outage.start_ns)
+    asked = next(waiting, None)
+    return asked and replace(outage, start_ns=max(outage.start_ns, asked.invoked_ns), asked=(asked,))
 
 
 def _without_idle_end(outage: Outage, writes: Sequence[Write]) -> Outage:

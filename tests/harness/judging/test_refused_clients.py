@@ -67,3 +67,12 @@ def test_a_thin_load_does_not_lengthen_a_refusal() -> None:
 
 def test_a_refusal_until_the_end_of_the_load_is_a_lower_bound() -> None:
     assert refused(figures(lambda node, at: FAIL if node == "n3" and at >= 5 else OK)) == "n3 (cut off) at least 25.0 s"
+
+
+def test_a_client_that_waits_for_a_full_pool_is_no_refusal_once_the_others_have_finished() -> None:
+    script = phases()
+    script.op(20, "n1", FAIL, f="add", key="0", value=-1, took=9.9)
+    for value in range(50):
+        script.op(value / 2, "n1", OK, f="add", key="0", value=value, took=0.001)
+    script.op(36, "n1", key="0", value=list(range(50)))
+    assert refused(measure(script).figures) == "none"

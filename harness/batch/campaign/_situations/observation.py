@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from splitbrain.harness.batch.campaign._situations.catalogue import BY_NAME, NO_FAULT, OTHER, situation_of
 from splitbrain.harness.batch.campaign._situations.circumstances import TEXT_CHARS_MAX, Circumstances
+from splitbrain.harness.contracts._abilities.noise import STALLS
 from splitbrain.harness.contracts._documents.run import FaultDocument
 from splitbrain.harness.contracts.faults import Status, nemesis_ops, spans
 from splitbrain.harness.contracts.faults.description import STARTING
@@ -108,6 +109,8 @@ def _impact(outcome: Outcome) -> Impact | None:
     if outcome.impact is None:
         return None
     figures = outcome.impact.figures
+    if outcome.experiment.plan.cluster.options.get(STALLS):  # its pauses are those of the simulator
+        figures = figures.model_copy(update={"outage_s": None, "refused_clients": None})
     if figures.models:
         return figures
     violated = [claim.expect for claim in outcome.claims if claim.verdict is Verdict.FAIL]
