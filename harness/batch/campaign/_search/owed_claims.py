@@ -30,13 +30,15 @@ def required_claims(spaces: Sequence[SearchSpace]) -> list[ClaimKey]:
 def first_claims(spaces: Sequence[SearchSpace]) -> list[ClaimKey]:
     """Returns the required claims of the first workload, which the first runs and the essentials check.
 
-    Claims about time need mild runs of their own, so they count only for a target that has no others.
+    Claims about time, and those that cover no fault, need mild runs of their own. They count only for a target that has
+    no others.
     """
     claims: list[ClaimKey] = []
     for space in spaces:
-        timed = {(space.target.name, claim.workload, claim.id) for claim in space.claims if measures_time(claim)}
+        need_mild_runs = (claim for claim in space.claims if measures_time(claim) or not claim.nemeses)
+        left_out = {(space.target.name, claim.workload, claim.id) for claim in need_mild_runs}
         required = required_claims([space])
-        preferred = [claim for claim in required if claim not in timed] or required
+        preferred = [claim for claim in required if claim not in left_out] or required
         first = min((workload for _, workload, _ in preferred), key=workloads_of(space).index, default=None)
         claims += [(target, workload, claim) for target, workload, claim in preferred if workload == first]
     return claims

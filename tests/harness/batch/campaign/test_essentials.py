@@ -9,6 +9,7 @@ from random import Random
 from tempfile import TemporaryDirectory
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import ANY
 
 import pytest
 
@@ -25,6 +26,7 @@ from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._results.findings import verdict_of
 from splitbrain.harness.batch.campaign._schedules.subject import Subject
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Place, PlaceKind
+from splitbrain.harness.batch.campaign._search.owed_claims import first_claims
 from splitbrain.harness.batch.campaign._search.search_space import Bounds, SearchSpace, menu
 from splitbrain.harness.batch.campaign._search.stored import Attempt, FaultCount
 from splitbrain.harness.cli._campaign.progress import CampaignProgress
@@ -33,6 +35,7 @@ from splitbrain.harness.running.planning.plan import PluginSpec
 from tests.harness.batch.campaign.accounts import STEPS, kill, lost, run_with
 from tests.harness.batch.campaign.planning import described
 from tests.harness.batch.campaign.runs import FAIL, PASS, UNSURE, ran
+from tests.harness.batch.campaign.searching import space_claiming
 
 SERVER = {"command": "true", "port": 8080}
 CLIENT = {
@@ -209,3 +212,8 @@ def test_overtime_outlasts_a_budget_and_is_explained() -> None:
     progress.follow(SimpleNamespace(budget=budget), 0)
     progress.announce([KILL])
     assert not budget.is_spent and "of at most 10 min · going on, because a pass needs a kill of db" in progress.line()
+
+
+def test_a_pass_needs_no_claim_that_covers_no_fault_unless_there_is_no_other() -> None:
+    assert first_claims([space_claiming(linearizable="", sequential="kill")]) == [(ANY, "register", "sequential")]
+    assert first_claims([space_claiming(linearizable="")]) == [(ANY, "register", "linearizable")]
