@@ -116,6 +116,13 @@ def test_remote_write_matters_only_with_a_failover(replication: str, faults: tup
     assert faults_with(KEPT, protocol) == list(faults)
 
 
+@pytest.mark.parametrize(("replication", "agreeing"), [("conflicting", ["set"]), ("synchronous", ["set", "append"])])
+def test_writers_that_subscribe_to_each_other_must_agree_only_on_inserts(replication: str, agreeing: list[str]) -> None:
+    agreement = [{"expect": "replicas-agree", "workload": name, "nemeses": ["partition"]} for name in ("set", "append")]
+    claims = sql(Postgresql, POSTGRESQL, replication=replication)._promises.claims(["set", "append"], agreement)
+    assert [claim["workload"] for claim in claims if claim["expect"] == "replicas-agree"] == agreeing
+
+
 def test_a_server_that_only_imitates_postgresql_is_not_taken_for_a_safe_one() -> None:
     protocol = sql(Postgresql, {"version()": [["PostgreSQL 12.3, compiled by Visual C++ build 1914, 64-bit, QuestDB"]]})
     assert faults_with(KEPT, protocol) == ["partition"]

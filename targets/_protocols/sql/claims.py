@@ -53,7 +53,7 @@ _REPLICATION_REASONS = {
         "Galera and Group Replication isolate fully only the transactions of one node, and several accept writes",
     ),
     "conflicting": reason(
-        "check no isolation level, and allow updates to be lost",
+        "check no isolation level, and allow concurrent updates to be lost or to leave the servers different",
         "several servers accept writes and replicate them asynchronously",
     ),
     "unknown": reason(
@@ -101,6 +101,8 @@ class Promises:
                 claims += _claims_of(workload, expected[workload], remaining.get(workload), faults, harmless)
             if self.lossless_faults is not None or self.replication == "conflicting":
                 claims.append({"expect": WORKS_AGAIN, "workload": workload})
+        if self.replication == "conflicting":  # each server applies the other's update last, or stops at the conflict
+            agreement = [claim for claim in agreement if claim["workload"] in expected]
         claims += without(agreement, self.unsafe_for_replicas)
         return [_avoiding(self.terms.damaging, claim) for claim in claims] if self.terms.damaging else claims
 
