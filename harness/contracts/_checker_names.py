@@ -30,8 +30,10 @@ _PLAIN_WORDS = {
     "loss-window": "the limit on lost writes",
     "lost-writes": "no lost writes",
     "no-crash": "no crashes",
+    "replicas-agree": "equal replicas",
     "set-final": "no lost elements",
     "set-full": "no lost elements",
+    "set-full-before-faults": "no loss of what was written before the faults",
     "total-queue": "queue deliveries",
     "works-again": "recovery after faults",
 }
