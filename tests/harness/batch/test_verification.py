@@ -125,11 +125,21 @@ class HalfFixed:
     [
         ("raft-register-linearizable", lambda plan: plan.script[0].at > 5, "still failing"),
         ("raft-register-linearizable", lambda plan: set(plan.families) == {"partition", "kill"}, "still failing"),
-        ("raft-register-linearizable", lambda plan: any("lasts" in one.options for one in plan.nemeses), "still failing"),
+        (
+            "raft-register-linearizable",
+            lambda plan: any("lasts" in one.options for one in plan.nemeses),
+            "still failing",
+        ),
         ("raft-register-linearizable", lambda plan: "partition" not in plan.families, "fixed"),
         ("linearizable", lambda plan: "kill" in plan.families, "fixed"),
     ],
-    ids=["needs more data", "needs a second fault", "needs a restart", "the cause stays", "no claim covers a second fault"],
+    ids=[
+        "needs more data",
+        "needs a second fault",
+        "needs a restart",
+        "the cause stays",
+        "no claim covers a second fault",
+    ],
 )
 def test_half_of_a_fix_meets_a_longer_load_and_a_second_fault(tmp_path: Path, claim, still_fails, conclusion):
     failure, folder = KnownFailure(claim, "linearizable"), RunFolder.create(tmp_path, "raft", 1)
