@@ -70,7 +70,8 @@ class ValueSearch:
         self._finders = [_Finder(value, payload_size) for value in {value.name: value for value in sought}.values()]
         self._loosest = loosest
         self._refuted: set[tuple[str, Form]] = set()
-        self._found: defaultdict[Form, set[str]] = defaultdict(set)
+        self._found: defaultdict[Form, dict[str, int]] = defaultdict(dict)
+        """The time at which each form has first found each value."""
 
     def find(self, data: bytes, time_ns: int) -> list[Occurrence]:
         """Returns the possible occurrences. Pass the data in order of time, and then sift the results with `counts`."""
@@ -85,12 +86,12 @@ class ValueSearch:
                 if time_ns < finder.sought.since_ns:
                     self._refuted.add((value, occurrence.form))
                 else:
-                    self._found[occurrence.form].add(value)
+                    self._found[occurrence.form].setdefault(value, time_ns)
                     occurrences.append(occurrence)
         return occurrences
 
     def counts(self, occurrence: Occurrence) -> bool:
-        return occurrence.form <= self._usual_form()
+        return occurrence.form <= self._usual_form() and occurrence.form in self._credible_forms()
 
     def findable(self) -> list[str]:
         """Returns the values that would have been found in the system's usual form."""
@@ -99,13 +100,20 @@ class ValueSearch:
 
     def _usual_form(self) -> Form:
         """Returns the strictest form that finds half of the values that any form finds."""
-        everything = set[str]().union(*self._found.values())
+        forms = self._credible_forms()
+        everything = set[str]().union(*(self._found[form] for form in forms))
         found: set[str] = set()
-        for form in Form:
-            found |= self._found[form]
+        for form in forms:
+            found.update(self._found[form])
             if 2 * len(found) >= len(everything):
                 break
         return form
+
+    def _credible_forms(self) -> list[Form]:
+        """Leaves out binary numbers if most came after the same value as text. They are then the IDs of records."""
+        binary_ns, text_ns = self._found[Form.BINARY], self._found[Form.BARE]
+        late = sum(text_ns.get(value, time_ns) < time_ns for value, time_ns in binary_ns.items())
+        return [form for form in Form if form is not Form.BINARY or 2 * late <= len(binary_ns)]
 
 
 class _Finder:

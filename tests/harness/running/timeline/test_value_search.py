@@ -63,3 +63,10 @@ def test_bytes_are_missing_even_if_a_log_file_has_reached_the_limit() -> None:
     log = Disk().write(b"4 57\n").call("limit", "server.log").log
     query = DiskQuery(ns(2), [Sought("4", "57", 0)], log_files=["server.log"])
     assert disk_calls_in(io.BytesIO(log), 0, query).values == []
+
+
+def test_the_binary_id_of_a_later_record_is_not_taken_for_a_value_that_is_stored_as_text() -> None:
+    search = ValueSearch(Sought("2", str(value), value) for value in (120, 130, 140))
+    records = {value: struct.pack("<II", 2, value - 7) + bytes(200) + b"%d\r\n" % value for value in range(100, 160)}
+    found = [(at, search.find(record, at)) for at, record in records.items()]
+    assert {at for at, places in found for place in places if search.counts(place)} == {120, 130, 140}
