@@ -60,6 +60,7 @@ class Processes:
         self.view = View()
         self.now: Callable[[], int] = time.monotonic_ns
         self._kills: Counter[str] = Counter()
+        self._once_ready: set[str] = set()
         self._starts: Counter[str] = Counter()
         self._launching: set[str] = set()
         self._started: dict[str, tuple[Node, Daemon]] = {}
@@ -202,9 +203,11 @@ class Processes:
             state = {"state": self.states()[node.name]}
             return Evidence(Status.INDETERMINATE, state, f"{allowed}, and it does not start: {why}")
         if why:
-            raise NodeError(
-                with_log(with_refusals(f"{node.name} {why}", self._control.ask("programs"), node.name), node)
-            )
+            # A node that has worked before copes with its refusals. The verdict names one that was new to it.
+            programs = [] if node.name in self._once_ready else self._control.ask("programs")
+            raise NodeError(with_log(with_refusals(f"{node.name} {why}", programs, node.name), node))
+        if self._kills[node.name] == kills:
+            self._once_ready.add(node.name)
         took_ms = (asyncio.get_running_loop().time() - began_s) * 1000
         measured = {"start_ms": round(took_ms, 3)}
         has_ports = any(daemon.port is not None for daemon in node.daemons)
