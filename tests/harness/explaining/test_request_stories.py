@@ -254,3 +254,10 @@ def test_a_test_without_an_id_has_the_story_of_the_request_that_it_intercepted(t
 def test_an_older_run_has_a_story_too(tmp_path: Path) -> None:
     stored = Entry(ns(1), "exchange", "web", "", "Q·DELETE order-17·S", "db")
     assert steps(tmp_path, "lost order-17", [stored]) == ["web sends db `DELETE order-17`."]
+
+
+def test_of_many_lost_files_the_one_that_the_restart_opens_is_told(tmp_path: Path) -> None:
+    files = [{"file": name, "lost_bytes": 9, "size_before": 9} for name in ("snapshot", "peers", "node-id")]
+    script = Script().fault("power-1", 3, 4, {"n1": applied(files=files)})
+    disk = Disk().at(0.5).write(b"7\n", "node-id").at(4.1).call("open", "node-id")
+    assert "`node-id` on n1 lost" in text(story(tmp_path, "n1 is down", [], script, disk))
