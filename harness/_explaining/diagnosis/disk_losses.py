@@ -53,13 +53,6 @@ class DiskLoss:
         return _number(self.evidence, "lost_bytes") >= _number(self.evidence, "size_before") > 0
 
     @property
-    def end_bytes(self) -> int:
-        """The number of bytes that were cut off the file's end if nothing else happened to it, or else 0."""
-        dropped = _number(self.evidence, "dropped_bytes")
-        is_all = dropped == _number(self.evidence, "lost_bytes") and not _items(self.evidence, "undone")
-        return dropped if is_all and not self.is_emptied else 0
-
-    @property
     def changes(self) -> str:
         """What happened to the file, as in `lost all its 24 bytes and vanished`."""
         return " and ".join(_changes(self.evidence)) or self.what.partition(f" on {self.node} ")[2]

@@ -13,6 +13,7 @@ still contains the cause. The same faults are therefore tried with several load 
 run. However, the parts that were removed may still have contributed to the original failure. Real clusters are
 nondeterministic, so each plan runs several times in sequence.
 
+    ddmin.py        searches for a minimal subset
     final_runs.py   reserves the time for saving the result
     reductions.py   makes a plan smaller
     scripting.py    writes the remaining faults as a script

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from itertools import islice, takewhile, tee
 from typing import Protocol
 
-from splitbrain.harness._explaining.ddmin import fewest_of
 from splitbrain.harness.batch._reducing.smaller_runs import with_keys
+from splitbrain.harness.batch._shrink.ddmin import fewest_of
 from splitbrain.harness.contracts._statements import Form
 from splitbrain.harness.running.planning._script.single_hits import grouped
 from splitbrain.harness.running.planning._script.trimming import within_load

@@ -12,7 +12,6 @@ MOVED = {
     "harness.batch._gate.judged_run": "harness.batch._judged_runs.judged_run",
     "harness.batch._gate.standing": "harness.batch._gate.case_status",
     "harness.batch._gate.trial": "harness.batch._judged_runs.judged_run",
-    "harness.batch._shrink.ddmin": "harness._explaining.ddmin",
     "harness.batch._shrink.smaller": "harness.batch._shrink.reductions",
     "harness.batch._verify.evidence": "harness.batch._known_failures.rates",
     "harness.batch._verify.failure_rate": "harness.batch._reducing.failure_rate",

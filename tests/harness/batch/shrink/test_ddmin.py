@@ -9,7 +9,7 @@ from random import Random
 from hypothesis import given
 from hypothesis import strategies as st
 
-from splitbrain.harness._explaining.ddmin import fewest
+from splitbrain.harness.batch._shrink.ddmin import fewest
 
 
 @given(st.integers(0, 24).flatmap(lambda n: st.tuples(st.just(n), st.sets(st.integers(0, max(n - 1, 0)), max_size=n))))
