@@ -22,6 +22,14 @@ def command() -> None:
 @command.command("target")
 @click.argument("name", required=False)
 @click.option(
+    "--kind",
+    type=click.Choice(["http", "tcp", "job-queue"]),
+    default="http",
+    show_default=True,
+    help="Kind of system: `http` for a key-value store over HTTP, `tcp` for a server with its own protocol or client "
+    "library, or `job-queue` for a broker with workers. The last two get a client class in Python, and no fault test.",
+)
+@click.option(
     "--language",
     type=click.Choice(["go", "rust", "java", "node", "python"]),
     default="python",
@@ -51,13 +59,17 @@ def command() -> None:
     metavar="FILE",
     help="Compose file that starts your existing system. NAME then defaults to fault-test.",
 )
-def target(name: str | None, language: str, client: str, own: str | None, compose: Path | None = None) -> int:
+def target(
+    name: str | None, language: str, client: str, own: str | None, compose: Path | None = None, kind: str = "http"
+) -> int:
     """Create a directory NAME with a server, a target file, a claims file, a CI job and a first fault test.
 
     \b
     Examples:
       splitbrain new target kv --language go
       splitbrain new target kv --command './server --listen {address}:{port}' --client python
+      splitbrain new target mq --kind tcp --command './server --listen {address}:{port}'
+      splitbrain new target jobs --kind job-queue
       splitbrain new target --from compose.yaml
       splitbrain new target --from compose.yaml --language java
       splitbrain new target --from compose.yaml --client postgresql
@@ -68,6 +80,8 @@ def target(name: str | None, language: str, client: str, own: str | None, compos
 
     if client not in _client_kinds():
         raise click.BadParameter(no_such("client", client, _client_kinds()), param_hint="'--client'")
+    if kind != "http":
+        _check_options_of(kind, language, client, own, compose)
     if client not in _OWN_CLIENTS and compose is None and own is None:
         raise click.UsageError(f"--client {client} needs your own server: add --from or --command")
     with_test = _is_given("language") or (compose is None and own is None)
@@ -79,8 +93,26 @@ def target(name: str | None, language: str, client: str, own: str | None, compos
     elif name is None:
         raise click.MissingParameter(param_hint="'NAME'", param_type="argument")
     else:
-        say(write(Path(name), language, client, own, with_test=with_test))
+        say(write(Path(name), language, client, own, with_test=with_test, kind=kind))
     return 0
+
+
+def _check_options_of(kind: str, language: str, client: str, own: str | None, compose: Path | None) -> None:
+    """Raises `click.UsageError` for an option that a kind of system with a client class cannot follow."""
+    if compose is not None:
+        raise click.UsageError(f"--kind {kind} cannot start a compose file: for a client class, use --client python")
+    if language != "python":
+        raise click.UsageError(
+            f"--kind {kind} writes Python, although it tests programs in any language: leave out --language. "
+            f"For a client in {language}, use --client json-lines instead of --kind"
+        )
+    if _is_given("client") and client != "python":
+        raise click.UsageError(f"--kind {kind} writes its own client: leave out --client")
+    if kind == "job-queue" and own is not None:
+        raise click.UsageError(
+            "a job queue has a command for its broker and one for its workers: leave out --command, "
+            "and enter both in the new target file"
+        )
 
 
 def _client_kinds() -> list[str]:

@@ -87,6 +87,15 @@ claims:
 _SINGLE_CLAIMS = CLAIMS.replace("[partition], ", "")
 """The claims of a single node, which no partition can separate from another."""
 
+_OWN_CLAIMS = """\
+# splitbrain gate claims.yaml
+defaults: {{target: {name}.yaml, time: 10s, seeds: 5}}
+claims:
+  # The claims of the target file, `no-crash` and `works-again`, under every fault that applies.
+  - default-claims
+"""
+"""The claims file of a project whose user will choose the workload and the nodes. It fits any choice."""
+
 _PEER = re.compile(r"\{(?:peers|nodes|first|lists\.[^}]+)\}|\$\{?(?:PEERS|NODES)\b|(?<![^\s=,@/'\"])n[1-9](?![\w.-])")
 """Matches what refers to another node in a command: a placeholder, a variable, or a host name such as `n1`."""
 
@@ -136,30 +145,67 @@ _PARTITIONS_IF_POSSIBLE = (
 _GATE = "splitbrain gate claims.yaml"
 
 
-def write(folder: Path, language: str, client: str, own: str | None, *, with_test: bool = False) -> str:
+def write(
+    folder: Path, language: str, client: str, own: str | None, *, with_test: bool = False, kind: str = "http"
+) -> str:
     """Creates the project directory and returns instructions for the next steps.
 
     `own` is the command of an existing server, if any. `with_test` adds a fault test in `language`.
+    Only the `kind` of system `http` has a choice of language, client and test.
     Raises `UsageError` if the directory already exists.
     """
+    if kind == "tcp":
+        return _write_tcp(folder, own)
+    if kind == "job-queue":
+        return _write_job_queue(folder)
     server = SERVERS[language]
     described, sources, builds = _client(language, client)
     if not own:
         sources = {server.source: f"{language}/{server.source}", **sources}
         builds = [*filter(None, [server.build]), *builds]
-    start = _from(folder, own) if own else f"{server.start} {{address}} {{port}} {{first}} {{data}}/log"
-    stand_ins = StandIns([{"command": start}])
-    start = stand_ins.in_settings({"command": start})["command"]
-    test = fault_test_for_server(folder, language, start) if with_test else None
-    is_cluster = bool(_PEER.search(start))
-    claims = (CLAIMS if is_cluster else _SINGLE_CLAIMS).format(name=folder.name)
+    nodes = _nodes(_from(folder, own) if own else f"{server.start} {{address}} {{port}} {{first}} {{data}}/log")
+    test = fault_test_for_server(folder, language, nodes.command) if with_test else None
+    claims = (CLAIMS if nodes.is_cluster else _SINGLE_CLAIMS).format(name=folder.name)
     if is_protocol(client):
         claims = DATABASE_CLAIMS.format(name=folder.name)
     elif test and test.target:
         claims += "".join(f"  {line}\n" for line in _fault_test_claims(f"target: {test.target}, "))
-    settings = as_yaml(command=start) + ("" if is_cluster else _ONE_NODE) + described
-    told = "" if is_cluster else "the command names no peers, so the target has one node: see `count`\n"
-    return _advice(stand_ins) + told + _write(folder, settings, claims, sources, builds, test=test)
+    return nodes.advice + _write(folder, nodes.settings + described, claims, sources, builds, test=test)
+
+
+def _write_tcp(folder: Path, own: str | None) -> str:
+    """Creates a project for a server with its own protocol or client library, and returns the instructions."""
+    nodes = _nodes(_from(folder, own) if own else "python3 server.py {address} {port} {data}/log")
+    sources = {"client.py": "tcp/client.py"} | ({} if own else {"server.py": "tcp/server.py"})
+    settings = f"{nodes.settings}\n{template('tcp/settings.yaml')}"
+    return nodes.advice + _write(folder, settings, _OWN_CLAIMS.format(name=folder.name), sources, [])
+
+
+def _write_job_queue(folder: Path) -> str:
+    """Creates a project with a broker, two workers and a client that submits jobs, and returns the instructions."""
+    sources = {name.removesuffix(".in"): f"job_queue/{name}" for name in ("tasks.py.in", "jobqueue.py", "broker.py")}
+    return _write(folder, template("job_queue/settings.yaml"), _OWN_CLAIMS.format(name=folder.name), sources, [])
+
+
+@dataclass(frozen=True, slots=True)
+class _Nodes:
+    """The nodes that one command starts: the command without its passwords, their settings, and the lines to print."""
+
+    command: str
+    is_cluster: bool
+    settings: str
+    advice: str
+
+
+def _nodes(command: str) -> _Nodes:
+    stand_ins = StandIns([{"command": command}])
+    command = stand_ins.in_settings({"command": command})["command"]
+    settings, advice = as_yaml(command=command), _advice(stand_ins)
+    is_cluster = bool(_PEER.search(command))
+    if not is_cluster:
+        settings += _ONE_NODE
+        advice += "the command names no peers, so the target has one node: see `count`\n"
+    return _Nodes(command, is_cluster, settings, advice)
 
 
 def write_for_compose(

@@ -1,1 +1,4 @@
-"""Templates for `splitbrain new target`: the same server, client and fault tests in each language."""
+"""Templates for `splitbrain new target`.
+
+Each language has the same HTTP server, client and fault tests. `tcp` and `job_queue` are the other kinds of system.
+"""

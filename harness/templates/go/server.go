@@ -53,7 +53,7 @@ func (s *store) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		_, err = fmt.Fprintf(s.log, "\n%s %s .", key, body)
 	}
 	if err == nil {
-		err = s.log.Sync()
+		err = s.log.Sync() // To plant a bug, remove this line: a power loss then loses acknowledged writes.
 	}
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)

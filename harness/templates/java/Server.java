@@ -66,7 +66,7 @@ public class Server {
             return;
         }
         log.write(("\n" + key + " " + body + " .").getBytes());
-        log.getFD().sync();
+        log.getFD().sync(); // To plant a bug, remove this line: a power loss then loses acknowledged writes.
         values.put(key, body);
         reply(request, 200, "");
     }

@@ -36,7 +36,7 @@ async function answer(request, response) {
   let value = "";
   for await (const part of request) value += part;
   fs.appendFileSync(log, `\n${key} ${value} .`);
-  fs.fsyncSync(log);
+  fs.fsyncSync(log); // To plant a bug, remove this line: a power loss then loses acknowledged writes.
   values.set(key, value);
   response.writeHead(200).end();
 }

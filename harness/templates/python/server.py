@@ -47,7 +47,7 @@ class Server(BaseHTTPRequestHandler):
             written = os.write(log, record)
             if written < len(record):
                 raise OSError("the disk is full")
-            os.fsync(log)
+            os.fsync(log)  # To plant a bug, remove this line: a power loss then loses acknowledged writes.
             values[key] = value.decode()
         self.reply(200, b"")
 

@@ -30,7 +30,7 @@ impl Store {
             return Ok(if let Some(value) = found { ("200 OK", value) } else { ("404 Not Found", String::new()) });
         }
         self.log.write_all(format!("\n{key} {body} .").as_bytes())?;
-        self.log.sync_data()?;
+        self.log.sync_data()?; // To plant a bug, remove this line: a power loss then loses acknowledged writes.
         self.values.insert(key.to_string(), body);
         Ok(("200 OK", String::new()))
     }
