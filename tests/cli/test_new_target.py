@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import json
+import re
 import shlex
 import subprocess
 from pathlib import Path
 
+import click
 import pytest
 import yaml
 from cli.conftest import Splitbrain
 
+from splitbrain.harness.cli import new_command
 from splitbrain.harness.cli.new_target import CLIENTS, SERVERS, write
 from tests.supervised import needs_supervisor
 from tests.tiers import needs
@@ -103,6 +106,57 @@ def test_a_folder_that_is_there_is_left_alone(splitbrain: Splitbrain, tmp_path: 
     done = splitbrain("new", "target", "kv")
     assert done.returncode == 2 and "kv already exists" in done.stderr
     assert not list((splitbrain.folder / "kv").iterdir())
+
+
+def test_a_tcp_server_of_ones_own_gets_only_the_client(tmp_path: Path) -> None:
+    write(tmp_path / "mq", "python", "http", "server --peers {peers}", kind="tcp")
+    settings = yaml.safe_load((tmp_path / "mq" / "mq.yaml").read_text())
+    assert settings["command"] == "server --peers {peers}" and "count" not in settings
+    assert [file.name for file in (tmp_path / "mq").rglob("*.py")] == ["client.py"]
+
+
+@pytest.mark.parametrize(
+    ("options", "advice"),
+    [
+        ("--kind tcp --language go", "--client json-lines"),
+        ("--kind tcp --client redis", "leave out --client"),
+        ("--kind job-queue --from compose.yaml", "--client python"),
+        ("--kind job-queue --command worker", "leave out --command"),
+    ],
+)
+def test_a_kind_refuses_an_option_that_it_would_ignore(tmp_path: Path, options: str, advice: str) -> None:
+    with pytest.raises(click.UsageError, match=advice):
+        new_command.target.main([str(tmp_path / "new"), *options.split()], standalone_mode=False)
+    assert not list(tmp_path.iterdir())
+
+
+def with_planted_bug(source: str) -> str:
+    """Does what a starter's comment suggests."""
+    source = re.sub(r".*# To plant a bug, remove this line.*\n", "", source)
+    return re.sub(r"(# To plant a bug, swap the next two lines.*\n)(.*\n)(.*\n)", r"\1\3\2", source)
+
+
+@needs_supervisor
+@pytest.mark.parametrize(
+    ("kind", "file", "claim", "cause"),
+    [
+        pytest.param("tcp", "server.py", "linearizable", "a power loss", id="tcp"),
+        pytest.param("job-queue", "jobqueue.py", "set-final", "a (kill|stall|power loss)", id="job-queue"),
+    ],
+)
+def test_a_starter_passes_until_it_has_the_bug_that_its_comment_suggests(
+    splitbrain: Splitbrain, kind: str, file: str, claim: str, cause: str
+) -> None:
+    assert splitbrain("new", "target", "own", "--kind", kind).returncode == 0
+    assert splitbrain("lint", "own/claims.yaml").returncode == 0
+    search = ("test", "own/own.yaml", "--jobs", "1", "--seeds", "1")
+    done = splitbrain(*search)
+    assert done.returncode == 0, done.stdout + done.stderr
+    source = splitbrain.folder / "own" / file
+    source.write_text(with_planted_bug(source.read_text()))
+    done = splitbrain(*search)
+    assert done.returncode == 1, done.stdout + done.stderr
+    assert re.search(rf"Cause: {cause}.*claim: +{claim}", done.stdout, re.DOTALL), done.stdout
 
 
 def shorten_claims(project: Path) -> None:
