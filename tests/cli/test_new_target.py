@@ -154,7 +154,7 @@ def test_a_starter_passes_until_it_has_the_bug_that_its_comment_suggests(
     assert done.returncode == 0, done.stdout + done.stderr
     source = splitbrain.folder / "own" / file
     source.write_text(with_planted_bug(source.read_text()))
-    done = splitbrain(*search)
+    done = splitbrain(*search, SPLITBRAIN_CAUSE_BUDGET="1h")
     assert done.returncode == 1, done.stdout + done.stderr
     assert re.search(rf"Cause: {cause}.*claim: +{claim}", done.stdout, re.DOTALL), done.stdout
 
