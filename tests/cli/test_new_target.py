@@ -138,14 +138,14 @@ def with_planted_bug(source: str) -> str:
 
 @needs_supervisor
 @pytest.mark.parametrize(
-    ("kind", "file", "claim", "cause"),
+    ("kind", "file", "claim", "step"),
     [
-        pytest.param("tcp", "server.py", "linearizable", "a power loss", id="tcp"),
-        pytest.param("job-queue", "jobqueue.py", "set-final", "a (kill|stall|power loss)", id="job-queue"),
+        pytest.param("tcp", "server.py", "linearizable", "without a sync", id="tcp"),
+        pytest.param("job-queue", "jobqueue.py", "set-final", "`ACK record", id="job-queue"),
     ],
 )
 def test_a_starter_passes_until_it_has_the_bug_that_its_comment_suggests(
-    splitbrain: Splitbrain, kind: str, file: str, claim: str, cause: str
+    splitbrain: Splitbrain, kind: str, file: str, claim: str, step: str
 ) -> None:
     assert splitbrain("new", "target", "own", "--kind", kind).returncode == 0
     assert splitbrain("lint", "own/claims.yaml").returncode == 0
@@ -154,9 +154,9 @@ def test_a_starter_passes_until_it_has_the_bug_that_its_comment_suggests(
     assert done.returncode == 0, done.stdout + done.stderr
     source = splitbrain.folder / "own" / file
     source.write_text(with_planted_bug(source.read_text()))
-    done = splitbrain(*search, SPLITBRAIN_CAUSE_BUDGET="1h")
+    done = splitbrain(*search)
     assert done.returncode == 1, done.stdout + done.stderr
-    assert re.search(rf"Cause: {cause}.*claim: +{claim}", done.stdout, re.DOTALL), done.stdout
+    assert step in done.stdout and re.search(rf"claim: +{claim}", done.stdout), done.stdout
 
 
 def shorten_claims(project: Path) -> None:
