@@ -48,7 +48,7 @@ def candidates(smallest: FailingRun, recorded: FailingRun, *, may_shorten: bool)
         alone = smallest.ending_at(alone, smallest.load_s).model_copy(update={"extend": _EXTENSION_S})
         yield alone
         repeated = alone if alone.nemeses else _repeated(alone)
-        busier = _busier(repeated if smallest.faults else alone)
+        busier = with_busier_load(repeated if smallest.faults else alone)
         yield from filter(None, [repeated, busier] if smallest.faults else [busier, repeated])
     alike = [fault for fault in recorded.faults if fault["family"] in smallest.families]
     if any(map(is_hit, alike)):  # a sweep finds its moments anew, whereas its hits would wait for the old ones
@@ -57,7 +57,7 @@ def candidates(smallest: FailingRun, recorded: FailingRun, *, may_shorten: bool)
         yield recorded.with_only([fault["id"] for fault in alike])
 
 
-def _busier(plan: Plan) -> Plan | None:
+def with_busier_load(plan: Plan) -> Plan | None:
     """Returns a plan with more requests a second, so that more meet a short window, or None if it has no rate."""
     rate = getattr(resolve(plan).workload, "rate", None)
     if not isinstance(rate, int | float) or not rate:

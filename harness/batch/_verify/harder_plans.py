@@ -23,8 +23,8 @@ LONGER = 4
 _SECOND_FAULTS = 4
 """The number of times that a second fault comes during a load, so that some of them overlap with the first."""
 
-_RESTARTS_RUNS, _RESTART = 3, "50ms"
-"""A restart must fall into the window of the defect, and leave time for requests. About every second run has one."""
+_RESTARTS_RUNS, _RESTART = 2, "50ms"
+"""A restart must fall into the window of the defect, and leave time for requests. Each run has several."""
 
 
 def with_longer_load(reduced: Plan, recorded: Plan) -> Plan:
@@ -56,11 +56,15 @@ def with_second_faults(reduced: Plan, failure: KnownFailure, families: Collectio
 
 
 def _with_restarts(reduced: Plan, interval: str) -> Iterator[Plan]:
-    """Yields variations in which the nodes that the scripted faults name are also killed, and restarted at once."""
+    """Yields variations in which the nodes that the scripted faults name are also killed, and restarted at once.
+
+    The load is busier, because the restarts leave it only a part of the defect's window.
+    """
     targets = (entry.options.get("targets") for entry in reduced.script)
     if nodes := sorted({node for named in targets if isinstance(named, list) for node in named}):
         restarts = PluginSpec(name="kill", options={"interval": interval, "lasts": _RESTART, "targets": nodes})
-        yield from (variation(_with_fault(reduced, restarts), number) for number in range(_RESTARTS_RUNS))
+        plan = _with_fault(reliable_plans.with_busier_load(reduced) or reduced, restarts)
+        yield from (variation(plan, number) for number in range(_RESTARTS_RUNS))
 
 
 def _with_fault(plan: Plan, nemesis: PluginSpec) -> Plan:

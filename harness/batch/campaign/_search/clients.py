@@ -29,6 +29,9 @@ CLIENTS = (5, 10, 15)
 CROWDS = (24, 48)
 """The possible client counts for a crowded run. Some clients stay free while others wait for an isolated node."""
 
+_WRITES_PER_READ = 20
+"""Even a load of five requests a second then has twenty reads in the usual time to recover."""
+
 _ADMITTED_SHARE = 0.75
 """The share of a node's connections that a load may use. The rest is for probes, health checks and reconnections."""
 
@@ -165,6 +168,22 @@ def _without_reads(space: SearchSpace, workload: str) -> dict[str, Any]:
         return {}
     mix = {f: int(f in WITH_STEPS or usual_effect(f) not in (READ, CONSUME)) for f in mixes[0]}
     return {"mix": mix} if any(mix.values()) else {}
+
+
+def with_rare_reads(plan: Plan) -> Plan:
+    """Gives a load that only writes a few reads.
+
+    A long load may go on for the whole time to recover after its last fault. Reads must be seen to work by then.
+    """
+    mix = plan.workload.options.get("mix")
+    if not isinstance(mix, Mapping):
+        return plan
+    missing = [f for f, share in mix.items() if not share and usual_effect(f) in (READ, CONSUME)]
+    if not missing:
+        return plan
+    with_reads = {f: _WRITES_PER_READ * share for f, share in mix.items()} | dict.fromkeys(missing, 1)
+    options = plan.workload.options | {"mix": with_reads}
+    return plan.model_copy(update={"workload": PluginSpec(name=plan.workload.name, options=options)})
 
 
 def _with_fewest_keys(variants: Sequence[Mapping[str, Any]]) -> Sequence[Mapping[str, Any]]:

@@ -99,6 +99,8 @@ def plan_of(space: SearchSpace, profile: Profile, draft: Draft, seed: int, depth
         plan = clients.within_limits(space, profile, plan)
     if not (isinstance(draft.schedule, TrialSchedule) or any(map(measures_time, draft.checked))):
         plan = clients.without_backlog(profile, plan)
+    if plan.time > TIME_S and not isinstance(draft.schedule, TrialSchedule) and draft.schedule.load.writes_only:
+        plan = clients.with_rare_reads(plan)
     if needs_old_data:
         plan = clients.with_resting_keys(plan)
     return _without_overload(space, plan)
