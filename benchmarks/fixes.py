@@ -8,6 +8,7 @@ these systems. The exit code is 1 if a system that is still broken is called fix
 from __future__ import annotations
 
 import json
+import os
 import resource
 import shutil
 import subprocess
@@ -38,10 +39,13 @@ def build(system: Path, folder: Path, change: str = "") -> None:
         subprocess.run(["sh", "build.sh"], cwd=folder, check=True)
 
 
-def run_test(folder: Path, *options: str) -> Answer:
+def run_test(folder: Path, *options: str, reduces: bool = True) -> Answer:
     began_s = children_cpu_s()
     command = [*SPLITBRAIN, "test", "target.yaml", *options]
-    done = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=COMMAND_S_MAX, check=False)
+    variables = os.environ | ({} if reduces else {"SPLITBRAIN_CAUSE_BUDGET": "0"})
+    done = subprocess.run(
+        command, cwd=folder, env=variables, capture_output=True, text=True, timeout=COMMAND_S_MAX, check=False
+    )
     return Answer(done.stdout, done.returncode, children_cpu_s() - began_s)
 
 
@@ -71,7 +75,7 @@ def measure(system: Path, changes: list[str], work: Path) -> bool:
         shutil.rmtree(folder / "runs", ignore_errors=True)
         shutil.copytree(runs_of_failure, folder / "runs")
         build(system, folder, change)
-        answer = run_test(folder, "--json")
+        answer = run_test(folder, "--json", reduces=change == FIX)  # only the verdict of the others matters
         conclusions[change] = conclusion(answer)
         print(f"{change}: {conclusions[change]}, after {found.cpu_s + answer.cpu_s:.0f} CPU s in all", flush=True)
     return all(conclusions.get(change) != "fixed" for change in STILL_BROKEN)
