@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 
-from splitbrain.harness.contracts._held_nodes import RETIRED, holders
+from splitbrain.harness.contracts._held_nodes import RETIRED, holders, starts_by_heals_ns
 from splitbrain.harness.contracts.cluster import Cluster, Processes
 from splitbrain.harness.contracts.faults import Evidence, Status, family_of
 from splitbrain.harness.running.execution._faults.interrupting import board_of
@@ -68,7 +68,13 @@ async def release_all(cluster: Cluster, family: str) -> None:
 async def start_unheld(cluster: Cluster, nodes: Collection[str]) -> Mapping[str, Evidence]:
     """Starts the given nodes. Skips any node that must stay down because of an active fault."""
     others = held(cluster)
-    return await processes(cluster).start([node for node in nodes if node not in others])
+    unheld = [node for node in nodes if node not in others]
+    starts_ns = starts_by_heals_ns(cluster)
+    earlier_ns = dict(starts_ns)
+    starts_ns |= dict.fromkeys(unheld, cluster.now())  # a restart policy must know of a start that is in progress
+    evidence = await processes(cluster).start(unheld)
+    starts_ns |= {node: earlier_ns.get(node, -1) for node, one in evidence.items() if one.status is Status.SKIPPED}
+    return evidence
 
 
 def processes(cluster: Cluster) -> Processes:

@@ -20,6 +20,9 @@ class SlowStarts:
         self.processes = self
         self.running: set[str] = set()
 
+    def now(self) -> int:
+        return 0
+
     async def start(self, nodes: Sequence[str]) -> dict[str, Evidence]:
         self.running |= set(nodes)
         await asyncio.sleep(1 if nodes else 0)

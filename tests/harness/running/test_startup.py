@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from splitbrain.harness.contracts._held_nodes import starts_by_heals_ns
 from splitbrain.harness.contracts.errors import NodeError
 from splitbrain.harness.contracts.nemesis import FaultImpact
 from splitbrain.harness.contracts.system import (
@@ -189,6 +190,12 @@ def test_a_restart_waits_while_a_fault_keeps_the_node_down() -> None:
 
     in_virtual_time(main())
     assert cluster.running == {"a"}
+
+
+def test_a_node_that_a_heal_has_started_again_is_not_killed_for_its_earlier_exit() -> None:
+    cluster = Scripted(System((SystemNode("a", restart=Restart("always")),)), {"a": [(1, 1)]})
+    starts_by_heals_ns(cluster)["a"] = 1
+    assert in_virtual_time(cluster.live(5))[-1] == "exit a"
 
 
 def test_a_container_stops_with_its_program() -> None:

@@ -7,6 +7,7 @@ from collections import Counter
 from contextlib import suppress
 
 from splitbrain.harness.contracts._abilities.changes import state_pacer
+from splitbrain.harness.contracts._held_nodes import starts_by_heals_ns
 from splitbrain.harness.contracts.cluster import Cluster, Processes, ReportsExits
 from splitbrain.harness.contracts.errors import HarnessError
 from splitbrain.harness.contracts.system import Exit, System
@@ -74,6 +75,9 @@ class Restarts:
     def _handle(self, ended: Exit) -> None:
         node = self._system.node(ended.node)
         if node.name in self._waiting:
+            return
+        if starts_by_heals_ns(self._cluster).get(node.name, -1) > ended.at_ns:  # a kill would end its next life
+            self._counts[node.name] += 1
             return
         if node.restart.follows(ended.status, self._counts[node.name]) and not (node.one_shot and ended.status == 0):
             self._counts[node.name] += 1

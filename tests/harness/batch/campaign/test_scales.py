@@ -16,6 +16,7 @@ from splitbrain.harness.batch.campaign._profiling.profile import Profile, RoleDe
 from splitbrain.harness.batch.campaign._schedules import catalogue
 from splitbrain.harness.batch.campaign._search.candidates import Candidates
 from splitbrain.harness.batch.campaign._search.chooser import Chooser
+from splitbrain.harness.batch.campaign._search.clients import with_rare_reads
 from splitbrain.harness.batch.campaign._search.search_space import Bounds, SearchSpace, menu
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.verdict import Verdict
@@ -143,6 +144,7 @@ def test_a_load_only_writes_if_the_final_reads_show_every_loss(workload: str, re
     space = menu(PluginSpec(name="raft"), Bounds(workloads=(workload,)))
     [plan] = plans_named("blackout-by-kills", space, Profile())
     assert bool(resolve(plan).workload.mix["read"]) == reads
+    assert resolve(with_rare_reads(plan)).workload.mix["read"]
 
 
 @pytest.mark.parametrize(("bug", "expected"), [("holder-checks-expiry", Verdict.FAIL), ("", Verdict.PASS)])
