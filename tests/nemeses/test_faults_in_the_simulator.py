@@ -221,7 +221,7 @@ class Broken:
     """A cluster whose processes are `Fragile`."""
 
     def __init__(self, cluster: SimCluster, fails: str) -> None:
-        self.nodes = cluster.nodes
+        self.nodes, self.now = cluster.nodes, cluster.now
         self.processes = Fragile(cluster, fails)
 
 

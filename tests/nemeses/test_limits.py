@@ -44,6 +44,9 @@ class Cluster:
         self.nodes = NODES
         self.limits = self.processes = scarce
 
+    def now(self) -> int:
+        return 0
+
 
 def play(nemesis: Limit, killed: list[str], draw: Mapping[str, Any]) -> tuple[Scarce, Any, Mapping[str, Evidence]]:
     scarce = Scarce(killed)
