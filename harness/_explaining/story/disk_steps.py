@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from itertools import takewhile
 
-from splitbrain.harness._explaining.story.copies import Copy
+from splitbrain.harness._explaining.story.case import Case
+from splitbrain.harness._explaining.story.copies import Copy, copies_in
+from splitbrain.harness._explaining.story.disk_work import Contents, work
 from splitbrain.harness._explaining.story.steps import Step
 from splitbrain.harness._explaining.story.storage import Storage
 from splitbrain.harness._explaining.story.words import named
@@ -30,6 +32,19 @@ def disk_steps(storage: Storage) -> Iterator[Step]:
     yield from _upkeep(storage)
     yield from _recovery(storage)
     yield from _storing(storage)
+
+
+def overwriting_steps(case: Case) -> Iterator[Step]:
+    """Yields how a node that was never stopped stored a value that it later missed, and the end of its last copy."""
+    if not (case.trail.sought and case.subject.is_missed and case.answering):
+        return
+    node = case.answering[0]
+    calls = case.records.disk_calls(node, case.begun_ns, case.subject.bad_ns)
+    copies = copies_in(calls, case.trail.sought.name)
+    if copies and all(copy.ended for copy in copies):
+        ending = max((copy.ended for copy in copies if copy.ended), key=calls.index)
+        for call in (copies[0].made, ending):
+            yield Step(call.time_ns, f"{node} {work([call], Contents({case.name: copies}))}.", node)
 
 
 def _storing(storage: Storage) -> Iterator[Step]:

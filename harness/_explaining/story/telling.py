@@ -6,7 +6,7 @@ import math
 from collections.abc import Collection, Iterator, Sequence
 
 from splitbrain.harness._explaining.story.case import Case
-from splitbrain.harness._explaining.story.disk_steps import disk_steps
+from splitbrain.harness._explaining.story.disk_steps import disk_steps, overwriting_steps
 from splitbrain.harness._explaining.story.fault_steps import fault_step, fault_steps, other_faults_step
 from splitbrain.harness._explaining.story.holder_steps import holder_steps
 from splitbrain.harness._explaining.story.log_steps import log_steps
@@ -115,6 +115,8 @@ def _details(case: Case) -> Iterator[Step]:
         unexplained = [] if storage and storage.copies else stops
         for fault in (*case.main_faults, *unexplained):
             yield from fault_losses(case, fault, losses, storage)
+    if not case.records.faults:
+        yield from overwriting_steps(case)
     races = list(race_steps(case))
     yield from races
     yield from troubled

@@ -24,8 +24,9 @@ _KEPT_MAX = 100_000
 
 
 def is_worth_logging(history: History) -> bool:
-    """Returns whether a fault may have affected a node's files."""
-    return any(fault.has(Effect.RESTARTS, Effect.IMPAIRS) for fault in spans(history))
+    """Returns whether a fault may have affected a node's files. Without any, a node may have lost data by itself."""
+    faults = spans(history)
+    return not faults or any(fault.has(Effect.RESTARTS, Effect.IMPAIRS) for fault in faults)
 
 
 @dataclass(frozen=True, slots=True)

@@ -342,3 +342,10 @@ def test_an_acknowledgement_that_arrives_after_a_stop_was_sent_before_it(tmp_pat
     script = Script().op(5, f="write", key="4", value=57, took=0.5).op(20, key="4").fault("kill-1", 5.2, 6, ["n1"])
     steps = text(told(tmp_path, script))
     assert "The client gets the acknowledgement of the write of 57 to key 4, which n1 sent before it stopped." in steps
+
+
+@pytest.mark.parametrize("data", [OLD, NEW])
+def test_without_a_fault_the_call_that_ended_the_last_copy_is_told(tmp_path: Path, data: bytes) -> None:
+    disk = snapshot(stored().at(6), data).rename("tmp", "log")
+    is_told = "n1 renames `tmp` to `log` (which had 57)." in text(told(tmp_path, stale(), disk))
+    assert is_told == (data == OLD)
