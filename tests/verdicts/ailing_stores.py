@@ -129,6 +129,9 @@ class Store(Node):
     def last_key_locked(self, body: Body, since_s: float | None) -> None:
         self._fail(since_s is not None and (body["type"], body["key"]) == ("write", 39), "unavailable")
 
+    def read_only(self, body: Body, since_s: float | None) -> None:
+        self._fail(since_s is not None and body["type"] == "write", "read-only")
+
     def read_only_for_a_while(self, body: Body, since_s: float | None) -> None:
         self._fail(since_s is not None and since_s < 8 and (body["type"], self.name) == ("write", "n3"), "read-only")
 

@@ -10,7 +10,8 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.contracts._load.arrivals import PROBING
-from splitbrain.harness.contracts.observations import markers
+from splitbrain.harness.contracts.faults import phases
+from splitbrain.harness.contracts.observations import PROBE, markers
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._pass_rule import recovery
 from splitbrain.harness.running._launch.run import Outcome, assess_again, record_and_judge
@@ -79,7 +80,11 @@ def test_a_lasting_partial_failure_is_an_outage(
 
 
 def test_the_load_goes_on_for_a_store_that_would_recover_when_idle(tmp_path: Path) -> None:
-    assert_outage(run(tmp_path, "recovery-when-idle", time=9), "all served before, none now", "recovering")
+    outcome = run(tmp_path, "recovery-when-idle", time=9)
+    assert_outage(outcome, "all served before, none now", "recovering")
+    assert outcome.history
+    [shortfall] = markers(outcome.history, recovery.SHORTFALL)
+    assert shortfall.time == phases(outcome.history)["settle"].time
 
 
 @pytest.mark.parametrize(
@@ -246,6 +251,19 @@ def test_the_times_of_a_recovery_count_from_its_beginning(tmp_path: Path) -> Non
     [shortfall] = recovery.shortfalls(outcome.history).values()
     assert shortfall.has_ended and shortfall.at_ns - shortfall.since_ns > 2e9
     assert outcome.claims[1].stats["works_after_s"]["read"] < 0.5
+
+
+def test_a_kind_that_no_node_serves_is_named(tmp_path: Path) -> None:
+    _, works_again = run(tmp_path, "read-only").claims
+    assert works_again.verdict is Verdict.FAIL and works_again.why.startswith("no node served write from ")
+
+
+def test_a_kind_that_only_a_probe_has_tried_works_from_the_reply_of_that_probe(tmp_path: Path) -> None:
+    outcome = run(tmp_path, "recovery-when-idle", settle=5)
+    assert outcome.history
+    reply = next(op for op in markers(outcome.history, PROBE) if op.value["f"] == "write" and op.value["served"])
+    after_s = (reply.time - recovery.last_heal_ns(outcome.history)) / 1e9
+    assert outcome.claims[1].stats["works_after_s"]["write"] == pytest.approx(after_s, abs=0.01)
 
 
 def test_a_refusal_is_no_longer_justified_once_another_node_has_served(tmp_path: Path) -> None:
