@@ -22,7 +22,7 @@ ACCEPTED = "accepted"
 PROBE = "splitbrain.harness.running._launch.probing:Probe"
 """The workload of the run that probes. It is a reference and not an entry point, because users cannot choose it."""
 
-IN_DOUBT = "the default claims are in doubt even if they pass"
+MAY_HIDE_DEFECT = "a pass of the default claims may hide a defect"
 """The beginning of an entry of `claim_reasons` that reports a sign of a defect. It is printed as a warning."""
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
-from splitbrain.harness.contracts._wire_protocol import IN_DOUBT
+from splitbrain.harness.contracts._wire_protocol import MAY_HIDE_DEFECT
 from splitbrain.harness.contracts.observations import NO_CRASH
 
 WITHOUT_CRASHES = ("partition", "packet", "pause", "clock")
@@ -23,9 +23,9 @@ def lost_under(faults: str, cause: str, advice: str = OWN_CLAIMS) -> str:
     return reason(f"allow acknowledged writes to be lost {faults}", cause, advice)
 
 
-def doubt(cause: str, advice: str) -> str:
+def defect_warning(cause: str, advice: str) -> str:
     """Returns an entry of `claim_reasons` for a sign of a defect that a run may not prove."""
-    return f"{IN_DOUBT}, because {cause}; {advice}"
+    return f"{MAY_HIDE_DEFECT}, because {cause}; {advice}"
 
 
 def without(claims: Sequence[Mapping[str, Any]], faults: Collection[str]) -> list[Mapping[str, Any]]:

@@ -8,7 +8,7 @@ from functools import cached_property
 from typing import Any
 
 from splitbrain.harness.contracts.suggestions import listed
-from splitbrain.targets._promises.claims import OWN_CLAIMS, doubt, except_under, lost_under, reason, without
+from splitbrain.targets._promises.claims import OWN_CLAIMS, defect_warning, except_under, lost_under, reason, without
 from splitbrain.targets._promises.products import UNKNOWN, product_of
 from splitbrain.targets._promises.rows import CRASHES, PRODUCT, STORAGE, SYNCS, VERSION, Facts, Product, Row, Trait
 
@@ -88,17 +88,18 @@ class Terms:
     @property
     def reasons(self) -> list[str]:
         """A sentence for each row that gives up durability. Those for observations that may be defects come first."""
-        doubts, reasons = [], []
+        warnings, reasons = [], []
         for concession, names in self._concessions.items():
             cause = _with_evidence(concession, names)
             if concession.excuse:
                 observed = f"no sync was observed on {listed(names)} while writes were acknowledged"
-                doubts.append(doubt(f"{observed}, which is a defect unless {concession.excuse} is set", _DEMAND))
+                cause = f"{observed}, which is a defect unless {concession.excuse} is set"
+                warnings.append(defect_warning(cause, _DEMAND))
             if concession.damages:
                 reasons.append(reason(f"omit {_plural(concession.damages)}", cause, concession.advice))
             if lost := set(concession.loses) - set(concession.damages):
                 reasons.append(lost_under(_occasion(lost), cause, concession.advice))
-        return [*doubts, *reasons]
+        return [*warnings, *reasons]
 
     def explained(self, trait: Trait) -> list[str]:
         """Returns a sentence for each row that gives a trait."""

@@ -351,7 +351,8 @@ def test_the_brokers_of_amqp(product: str, version: str, syncs: str, faults: int
     facts["db"][SYNCS] = syncs
     protocol = Amqp(accepted={"facts": facts})
     assert faults_with({"total-queue": {"redelivery": True}}, protocol) == list(_FAULTS[:faults])
-    assert any("in doubt" in reason for reason in protocol.claim_reasons) == (version == "2.10.0" and syncs == NEVER)
+    warns = any("may hide a defect" in reason for reason in protocol.claim_reasons)
+    assert warns == (version == "2.10.0" and syncs == NEVER)
 
 
 @pytest.mark.parametrize(("force_sync", "faults"), [("true", 3), ("false", 2)])

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.harness.contracts._wire_protocol import IN_DOUBT
+from splitbrain.harness.contracts._wire_protocol import MAY_HIDE_DEFECT
 from splitbrain.targets._promises.products import PRODUCTS
 from splitbrain.targets._promises.products.etcd import ETCD
 from splitbrain.targets._promises.products.mysql import FLUSH, MARIADB, SNAPSHOTS
@@ -108,7 +108,7 @@ def test_only_the_absence_of_all_syncs_excuses_etcd_and_never_silently() -> None
     assert not Terms.assumed(ETCD, {SYNCS: FEWER_THAN_WRITES}).unsafe
     terms = Terms({"n1": ETCD.facts({SYNCS: NEVER})})
     assert terms.damaging == {"power", "disk"}
-    assert terms.reasons[0].startswith(IN_DOUBT)
+    assert terms.reasons[0].startswith(MAY_HIDE_DEFECT)
     assert "a defect unless `--unsafe-no-fsync` is set" in terms.reasons[0]
 
 

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.contracts._wire_protocol import IN_DOUBT
+from splitbrain.harness.contracts._wire_protocol import MAY_HIDE_DEFECT
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.results.outcome import Outcome
 from splitbrain.targets._promises.rows import Row
@@ -45,7 +45,7 @@ def assert_verdict(outcome: Outcome, verdict: Verdict) -> None:
 
 def assert_named(row: Row, server: Probed) -> None:
     assert any(row.says in reason for reason in server.reasons), server.reasons
-    assert not row.excuse or any(reason.startswith(IN_DOUBT) for reason in server.reasons)
+    assert not row.excuse or any(reason.startswith(MAY_HIDE_DEFECT) for reason in server.reasons)
 
 
 @cases(lambda row: row.keeps)
@@ -62,7 +62,7 @@ def test_a_promise_is_claimed_and_kept(tmp_path: Path, name: str) -> None:
 def test_a_documented_loss_is_measured_and_explained(tmp_path: Path, name: str) -> None:
     row, server = ROWS[name], Probed(CASES[name], tmp_path)
     assert_named(row, server)
-    assert not any(reason.startswith(IN_DOUBT) for reason in server.reasons)
+    assert not any(reason.startswith(MAY_HIDE_DEFECT) for reason in server.reasons)
     outcome = server.run("power" if _loses_only_unsynced_files(name) else "kill")
     assert_verdict(outcome, Verdict.PASS)
     assert outcome.impact.to_json()["lost_writes"], outcome.impact.to_json()

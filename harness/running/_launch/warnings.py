@@ -20,7 +20,7 @@ from splitbrain.harness.clusters.process._foreign_files import FILE as CHANGES_O
 from splitbrain.harness.clusters.supervised.configuration import EPOCH_S
 from splitbrain.harness.contracts._documents import reading
 from splitbrain.harness.contracts._documents.simulation import SimulationReport
-from splitbrain.harness.contracts._wire_protocol import IN_DOUBT
+from splitbrain.harness.contracts._wire_protocol import MAY_HIDE_DEFECT
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.foreign_text import printable
 from splitbrain.harness.contracts.optional_attributes import OfTarget
@@ -83,7 +83,7 @@ def with_warnings(outcome: Outcome) -> Outcome:
         found["certificate"] = early_certificate(experiment, folder, is_mute=is_mute)
     reasons = OfTarget(experiment.target).claim_reasons if experiment.load.has_clients else ()
     for number, reason in enumerate(reasons, 1):
-        found[f"{_DOUBT if reason.startswith(IN_DOUBT) else _CLAIMS}{number}"] = reason
+        found[f"{_DOUBT if reason.startswith(MAY_HIDE_DEFECT) else _CLAIMS}{number}"] = reason
     found[f"{_CLAIMS}basis"] = basis_of_failure(experiment, outcome.claims)
     warnings = {kind: experiment.confidential.hide(text) for kind, text in found.items() if text}
     if not warnings:

@@ -166,7 +166,7 @@ MYSQL = Product(
             says="a replica without GTIDs is crash-safe only if it discards its relay log at the start",
             source=f"{_MYSQL}/replication-options-replica.html#sysvar_relay_log_recovery",
             advice="to test that, set `relay_log_recovery = ON`, or use GTIDs",
-            unshown="in trials of 9.6, kills did no harm, and a power loss stopped replication with either value",
+            unshown="in tests of 9.6, kills did no harm, and a power loss stopped replication with either value",
         ),
         Row(
             id="several-primaries",

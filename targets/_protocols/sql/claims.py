@@ -12,7 +12,7 @@ from typing import Any
 
 from splitbrain.harness.contracts._statements import FORMS
 from splitbrain.harness.contracts.observations import WORKS_AGAIN
-from splitbrain.targets._promises.claims import WITHOUT_CRASHES, doubt, lost_under, reason, without
+from splitbrain.targets._promises.claims import WITHOUT_CRASHES, defect_warning, lost_under, reason, without
 from splitbrain.targets._promises.rows import CRASHES, NO_PROXY, PROXY, REPLICATION, Trait
 from splitbrain.targets._promises.terms import Terms
 from splitbrain.targets._protocols.sql.accepted import Accepted, Replication
@@ -151,13 +151,13 @@ class Promises:
         return {**promised, "register": ACKNOWLEDGED["register"], "set": ACKNOWLEDGED["set"]}
 
 
-def doubts(wrong: Mapping[str, str]) -> list[str]:
+def probe_warnings(wrong: Mapping[str, str]) -> list[str]:
     """Returns a note on each wrong result of the probe, because a run may pass without repeating its statements."""
     notes = []
     for name, result in wrong.items():
         setting = f"statements: [{name}]" if name in FORMS else f"workload: {name}"
-        cause = f"the server failed a trial of `{name}`: {result}"
-        notes.append(doubt(cause, f"to test that in every run, set `{setting}`"))
+        cause = f"the server gave a wrong result for `{name}` before the run: {result}"
+        notes.append(defect_warning(cause, f"to test that in every run, set `{setting}`"))
     return notes
 
 

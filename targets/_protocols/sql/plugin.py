@@ -18,7 +18,7 @@ from splitbrain.targets._protocols.copies import agreement_claims
 from splitbrain.targets._protocols.replica_reads import data_of
 from splitbrain.targets._protocols.sql.accepted import NO_LEVEL, Accepted, Level
 from splitbrain.targets._protocols.sql.access import Access
-from splitbrain.targets._protocols.sql.claims import Promises, doubts
+from splitbrain.targets._protocols.sql.claims import Promises, probe_warnings
 from splitbrain.targets._protocols.sql.clients import client_class
 from splitbrain.targets._protocols.sql.dialect import Autocommit, Dialect, Transactions, WriterTest
 from splitbrain.targets._protocols.sql.flavor import LEVEL, Flavor
@@ -116,7 +116,7 @@ class SqlProtocol:
         replicas, wrong = self._replicas, self._accepted.forms.wrong
         lacks_standbys = self._is_probed and self._accepted.routing.replicated and self._accepted.safety is None
         outdated = [OUTDATED_PROBE] if lacks_standbys else []
-        return [*self._promises.reasons, *(replicas.reasons if replicas else ()), *doubts(wrong), *outdated]
+        return [*self._promises.reasons, *(replicas.reasons if replicas else ()), *probe_warnings(wrong), *outdated]
 
     @property
     def claim_basis(self) -> str:

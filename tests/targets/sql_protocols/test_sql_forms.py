@@ -78,7 +78,7 @@ def test_a_form_with_a_wrong_result_stays_and_is_reported(form: str, pattern: st
     protocol = deployment.protocol(deployment.probe(), isolation="read-committed")
     assert form in protocol.statement_forms
     [note] = protocol.claim_reasons
-    assert f"the server failed a trial of `{form}`" in note
+    assert f"the server gave a wrong result for `{form}`" in note
 
 
 @pytest.mark.parametrize("says_so", [True, False])

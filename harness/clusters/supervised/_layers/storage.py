@@ -72,7 +72,7 @@ def _held(layers: Path) -> Iterator[int | None]:
         raise ClusterError(f"cannot prepare {layers}: {problem.strerror}") from problem
     with process:
         assert process.stdout is not None
-        answer = process.stdout.readline().strip() or "the trial of an overlay file system crashed"
+        answer = process.stdout.readline().strip() or "the process that tries an overlay file system crashed"
         if answer not in (holder.ON_DISK, holder.IN_MEMORY):
             raise ClusterError(f"containers cannot be simulated in {layers.parents[2]}: {answer}; {REMEDY}")
         yield process.pid if answer == holder.IN_MEMORY else None
