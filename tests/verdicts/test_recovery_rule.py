@@ -254,7 +254,7 @@ def test_the_times_of_a_recovery_count_from_its_beginning(tmp_path: Path) -> Non
 
 
 def test_a_kind_that_no_node_serves_is_named(tmp_path: Path) -> None:
-    _, works_again = run(tmp_path, "read-only").claims
+    _, works_again = run(tmp_path, "read-only", "register").claims
     assert works_again.verdict is Verdict.FAIL and works_again.why.startswith("no node served write from ")
 
 
