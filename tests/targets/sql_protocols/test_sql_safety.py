@@ -148,7 +148,7 @@ def test_two_poolers_of_one_server_are_not_two_writers() -> None:
 def test_writers_that_subscribe_to_each_other_keep_only_their_inserts() -> None:
     data, script = store(), postgresql(1) | {"pg_subscription": value("1")}
     protocol = probed(Deployment(Server(data, script=script), Server(data, script=script)))
-    assert expected(protocol, "append", "kill") == ["works-again", AGREE]
+    assert expected(protocol, "append", "kill") == ["works-again"], "conflicting updates may leave the copies different"
     assert expected(protocol, "set", "kill") == ["set-final", "works-again", AGREE]
 
 
