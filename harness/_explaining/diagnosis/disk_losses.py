@@ -49,10 +49,6 @@ class DiskLoss:
         return "rename" in _items(self.evidence, "undone")
 
     @property
-    def is_emptied(self) -> bool:
-        return _number(self.evidence, "lost_bytes") >= _number(self.evidence, "size_before") > 0
-
-    @property
     def changes(self) -> str:
         """What happened to the file, as in `lost all its 24 bytes and vanished`."""
         return " and ".join(_changes(self.evidence)) or self.what.partition(f" on {self.node} ")[2]
