@@ -128,7 +128,7 @@ def _shown(violation: ViolationDocument, store: Store) -> Shown:
     headline, *_ = wording.explanation(violation)
     return Shown(
         seed=str(violation["seed"]),
-        anomaly=_name(violation["anomaly"]),
+        anomaly=_name(wording.anomaly_name(violation)),
         message=plain(show(headline, 2000)),
         witness=tuple(show(line, 400) for line in violation["witness"][:WITNESS_MAX]),
         command=show(violation["command"], 1000),

@@ -59,14 +59,17 @@ def rows(finding: Finding) -> Iterator[Row]:
 
 def violated_claim(finding: Finding) -> str:
     """Says which claim was violated, how badly, and when."""
-    anomaly, moment = finding["anomaly"], f"at {seconds(finding['time_ns'])}"
-    if finding.get("is_lost") and anomaly == "stale-read":
-        anomaly = "lost-write"
+    anomaly, moment = anomaly_name(finding["anomaly"], finding), f"at {seconds(finding['time_ns'])}"
     if MISSING in finding["extent"] and not finding["loss"]:  # the checker's name for it would claim a loss
         when = f" ({moment})"
     else:
         when = f" ({anomaly} {moment})" if anomaly else ""
     return ": ".join(filter(None, (printed(finding["claim"]), finding["extent"]))) + when
+
+
+def anomaly_name(anomaly: str, finding: Finding) -> str:
+    """Returns the name to print for a checker's anomaly. A checker cannot tell a stale read from a lost write."""
+    return "lost-write" if finding.get("is_lost") and anomaly == "stale-read" else anomaly
 
 
 def next_rows(finding: Finding) -> list[Row]:

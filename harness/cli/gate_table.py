@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from splitbrain.harness.batch._gate.wording import (
+    anomaly_name,
     earlier_failure,
     entry_name,
     entry_status,
@@ -71,7 +72,7 @@ def _totals(found: GateDocument) -> str:
 
 
 def _counterexample(out: Console, case: CaseDocument, shown: ViolationDocument) -> None:
-    name, anomaly = show.plain(case["name"]), show.plain(shown["anomaly"])
+    name, anomaly = show.plain(case["name"]), show.plain(anomaly_name(shown))
     out.print(f"\n{show.plain(_where(case))}: [bold]{name}[/] was violated: {anomaly}")
     for line in explanation(shown):
         out.print(f"  {show.plain(line)}")

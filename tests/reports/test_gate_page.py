@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from splitbrain.harness.batch._gate import wording
 from splitbrain.reports._gate import gate_page
 from tests.reports.answers import HOSTILE, answer, case, hostile, shown
 from tests.reports.chromium import Chromium
@@ -26,6 +27,7 @@ HEADLINES = {
     "raft kept the claim raft-linearizable under kill and partition faults": answer(case()),
     "raft and kv kept 2 claims under the faults that each names": answer(case(), case(target="kv", nemeses=[])),
     "kv violated the claim durable": answer(case(), case("fail", target="kv", claim="durable")),
+    "raft violated the claim own/set/no-crash": answer(case("fail", claim="own", name="own/set/no-crash")),
     "The runs did not decide the claim raft-linearizable about raft": answer(case(), case("inconclusive")),
     "raft showed only known violations": answer(case(known=[KNOWN]), case(target="kv")),
     "The gate did not pass: an entry has expired": answer(case(), verdict="fail", objections=[OBJECTION]),
@@ -34,6 +36,11 @@ HEADLINES = {
 
 def test_the_headline_states_the_finding(tmp_path: Path) -> None:
     assert [parse(gate_page(gate, tmp_path)).one("h1").text for gate in HEADLINES.values()] == list(HEADLINES)
+
+
+@pytest.mark.parametrize(("is_lost", "name"), [(True, "lost-write"), (False, "stale-read")])
+def test_a_read_that_lacks_a_lost_write_is_not_called_stale(is_lost: bool, name: str) -> None:
+    assert wording.anomaly_name(shown() | {"anomaly": "stale-read", "finding": {"is_lost": is_lost}}) == name
 
 
 def test_links_lead_only_to_reports_that_exist_in_the_runs_folder(tmp_path: Path) -> None:

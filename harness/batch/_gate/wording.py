@@ -34,7 +34,7 @@ def headline(document: GateDocument) -> str:
         reasons = (objection["why"] for objection in document.get("objections", ()) if objection["verdict"] == verdict)
         return f"The gate did not pass: {shortened(next(reasons, 'it decided no claim'), 160)}"
     targets = few((case["target"] for case in deciding), "target")
-    claims = f"{len(deciding):,} claims" if deciding[1:] else f"the claim {shortened(deciding[0]['claim'], 60)}"
+    claims = f"{len(deciding):,} claims" if deciding[1:] else f"the claim {shortened(_claim(deciding[0]), 60)}"
     if verdict == "fail":
         return f"{targets} violated {claims}"
     if verdict == "error":
@@ -48,6 +48,11 @@ def headline(document: GateDocument) -> str:
     if any(case["shown"] for case in deciding):  # "kept" would hide that a violation was expected, and occurred
         return f"{targets} behaved as claimed {conditions}"
     return f"{targets} kept {claims} {conditions}"
+
+
+def _claim(case: CaseDocument) -> str:
+    """Returns the name of a case's claim. An entry that stands for the target's own claims has a name for each."""
+    return case["name"] if case["name"].startswith(f"{case['claim']}/") else case["claim"]
 
 
 def result(case: CaseDocument) -> str:
@@ -102,6 +107,12 @@ def entry_name(entry: EntryDocument) -> str:
 
 def entry_status(entry: EntryDocument) -> str:
     return f"{entry['why']}; warning: {entry['warning']}" if "warning" in entry else entry["why"]
+
+
+def anomaly_name(violation: ViolationDocument) -> str:
+    """Returns the type of a violation as its finding names it. Baselines and JSON keep the checker's name."""
+    finding = violation.get("finding")
+    return finding_text.anomaly_name(violation["anomaly"], finding) if finding else violation["anomaly"]
 
 
 def explanation(violation: ViolationDocument) -> list[str]:
