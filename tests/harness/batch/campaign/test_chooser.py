@@ -136,8 +136,8 @@ def test_a_known_failure_gets_few_runs() -> None:
 def test_a_replicated_group_gets_its_consensus_schedules_first(first: int) -> None:
     space = menu(PluginSpec(name="hashicorp-raft"), Bounds())
     names = schedules(
-        played([space], range(first, first + 17), profiles={space.target.name: Profile(first_seed=first)})
-    )  # without first runs, three of these go to the sweeps and to the wrong clock
+        played([space], range(first, first + 18), profiles={space.target.name: Profile(first_seed=first)})
+    )  # without first runs, four of these go to the families of the sweeps and to the wrong clock
     consensus = Counter(name for name in names if name in {schedule.name for schedule in OF_A_GROUP})
     assert consensus.total() >= 10 and max(consensus.values()) <= 2
     assert {"rotation", "failover", "returning-leader", "unsynced-acknowledgement"} <= consensus.keys()
