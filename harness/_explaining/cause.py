@@ -78,10 +78,10 @@ def conclusion(cause: Cause, fewest: Sequence[FaultSpan], injected: Sequence[Fau
         types = f"The failure needs faults of the type {joined(families)}"
         return f"The cause is not confirmed. {types}, but the replays have not shown which ones."
     untested = "The cause is not confirmed." if cause["trials"] else "No replay has tested the cause."
+    if cause["trials"] and 0 < len(fewest) <= FEW_FAULTS and len(fewest) < len(injected):
+        return f"{untested} The smallest failing run had only {faults_in_words(fewest)}."
     if 0 < len(injected) <= FEW_FAULTS:
         return f"{untested} This run had only {faults_in_words(injected)}."
-    if cause["trials"] and 0 < len(fewest) <= FEW_FAULTS:
-        return f"{untested} The smallest failing run had only {faults_in_words(fewest)}."
     return untested
 
 

@@ -63,6 +63,14 @@ def test_a_finding_calls_only_a_confirmed_fault_the_cause(
     assert finding and (finding["conclusion"], finding["next"].split()[1]) == (conclusion, command)
 
 
+def test_an_unfinished_reduction_names_the_faults_that_are_left(tmp_path: Path) -> None:
+    trials: Any = [{"faults": ["kill-2"], "failed": True}]
+    reduced = Reduced({"standing": "unknown", "faults": [], "trials": trials, "fewest": ["kill-2"], "injected": 2})
+    finding = findings(tmp_path, killed_twice()).revised(reduced)
+    assert finding
+    assert finding["conclusion"] == "The cause is not confirmed. The smallest failing run had only a kill of n1."
+
+
 def test_a_test_that_needs_no_fault_says_nothing_about_another_test(tmp_path: Path) -> None:
     history = killed_twice().history()
     tested, again, other = (
