@@ -103,7 +103,7 @@ def _remove_runs(runs_root: Path, older_than_s: float, keep: int, *, dry_run: bo
     if not removable:
         say(f"no run to remove in {runs_root}")
     for reason, count in Counter(spared.values()).items():
-        say(f"spared {count} run{'' if count == 1 else 's'}: {reason}")
+        say(f"{'would spare' if dry_run else 'spared'} {count} run{'' if count == 1 else 's'}: {reason}")
 
 
 def _empty_cache() -> list[str]:

@@ -397,7 +397,7 @@ def _create(
         files.write(folder / file, text)
     is_of_database = contents["claims.yaml"] == DATABASE_CLAIMS.format(name=folder.name)
     job = ci_job.write(folder, builds, compose, budget=DATABASE_BUDGET if is_of_database else None)
-    return [f"wrote {', '.join(contents)}, {SCHEMAS_FOLDER}/", *job]
+    return [f"wrote {folder}/ with {', '.join(contents)}, {SCHEMAS_FOLDER}/", *job]
 
 
 def _built_from(source: str) -> str | None:

@@ -165,7 +165,7 @@ def _load(result: Outcome) -> str:
 
 def _duration(wall_s: float) -> str:
     """A stored run that is only checked again has no duration."""
-    return f"; the run took {wall_s:.1f} s" if wall_s else ""
+    return f"; the run took {wall_s:.1f} s of real time" if wall_s else ""
 
 
 def _facts(result: Outcome) -> dict[str, list[str]]:

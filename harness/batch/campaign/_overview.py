@@ -364,7 +364,7 @@ def _untried(found: CampaignDocument, coverage: Coverage, missing: Sequence[str]
     if faults := _without(coverage.untried_faults, missing):
         yield _faults_in_words(faults)
     if coverage.untried_claims:
-        yield f"any fault while checking {_claims_in_words(found, coverage.untried_claims)}"
+        yield f"every fault for these claims: {_claims_in_words(found, coverage.untried_claims)}"
     has_more = any(account["untried"] for account in found["experiments"].values())
     if has_more and coverage.tried and not (faults or coverage.untried_claims):
         yield "other timings and combinations of these faults"

@@ -110,7 +110,7 @@ def _loads(found: CampaignDocument) -> Iterator[str]:
 
 def _coverage(found: CampaignDocument) -> str:
     tried, total = (sum(account[name] for account in found["experiments"].values()) for name in ("tried", "total"))
-    parts = [f"{tried:,} of {total:,} checks made (each claim, with each fault on each role or request)"]
+    parts = [f"{tried:,} of {total:,} combinations tested (a claim, a fault, and the nodes or request it hits)"]
     if not total:
         parts = ["only overload, at the loads above" if found["overload"] else "not counted"]
     if points := points_tried(found["experiments"].values()):

@@ -109,12 +109,12 @@ def totals(found: CampaignDocument, *, with_experiments: bool) -> str:
     if found.get("stopped"):
         failures += "; stopped early"
     total = found["total"]
-    before = f"; {runs(total['runs'])} in {total['calls']} invocations" if total["calls"] > 1 else ""
+    before = f"; {runs(total['runs'])} including those of earlier commands" if total["calls"] > 1 else ""
     torn = f"; {found['torn']} lines of the record could not be read" if found["torn"] else ""
     counted = f"{runs(found['runs'])}{verdicts and ': '}{verdicts} in {found['seconds']:.1f} s"
     counted += f" ({found['cpu_s']:.1f} s of CPU)"
     if measuring := found["measuring"]["runs"] + found["measuring"].get("unrecorded", 0):
-        counted += f", and {runs(measuring)} that measured the system"
+        counted += f", after {runs(measuring)} to measure the system's timings"
     if found["skipped"]:
         failures += f"; {found['skipped']} of the seeds skipped, which would have repeated a failure"
     return f"{show.verdict(found['verdict'])}  campaign {show.plain(found['name'])}: {counted}{failures}{before}{torn}"

@@ -19,7 +19,7 @@ from splitbrain.harness.contracts._documents.situation_table import (
 )
 from splitbrain.harness.judging._impact.wording import affected, lasting, refusals, rivalry, seconds
 
-HEADINGS = ("situation", "failovers seen", "writes refused", "writes lost", "strongest model", "replicas agreed")
+HEADINGS = ("situation", "total failovers", "writes refused", "writes lost", "strongest model", "replicas agreed")
 
 ONLY_COMBINED = Cell("only with other faults", is_known=False)
 

@@ -149,7 +149,7 @@ def test_the_runs_of_an_earlier_build_are_no_evidence_but_its_failures_stay(caps
     assert changed["experiments"]["raft"]["tried"] == 0 and changed["unchecked"] and not changed["claims"]
     assert not any(row["runs"] for row in changed["situations"]) and len(changed["failures"]) == 1
     output = printed(changed | {"failures": []}, capsys)
-    assert "changed  it has changed, so" in output and "invocations" not in output
+    assert "changed  it has changed, so" in output and "earlier commands" not in output
 
 
 def test_a_change_of_a_file_or_of_the_settings_is_noticed_once(tmp_path: Path) -> None:
