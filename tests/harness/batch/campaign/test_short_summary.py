@@ -25,7 +25,8 @@ def test_a_pass_names_the_faults_that_it_has_not_tried(capsys: Capture) -> None:
     verdict, *lines = printed(answer([run_with([STEPS])], scope([STEPS, kill("db")])), capsys)
     assert lines == [
         "",
-        "coverage: 2 of 4 combinations tested (a claim, a fault, and the nodes or request it hits); untried faults: kills",
+        "coverage: 2 of 4 combinations tested (a claim, a fault, and the nodes or request it hits); "
+        "untried faults: kills",
         "page:     campaign.html",
         "next:     the same command continues the search",
     ]
