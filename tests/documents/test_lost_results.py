@@ -5,7 +5,7 @@ import json
 from click.testing import CliRunner
 
 from splitbrain.checkers.linearizable import Linearizable
-from splitbrain.harness.batch.campaign import runner
+from splitbrain.harness.batch.campaign._recording import run_log
 from splitbrain.harness.batch.campaign._recording.record import Recorder
 from splitbrain.harness.cli import campaign_command, run_command
 from splitbrain.harness.contracts.checker import Anomaly, Result
@@ -40,7 +40,7 @@ def test_a_campaign_whose_failure_is_damaged_in_the_record_ends_with_an_error(tm
         recorder.path.write_bytes(recorder.path.read_bytes().replace(b'"verdict":"fail"', b'"verdict":"f#il"'))
 
     words = "raft --workload set --nemesis packet --time 2s --seeds 1 --jobs 1 --blind"
-    monkeypatch.setattr(runner, "summary", lambda seed, *_: ran(seed, verdict=Verdict.FAIL))
+    monkeypatch.setattr(run_log, "summary", lambda seed, *_: ran(seed, verdict=Verdict.FAIL))
     monkeypatch.setattr(Recorder, "append", append_and_damage)
     done = invoke(campaign_command.command, words, tmp_path)
     assert isinstance(done.exception, RecordingError)

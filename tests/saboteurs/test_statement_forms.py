@@ -115,7 +115,7 @@ def test_the_default_statements_find_a_defect(bench: Bench, defect: Defect) -> N
     """The probe sees the defective server too. The same run passes on a server without the defect."""
     usual = bench.plan(defect.level, defect.name, workload=defect.workload, statements=None)
     target = resolve(usual).target
-    assert any(f"trial of `{defect.form}`" in note for note in target.claim_reasons) == defect.fails_trial
+    assert any(f"result for `{defect.form}`" in note for note in target.claim_reasons) == defect.fails_trial
     plans = (usual.model_copy(update={"seed": seed}) for seed in range(SEEDS))
     outcomes = (bench.run(plan, defect.name) for plan in plans if defect.form in forms_of(plan, target))
     failure = next(outcome for outcome in outcomes if outcome.verdict is Verdict.FAIL)
