@@ -1,8 +1,8 @@
 # mypy: disallow-any-explicit
 """The plans with which half of a fix may still fail, after the reduced plan has passed.
 
-A change often only moves a defect: behind more data, behind a second fault that must coincide with the first, or into
-state that a restart forgets.
+A change often only moves a defect: behind more data, behind a second fault that must coincide with the first, into
+state that a restart forgets, or into a race that needs more clients.
 """
 
 from __future__ import annotations
@@ -11,6 +11,8 @@ from collections.abc import Collection, Iterator
 
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._reducing import reliable_plans
+from splitbrain.harness.batch._reducing.smaller_runs import with_keys
+from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.faults.description import installed_description
 from splitbrain.harness.contracts.units import format_duration
 from splitbrain.harness.running.planning._resolving.experiment import resolve
@@ -26,6 +28,9 @@ _SECOND_FAULTS = 4
 _RESTARTS_RUNS, _RESTART = 2, "50ms"
 """A restart must fall into the window of the defect, and leave time for requests. Each run has several."""
 
+_CROWD, _CROWDED_RUNS = 24, 2
+"""The clients of the search's smaller crowd. A race that three runs of four show then escapes once in sixteen times."""
+
 
 def with_longer_load(reduced: Plan, recorded: Plan) -> Plan:
     """Returns the recorded plan with a longer load, and only the types of fault that the failure needs.
@@ -36,6 +41,20 @@ def with_longer_load(reduced: Plan, recorded: Plan) -> Plan:
     added_s = (LONGER - 1) * plan.time
     script = [entry.model_copy(update={"at": round(entry.at + added_s, 3)}) for entry in plan.script]
     return plan.model_copy(update={"script": script, "faults": [], "time": round(plan.time + added_s, 3)})
+
+
+def with_larger_load(reduced: Plan, failure: KnownFailure) -> Iterator[Plan]:
+    """Yields variations of a plan without faults that have more clients, more keys and more requests a second.
+
+    A race has no fault to repeat or to combine. A claim about time gets none, because a system may rightly be slower.
+    """
+    busier = reliable_plans.with_busier_load(reduced)
+    if busier is None or reduced.families or Expectation.parse(failure.expect).measures_time:
+        return
+    plan = busier.model_copy(update={"concurrency": max(reduced.concurrency, _CROWD)})
+    if isinstance(keys := getattr(resolve(reduced).workload, "keys", None), int):
+        plan = with_keys(plan, LONGER * keys)
+    yield from (variation(plan, number) for number in range(_CROWDED_RUNS))
 
 
 def with_second_faults(reduced: Plan, failure: KnownFailure, families: Collection[str]) -> Iterator[Plan]:

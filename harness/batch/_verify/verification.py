@@ -194,9 +194,10 @@ class Verification:
     def _run_harder_plans(self, pool: Attempts, reduced: Plan, runs: FixRuns) -> None:
         """Makes one run of each harder plan. One that is undecided does not count, but is no obstacle either."""
         longer = harder_plans.with_longer_load(reduced, self._recorded_plan())
-        plans = [*harder_plans.with_second_faults(reduced, self.failure, self.second_faults), longer]
-        plans = [plan for plan in plans if not _misfit(plan)]
-        self.obstacle = "the runs with a longer load and with a second fault are missing"
+        combined = harder_plans.with_second_faults(reduced, self.failure, self.second_faults)
+        larger = harder_plans.with_larger_load(reduced, self.failure)
+        plans = [plan for plan in (*combined, longer, *larger) if not _misfit(plan)]
+        self.obstacle = "the runs with a larger load and with a second fault are missing"
         for attempt in _within_budget(pool, plans[runs["tried_harder"] :]):
             if attempt.is_valid and Tally.of([attempt]).veto:
                 self.obstacle = ""
@@ -245,7 +246,7 @@ class Verification:
 
     @property
     def has_only_failed_larger_plan(self) -> bool:
-        """Whether the reduced plan has passed, and only a run with more faults or a longer load has failed."""
+        """Whether the reduced plan has passed, and only a run with more faults or a larger load has failed."""
         return self.failing is not None and self.needed is not None and self.passed >= self.needed
 
     @property

@@ -45,7 +45,7 @@ def _measurements(verification: Verification) -> Iterator[str]:
     if verification.has_substitutes:
         yield "the new build did not always make the call that a fault was aimed at, so the fault also hit other calls"
     if passes := verification.passes_of_larger_plans:
-        yield f"new build: {passes} more passed with more faults or a longer load"
+        yield f"new build: {passes} more passed with more faults or a larger load"
     if undecided:
         which = f"new build: {undecided} of {tried} runs" if tried else f"{undecided} more"
         yield f"{which} neither passed nor failed; the last: {verification.why_undecided}"

@@ -139,7 +139,7 @@ def _now(verification: Verification, conclusion: str, *, has_failed: bool) -> st
         undecided = f"{verification.undecided} could not be judged: {verification.why_undecided}"
         text = f"{text}, and {undecided}" if decided else f"all {undecided}"
     if verification.has_only_failed_larger_plan:
-        text = f"0 of {verification.passed} did, but a run with more faults or a longer load did"
+        text = f"0 of {verification.passed} did, but a run with more faults or a larger load did"
     if verification.violation:
         text = f"run {verification.tried} violated {verification.violation}"
     if verification.changed_files:

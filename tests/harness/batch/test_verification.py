@@ -142,14 +142,31 @@ class HalfFixed:
     ],
 )
 def test_half_of_a_fix_meets_a_longer_load_and_a_second_fault(tmp_path: Path, claim, still_fails, conclusion):
-    failure, folder = KnownFailure(claim, "linearizable"), RunFolder.create(tmp_path, "raft", 1)
-    plan_file.write(folder, PLAN)
-    rate = failure_rate.FailureRate.of(failure, PLAN).model_copy(update={"tried": 12, "failed": 12})
+    assert conclusion_of_half_a_fix(tmp_path, PLAN, KnownFailure(claim, "linearizable"), still_fails) == conclusion
+
+
+@pytest.mark.parametrize(
+    ("script", "checker", "conclusion"),
+    [([], "linearizable", "still failing"), (PLAN.script, "linearizable", "fixed"), ([], "availability", "fixed")],
+    ids=["a race", "a failure that needs a fault", "a claim about time"],
+)
+def test_half_of_the_fix_of_a_race_meets_more_clients_and_keys(tmp_path: Path, script, checker, conclusion):
+    def still_fails(plan: Plan) -> bool:
+        return plan.concurrency > 20 and plan.workload.options["keys"] > 20
+
+    plan = PLAN.model_copy(update={"script": script, "nemeses": []})
+    assert conclusion_of_half_a_fix(tmp_path, plan, KnownFailure(checker, checker), still_fails) == conclusion
+
+
+def conclusion_of_half_a_fix(runs: Path, plan: Plan, failure: KnownFailure, still_fails: Callable[[Plan], bool]) -> str:
+    folder = RunFolder.create(runs, "raft", 1)
+    plan_file.write(folder, plan)
+    rate = failure_rate.FailureRate.of(failure, plan).model_copy(update={"tried": 12, "failed": 12})
     pool = HalfFixed(still_fails)
     pool.budget = Budget()
-    verification = Verification(folder, failure, PLAN, 0.95, old=rate)
+    verification = Verification(folder, failure, plan, 0.95, old=rate)
     verification.test_new_build(pool)
-    assert verification.conclusion == conclusion
+    return verification.conclusion
 
 
 def test_runs_that_are_undecided_as_often_as_before_need_no_more_passes(tmp_path: Path) -> None:
