@@ -221,6 +221,12 @@ def test_the_load_goes_on_until_a_rare_operation_is_served(tmp_path: Path, monke
     assert_pass(run(tmp_path, "nothing", load, expect=[{"works-again": {"within": 60}}], seed=2))
 
 
+def test_the_load_does_not_go_on_for_an_operation_that_it_never_makes(tmp_path: Path) -> None:
+    load = {"name": "read-write", "mix": {"read": 0, "write": 1}}
+    target = replace(ailing_stores.target("nothing"), every_node_serves=False)
+    assert_pass(run(tmp_path, "", load, target=target, expect=[{"works-again": {"within": PATIENCE_S}}]))
+
+
 def test_a_single_key_on_a_single_node_needs_no_probe(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delattr(Register, "probe")
     outcome = run(tmp_path, "nothing", {"name": "read-write", "keys": 1}, nodes=1, script=[kill(1)], time=2)

@@ -11,7 +11,7 @@ hide a loss from the final reads.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Collection, Coroutine, Iterator
+from collections.abc import Callable, Collection, Coroutine, Iterator, Mapping
 from functools import cached_property, partial
 from typing import Any
 
@@ -181,8 +181,10 @@ class Probes:
         return Reporting(replies, Continued(self._stuck, False, self.remembering(self._load.resumed(ctx))))
 
     def _until_served(self, kinds_of: Callable[[History], Collection[str]], limit_s: float) -> Generator:
+        """Continues the load until some kinds of operation are served. It awaits none that the load never makes."""
+
         def continued(ctx: Context) -> Liftable:
-            if not (kinds := frozenset(kinds_of(self._history()))):
+            if not (kinds := frozenset(kinds_of(self._history())) - _never_drawn(self._experiment.workload)):
                 return None
             return UntilServed(kinds, Remembering(self._load, self._load.resumed(ctx)))
 
@@ -323,6 +325,12 @@ def _not_served_since(history: History, since_ns: int) -> list[str]:
 
 def _not_served_since_heal(history: History) -> list[str]:
     return [f for f in _not_served_since(history, recovery.last_heal_ns(history)) if f not in _ONCE_PER_CLIENT]
+
+
+def _never_drawn(workload: object) -> set[str]:
+    """Returns the kinds of operation that have no share in a workload's mix. Only probes and final reads make them."""
+    mix = getattr(workload, "mix", None)
+    return {f for f, share in mix.items() if not share} if isinstance(mix, Mapping) else set()
 
 
 def _may_stop_for_good(history: History) -> bool:
