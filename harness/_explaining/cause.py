@@ -90,7 +90,7 @@ def _without_faults(cause: Cause, *, had_faults: bool) -> str:
         return f"Cause: {joined(needed)}. No other fault is needed."
     if needed is None:
         unusual = joined(cause["conditions"].values())
-        return f"No fault is needed. The run had {unusual}; the replays have not shown whether that matters."
+        return f"The run had {unusual}, and no replay has shown whether that matters. No other fault is needed."
     return "No fault is needed: the failure also occurs without any." if had_faults else "No fault is needed."
 
 

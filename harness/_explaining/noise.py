@@ -11,7 +11,7 @@ from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.observations import markers
 
 NOISE_IN_WORDS = {
-    STALLS: "threads that stall at system calls",
+    STALLS: "threads that stall for a moment",
     SPLITS: "TCP data that arrives in pieces",
     STAGGER: "held messages that arrive one by one",
 }
@@ -37,6 +37,9 @@ def place_in_words(option: str, place: Place) -> str:
 
 def _stall(place: Place) -> str:
     stall = f"a stall of {place['lasted_ns'] / 1e6:g} ms in a thread of {place['node']},"
+    if "instruction" in place:
+        where = f"at offset {place['instruction']:#x} of {place['file']}" if place.get("file") else "in generated code"
+        return f"{stall} before an atomic instruction, such as that of a lock, {where}"
     if "call" not in place:
         return f"{stall} at its start"
     moment = "at the end of" if place.get("was_woken") else "before"

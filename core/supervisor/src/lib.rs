@@ -31,7 +31,7 @@
 //! | `file_system` | The file system whose rules a power loss follows: `"ext4"` (the default) or `"unordered"`. |
 //! | `latency` | If `"exponential"`, latency is exponentially distributed, with the midpoint of `latency_us` as its mean. |
 //! | `stall` | `{"reads": 300, "ms": [10, 40]}`: the mean number of clock reads between stalls, and the range of their duration. Default: no stalls. Many bugs appear only when a thread stalls at the wrong moment. |
-//! | `noise` | `{"stalls": true, "splits": 20, "stagger_held": true}`: whether threads stall at system calls, whether TCP splits and joins writes, and whether held segments arrive at random times. A number allows only that many stalls or splits. The command `begin-noise` starts them. Default: none. |
+//! | `noise` | `{"stalls": true, "splits": 20, "stagger_held": true}`: whether threads stall at system calls and atomic instructions, whether TCP splits and joins writes, and whether held segments arrive at random times. A number allows only that many stalls or splits. The command `begin-noise` starts them. Default: none. |
 //! | `slack_us`, `call_ns` | The timer slack that is added to sleeps, and the virtual duration of a system call. Default: 1000 each. |
 //! | `compute_ms` | Limits the CPU time that a thread may use without a system call. The first preemption comes after `10 * compute_ms`, and makes the run nondeterministic. From then on, the limit is `compute_ms / 20` while other threads are runnable. A thread that is found spinning is preempted sooner, and deterministically. Default: 1000. |
 //! | `epoch_s` | The initial wall-clock time. Default: 2026-01-01. |

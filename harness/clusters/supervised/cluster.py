@@ -85,7 +85,8 @@ class ProgramsCluster(Cluster):
             machine. 0 disables stalls.
         stall_ms_min: Minimum duration of a thread stall.
         stall_ms_max: Maximum duration of a thread stall.
-        stall_calls: Whether threads also stall at system calls, for 1 to 32 ms. A number allows only that many stalls.
+        stall_threads: Whether threads also stall at system calls and atomic instructions, for 1 to 32 ms. A number
+            allows only that many stalls.
         split_writes: Whether TCP splits and joins the data that a node receives, at random places. A number allows
             only that many splits.
         stagger_held: Whether the TCP data that a fault has held back arrives at random times after the heal.
@@ -111,7 +112,7 @@ class ProgramsCluster(Cluster):
         stall_ms_max: float = 40.0,
         split_input: bool = False,
         file_system: str = "ext4",
-        stall_calls: bool | int = False,
+        stall_threads: bool | int = False,
         split_writes: bool | int = False,
         stagger_held: bool = False,
     ) -> None:
@@ -129,7 +130,7 @@ class ProgramsCluster(Cluster):
                 "ms": [one / 1000 for one in _range_us("stall", stall_ms_min, stall_ms_max)],
             },
             "noise": {
-                "stalls": _flag_or_count(STALLS, stall_calls),
+                "stalls": _flag_or_count(STALLS, stall_threads),
                 "splits": _flag_or_count(SPLITS, split_writes),
                 "stagger_held": flag(self.name, STAGGER, stagger_held),
             },

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NotRequired, Protocol, TypedDict, runtime_checkable
 
-STALLS, SPLITS, STAGGER = "stall_calls", "split_writes", "stagger_held"
+STALLS, SPLITS, STAGGER = "stall_threads", "split_writes", "stagger_held"
 OPTIONS = (STALLS, SPLITS, STAGGER)
 """The options of the cluster that turn each kind of noise on."""
 
@@ -36,12 +36,15 @@ class Place(TypedDict):
     peer: NotRequired[str]
     """The node at the other end of the connection."""
     call: NotRequired[str]
-    """The name of the system call, unless the thread stalled at its start."""
+    """The name of the system call, unless the thread stalled at its start or at an atomic instruction."""
     was_woken: NotRequired[bool]
     """Whether the call had blocked, and was about to return."""
     output: NotRequired[int]
     """The descriptor, if it is standard output or standard error."""
     file: NotRequired[str | None]
+    """The name of the file that the call used, or that holds the atomic instruction."""
+    instruction: NotRequired[int]
+    """The offset of the atomic instruction in `file`, or its address if no file holds it."""
 
 
 class Series(TypedDict):

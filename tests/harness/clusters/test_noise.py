@@ -26,6 +26,7 @@ AT = {"node": "api", "after_ns": 97_400_000, "lasted_ns": 16_000_000, "data": No
         (STALLS, {"call": "write", "output": 2, "data": "a\n…"}, r"before a `write` of `a\n…` on standard error"),
         (STALLS, {"call": "pread64", "file": "table.db"}, "before a `pread64` on table.db"),
         (STALLS, {"call": "read", "peer": "clients"}, "before a `read` on a connection with a client"),
+        (STALLS, {"instruction": 0x8C4E0, "file": "libc.so.6"}, "that of a lock, at offset 0x8c4e0 of libc.so.6"),
         (SPLITS, {"peer": "db", "delivered": "*0", "data": "\r\n"}, r"from db to api, between `*0` and `\r\n`"),
         (SPLITS, {"peer": "db", "delivered": "…"}, "a split of the TCP data from db to api"),
         (SPLITS, {"peer": "db", "delivered": "", "data": "`"}, r"TCP joined `\x60` from db to api with any later data"),
@@ -65,7 +66,7 @@ def test_a_run_counts_its_noise_and_describes_the_split_that_reaches_the_limit(t
     test = [{"name": "send", "command": [sys.executable, "-S", "sender.py"], "when": "once"}]
     (tmp_path / "echo.yaml").write_text(json.dumps({"roles": roles, "test": test}))
     target = target_files.expanded({"name": str(tmp_path / "echo.yaml")}, tmp_path)
-    cluster = {"name": "sim", "stall_calls": True, "split_writes": 3}
+    cluster = {"name": "sim", "stall_threads": True, "split_writes": 3}
     noise = noise_of(run(tmp_path / "runs", target=target, time="2s", cluster=cluster).history)
     assert noise[STALLS]["count"] > 3 and noise[STALLS]["last"] is None
     split = noise[SPLITS]["last"]

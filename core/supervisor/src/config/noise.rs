@@ -4,7 +4,7 @@ use serde_json::Value;
 
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
 pub struct Noise {
-    /// The greatest number of stalls at system calls, or `None` if the simulation has none.
+    /// The greatest number of stalls of threads, or `None` if the simulation has none.
     pub stalls: Option<u64>,
     /// The greatest number of times that TCP data is split or joined.
     pub splits: Option<u64>,

@@ -22,7 +22,7 @@ pub fn start_zygote(config: &Config) -> Result<(Zygote, bool), String> {
     let is_simulated = |number| has_containers && table::container_handler(number).is_some();
     let is_observed = |number| config.lookups && super::lookups::UNSCHEDULED.contains(&number);
     let is_free = |number| table::treatment(number) == Treatment::Kernel && !is_simulated(number);
-    let may_stall = |number| config.noise.stalls.is_some() && super::call_stalls::FILE_READS.contains(&number);
+    let may_stall = |number| config.noise.stalls.is_some() && super::stalls::FILE_READS.contains(&number);
     let mut filter = filter::program(|number| is_free(number) && !is_observed(number) && !may_stall(number));
     let needs_namespaces = config.nodes.iter().any(|node| node.image.is_some() || !node.mounts.is_empty());
     if config.namespaces || needs_namespaces {

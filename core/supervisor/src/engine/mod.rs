@@ -15,7 +15,6 @@
 #![deny(non_snake_case)]
 
 mod arch;
-mod call_stalls;
 mod capacity;
 mod changes;
 mod clock;
@@ -45,6 +44,7 @@ mod schedule;
 mod shortcuts;
 mod signals;
 mod snapshot;
+mod stalls;
 mod start;
 mod swept_threads;
 #[allow(non_upper_case_globals)] // system call constants keep their libc names
@@ -132,7 +132,7 @@ pub struct Engine {
     next_observation: u64,
     ending: Option<Ending>,
     stall_random: Random,
-    call_stalls: call_stalls::CallStalls,
+    stalls: stalls::Stalls,
     disk_random: Random,
     triggers: triggers::Triggers,
     _signal: WakingSignal,

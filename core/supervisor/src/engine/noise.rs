@@ -1,6 +1,6 @@
 //! Noise: the small variations in timing that every real machine has, and that are therefore no faults.
 //!
-//! Threads stall at system calls (`call_stalls`), TCP splits and joins writes (`world::tcp::splitting`), and the
+//! Threads stall (`stalls`), TCP splits and joins writes (`world::tcp::splitting`), and the
 //! segments that a fault has held back arrive at random times (`world::tcp::staggering`). Each kind has its own random
 //! stream. A run that is limited to its first stalls or splits is therefore unchanged until the next one would be due,
 //! and a bisection finds the last one that a failure needs.
@@ -45,6 +45,8 @@ pub struct Noise {
     /// The time at which the noise began.
     pub began: Option<u64>,
     pub stalls: Series,
+    /// The breakpoints for stalls at atomic instructions. Many are never reached.
+    pub watches: Series,
     pub splits: Series,
     pub staggers: Series,
 }
@@ -68,6 +70,7 @@ impl Engine {
             (&mut noise.stalls, settings.stalls),
             (&mut noise.splits, settings.splits),
             (&mut noise.staggers, settings.staggers_held.then_some(u64::MAX)),
+            (&mut noise.watches, settings.stalls),
         ];
         for (stream, (series, limit)) in (0..).zip(kinds) {
             series.random = Some(Random::stream(seed, stream));

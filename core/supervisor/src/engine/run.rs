@@ -152,6 +152,14 @@ impl Engine {
                 self.clock.advance_to(self.clock.now() + PREEMPTION_COST);
                 true
             }
+            Notice::AtAtomic(tid, address) => {
+                self.register_new_threads();
+                let stalls = self.stall_at_atomic(tid, address);
+                if !stalls {
+                    self.channel.release(tid);
+                }
+                stalls
+            }
             Notice::Stuck(tid) => {
                 let process = self.threads.get(&tid).map(|thread| thread.process);
                 let program = process.map_or("a program", |process| &self.processes[process].program);
@@ -235,6 +243,7 @@ impl Engine {
         self.world.enter_thread(tid, is_client_program || owner.program.starts_with(super::control::COMMAND));
         let outcome = match state {
             State::Held => {
+                self.watch_atomics(tid);
                 self.mark_running(tid);
                 self.allow_shortcuts();
                 self.channel.release(tid);
@@ -271,6 +280,9 @@ impl Engine {
         if !matches!(outcome, Ok(Answered(_))) {
             self.allow_shortcuts();
         }
+        if matches!(outcome, Ok(Return(_))) {
+            self.watch_atomics(tid);
+        }
         let goes = match outcome {
             Ok(Answered(_)) => true,
             Ok(Return(value)) => self.listener.answer(call.id, Ok(value)),
@@ -305,7 +317,7 @@ impl Engine {
         self.channel.is_harness_starting.store(self.is_harness_starting(), SeqCst);
         self.channel.running.store(tid as u64, SeqCst);
         if let Some(thread) = self.threads.get_mut(&tid) {
-            (thread.state, thread.is_signalled) = (State::Running, false);
+            (thread.state, thread.has_run, thread.is_signalled) = (State::Running, true, false);
         }
     }
 }

@@ -13,7 +13,7 @@ pub enum Pause {
     Process(usize),
     /// The sweep of requests has stalled the thread with this ID.
     Thread(i32),
-    /// The thread with this ID has stalled at a system call by chance.
+    /// The thread with this ID has stalled by chance.
     Stalled(i32),
     /// The thread with this ID waits for its node's virtual CPU.
     Working(i32),

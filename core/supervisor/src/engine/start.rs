@@ -99,7 +99,7 @@ impl Engine {
             next_observation: 0,
             ending: None,
             stall_random: Random::stream(config.seed, STALLS_STREAM),
-            call_stalls: Default::default(),
+            stalls: Default::default(),
             disk_random: Random::stream(config.seed, DISKS_STREAM),
             triggers: Default::default(),
             zygote,

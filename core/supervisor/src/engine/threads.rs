@@ -60,6 +60,7 @@ pub struct Thread {
     pub order: usize,
     pub call: Call,
     pub state: State,
+    pub has_run: bool,
     pub wait: WaitFor,
     /// The number of times that the thread has blocked. Timeouts and wakeups carry this number, so that stale ones can
     /// be ignored.
@@ -110,6 +111,7 @@ impl Thread {
             order,
             call: Call::default(),
             state: State::Held,
+            has_run: false,
             wait: WaitFor::Time(0),
             waits: 0,
             deadline: None,

@@ -1,17 +1,25 @@
-// Two threads increment a counter, and make the system call that argv[1] names between their read and their write.
+// Two threads increment a counter, and call the function that argv[1] names between their read and their write.
 #include "show.h"
 
 #define ROUNDS 200
 
 static volatile int counter;
-static int file, is_pread;
+static int file;
+static const char *gap;
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+
+static void pass_gap(void) {
+    char byte;
+    if (!strcmp(gap, "write")) write(file, "replacing", 9);
+    if (!strcmp(gap, "pread")) pread(file, &byte, 1, 0);
+    if (!strcmp(gap, "lock")) pthread_mutex_lock(&lock), pthread_mutex_unlock(&lock);
+}
 
 static void *increment(void *pause_us) {
-    char byte;
     for (int round = 0; round < ROUNDS; round++) {
         usleep((long)pause_us);
         int value = counter;
-        is_pread ? pread(file, &byte, 1, 0) : write(file, "replacing", 9);
+        pass_gap();
         counter = value + 1;
     }
     return NULL;
@@ -28,7 +36,7 @@ int main(int count, char **words) {
     char reply[4096];
     pthread_t threads[2];
     file = open("journal", O_RDWR | O_CREAT, 0600);
-    is_pread = !strcmp(words[1], "pread");
+    gap = words[1];
     connect(fileno(control), (void *)&supervisor, sizeof supervisor);
     ask(control, "{\"do\": \"begin-noise\", \"seed\": 1}", reply, sizeof reply);
     for (long i = 0; i < 2; i++) pthread_create(&threads[i], NULL, increment, (void *)(1000 + 370 * i));

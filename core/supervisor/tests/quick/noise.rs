@@ -1,4 +1,4 @@
-//! Tests of noise: stalls at system calls, splits of TCP data, and the arrival of held segments.
+//! Tests of noise: stalls of threads, splits of TCP data, and the arrival of held segments.
 use crate::support::{chance, compile, is_possible, python, Folder, Simulation};
 use serde_json::{json, Value};
 
@@ -14,7 +14,14 @@ fn a_bisection_finds_the_stall_that_loses_an_update() {
     }
     let folder = Folder::new("noise-stalls");
     let program = compile("unlocked", &folder);
-    for (argument, call, data) in [("write", "write", json!("replacing")), ("pread", "pread64", Value::Null)] {
+    let mut places = vec![
+        ("write", json!({"call": "write", "file": "journal", "data": "replacing"})),
+        ("pread", json!({"call": "pread64", "file": "journal", "data": null})),
+    ];
+    if cfg!(target_arch = "x86_64") {
+        places.push(("lock", json!({"call": null, "file": "libc.so.6", "data": null})));
+    }
+    for (argument, place) in places {
         let with = |stalls| Simulation::of(&folder, 1, &[&program, argument]).with("noise", json!({"stalls": stalls}));
         assert_eq!(parsed(with(json!(false)).run())["lost"], 0);
         let all = parsed(with(json!(true)).run_twice());
@@ -23,7 +30,8 @@ fn a_bisection_finds_the_stall_that_loses_an_update() {
         let run = |limit: u64| parsed(with(json!(limit)).run());
         let fewest = Vec::from_iter(0..=count).partition_point(|limit| run(*limit)["lost"] == 0);
         let last = &run(fewest as u64)["noise"]["ok"]["stalls"]["last"];
-        assert_eq!((&last["call"], &last["file"], &last["data"]), (&json!(call), &json!("journal"), &data), "{last}");
+        assert!(["call", "file", "data"].iter().all(|field| last[field] == place[field]), "{last}");
+        assert_eq!(last["instruction"].is_u64(), argument == "lock", "{last}");
     }
 }
 

@@ -93,7 +93,7 @@ def test_a_target_file_gets_them_too(tmp_path: Path) -> None:
     cuts = [options_of(plan, "power")[0] for plan in drawn if "power" in plan.families]
     assert len(cuts) / 2 < sum("sync_setup" in options for options in cuts) < len(cuts)
     assert len({plan.cluster.options.get("stall_reads") for plan in drawn}) > 2
-    for noise in ("stall_calls", "split_writes", "stagger_held"):
+    for noise in ("stall_threads", "split_writes", "stagger_held"):
         assert {plan.cluster.options.get(noise) for plan in drawn} == {True, None}
 
 

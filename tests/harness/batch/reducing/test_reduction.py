@@ -175,7 +175,7 @@ def test_only_the_conditions_that_a_failure_needs_are_named(options, guilty, sen
     assert all(plan.cluster.options["stall_reads"] == 0 for plan in system.plans)
 
 
-NOISY = PluginSpec(name="sim", options={"stall_calls": True, "split_writes": True, "stagger_held": True})
+NOISY = PluginSpec(name="sim", options={"stall_threads": True, "split_writes": True, "stagger_held": True})
 
 
 class Stalling(System):
@@ -186,7 +186,7 @@ class Stalling(System):
         self._passes_are_counted = passes_are_counted
 
     def _stalls(self, plan: Plan) -> int:
-        limit = plan.cluster.options.get("stall_calls", 0)
+        limit = plan.cluster.options.get("stall_threads", 0)
         return 200 if limit is True else limit
 
     def of(self, plans: Iterable[Plan]) -> Iterator[Attempt]:
@@ -194,21 +194,21 @@ class Stalling(System):
             count = self._stalls(attempt.plan)
             last = {"node": "n1", "after_ns": count * 10**6, "lasted_ns": 10**6, "data": None, "call": "fsync"}
             doubt = "ended in an outage" if count == 36 and not self._passes_are_counted else ""
-            yield replace(attempt, noise={"stall_calls": {"count": count, "last": last}}, doubt=doubt)
+            yield replace(attempt, noise={"stall_threads": {"count": count, "last": last}}, doubt=doubt)
 
 
 @pytest.mark.parametrize(
     ("passes_are_counted", "words"),
     [
         (True, "a stall of 1 ms in a thread of n1, before a `fsync` (at 0.037 s)"),
-        (False, "threads that stall at system calls"),
+        (False, "threads that stall for a moment"),
     ],
 )
 def test_a_stall_is_named_only_if_the_replay_without_it_passed(passes_are_counted, words) -> None:
     reduction = reduced(Stalling(passes_are_counted), reduction_of(plan_with(1).model_copy(update={"cluster": NOISY})))
     assert conclusion(reduction.cause, [], []) == f"Cause: {words}. No other fault is needed."
-    assert reduction.smallest.plan.cluster.options == {"stall_calls": 37}
-    assert reduction.rate.plan_of(reduction.recorded.plan).cluster.options == {"stall_calls": True}
+    assert reduction.smallest.plan.cluster.options == {"stall_threads": 37}
+    assert reduction.rate.plan_of(reduction.recorded.plan).cluster.options == {"stall_threads": True}
 
 
 def test_needless_noise_is_left_out_of_the_smallest_run() -> None:

@@ -3,6 +3,7 @@
 //! | name | contents |
 //! | --- | --- |
 //! | `abi` | The `libc` crate with the names of all system calls, and the layouts and numbers that differ |
+//! | `breakpoints` | Hardware breakpoints, and the recognition of atomic instructions |
 //! | `clock_code` | The machine code with which programs read the virtual clock |
 //! | `cpu` | The CPU that programs see |
 //! | `instructions` | Trapping, emulating and single-stepping instructions |
@@ -13,7 +14,23 @@
 #[cfg_attr(target_arch = "x86_64", path = "x86_64/mod.rs")]
 mod native;
 
-pub use native::{abi, clock_code, cpu, instructions, sites, vdso, with_traps, KnownPrograms};
+pub use native::{abi, breakpoints, clock_code, cpu, instructions, sites, vdso, with_traps, KnownPrograms};
+
+/// The kinds of instruction that the tracer tells apart when it single-steps a thread to find the atomic ones.
+#[derive(Debug, PartialEq)]
+#[cfg_attr(target_arch = "aarch64", allow(dead_code))]
+pub enum Instruction {
+    Atomic,
+    SystemCall {
+        length: u64,
+    },
+    /// An instruction that copies or fills memory. It would take a step for each byte.
+    Repeated {
+        length: u64,
+    },
+    Unsteppable,
+    Other,
+}
 
 /// The general registers of a stopped thread. Each architecture implements this trait for `user_regs_struct`.
 pub trait GeneralRegisters {

@@ -13,9 +13,9 @@ pub use host::{container_files, Identity, Limits, SYS_FILES};
 pub use processes::semaphores::Semaphores;
 pub use refusals::{Death, Refusals, Request};
 
-use super::call_stalls::FILE_READS;
 use super::clock::code::STALL;
 use super::kernel::{baseline, listener::Call};
+use super::stalls::FILE_READS;
 use super::threads::WaitFor;
 use super::zygote::{ATTACH_STDIO, NEXT_PROGRAM};
 use super::Engine;

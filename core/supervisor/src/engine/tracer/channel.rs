@@ -20,6 +20,8 @@ pub enum Notice {
     Exited(i32, i32),
     /// The tracer has stopped a thread that computed for too long without a system call.
     Preempted(i32),
+    /// The tracer has stopped a thread before the atomic instruction at this address.
+    AtAtomic(i32, u64),
     /// A thread is blocked in the kernel on something outside the simulation.
     Stuck(i32),
     /// The tracer has stopped a thread of a PID 1, which must die of this signal.
@@ -65,6 +67,7 @@ pub struct Channel {
     /// Whether the harness is the only program so far, and has one thread.
     pub is_harness_starting: AtomicBool,
     pub interrupts: super::interrupts::Interrupts,
+    pub atomics: super::atomics::Atomics,
 }
 
 impl Channel {
@@ -86,6 +89,7 @@ impl Channel {
             others_wait: AtomicBool::new(false),
             is_harness_starting: AtomicBool::new(false),
             interrupts: Default::default(),
+            atomics: Default::default(),
         }
     }
     fn state(&self) -> MutexGuard<'_, State> {

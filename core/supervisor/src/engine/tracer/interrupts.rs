@@ -3,9 +3,10 @@
 //!
 //! If the interrupted thread is blocked in an emulated call, it stops when the call returns. The thread stops before it
 //! handles any signal.
+use super::atomics::{Walk, Watch};
 use super::channel::{Channel, Notice};
 use super::spinning::{Finding, Inspection};
-use super::{registers, resume, Tracer};
+use super::{registers, resume, single_step, Tracer};
 use crate::engine::arch::GeneralRegisters;
 use crate::engine::collections::VecMap;
 use crate::engine::kernel::memory;
@@ -35,6 +36,8 @@ pub enum Action {
     Inspect(u64),
     /// Preempts the thread, whether or not it is spinning. As in `Inspect`, the field holds `Channel::resumptions`.
     Preempt(u64),
+    /// Resumes the thread with a watch for atomic instructions. Any other action of the main loop takes precedence.
+    Watch(Watch),
 }
 
 enum Stage {
@@ -43,6 +46,15 @@ enum Stage {
     /// injection.
     Suspended(Box<user_regs_struct>),
     Stepping(Inspection),
+    /// The thread makes one step of a walk; see `atomics`.
+    Walking(Walk),
+}
+
+impl Stage {
+    /// Returns whether the watchdog has begun this stage, at a moment that varies between runs.
+    fn is_of_watchdog(&self) -> bool {
+        matches!(self, Stage::Interrupted(Action::Inspect(_) | Action::Preempt(_)) | Stage::Stepping(_))
+    }
 }
 
 #[derive(Default)]
@@ -92,6 +104,7 @@ impl Channel {
                     let is_running = self.running.load(SeqCst) == tid as u64 && self.resumptions.load(SeqCst) == turn;
                     is_running && !state.stages.contains_key(&tid)
                 }
+                Action::Watch(_) => state.stages.get(&tid).is_none_or(Stage::is_of_watchdog),
                 _ => true,
             };
             // SAFETY: `PTRACE_INTERRUPT` takes no pointers.
@@ -124,6 +137,12 @@ impl Tracer {
                 inspection.end(tid);
                 return self.handle_interrupt(tid, signal, event);
             }
+            Some(Stage::Walking(left)) if event == 0 && signal == SIGTRAP => self.walk(tid, left),
+            // The watchdog's interrupt has arrived late, before the step.
+            Some(Stage::Walking(left)) if is_interrupt => {
+                self.expect_step_of_walk(tid, left);
+                single_step(tid);
+            }
             Some(Stage::Suspended(before)) if event == 0 => {
                 // An ignored signal may be discarded before the thread has made the call. Only the call can deliver a
                 // signal that the thread blocks.
@@ -142,6 +161,18 @@ impl Tracer {
     }
     fn enter(&self, tid: i32, stage: Stage) {
         self.channel.interrupts.state().stages.insert(tid, stage);
+    }
+    pub(super) fn expect_step_of_walk(&self, tid: i32, left: Walk) {
+        self.enter(tid, Stage::Walking(left));
+    }
+    /// Ends what the watchdog has begun with a thread that has stopped for another reason.
+    pub(super) fn end_inspection(&self, tid: i32) {
+        let mut state = self.channel.interrupts.state();
+        if state.stages.get(&tid).is_some_and(Stage::is_of_watchdog) {
+            if let Some(Stage::Stepping(inspection)) = state.stages.remove(&tid) {
+                inspection.end(tid);
+            }
+        }
     }
 
     fn perform(&self, tid: i32, action: Action) {
@@ -162,6 +193,7 @@ impl Tracer {
             Action::Clear { address, length } => drop(memory::write(tid, address, &vec![0; length])),
             Action::Inspect(_) if !before.is_in_call(tid) => return self.inspect(tid, Inspection::begin(tid)),
             Action::Preempt(_) if !before.is_in_call(tid) => return self.preempt(tid, false),
+            Action::Watch(watch) => return self.begin_watch(tid, watch),
             _ => {}
         }
         resume(tid);

@@ -3,6 +3,7 @@
 //! The tracer prepares each program after `execve` (see `setup`), emulates reads of the CPU's counter and ID, and
 //! reaps exited threads. It also stops new threads, and parents that return from `vfork`, so that only one thread runs
 //! at a time. System calls never cause a ptrace stop. The main loop communicates with the tracer through `channel`.
+pub mod atomics;
 pub mod channel;
 pub mod injector;
 pub mod interrupts;
@@ -69,7 +70,7 @@ impl Tracer {
         }
         seized(Ok(()));
         loop {
-            self.channel.resume_released(resume);
+            self.channel.resume_released(|tid| self.resume_held(tid));
             self.channel.send_interrupts();
             self.channel.run_job();
             let has_notices = self.channel.announce();
@@ -85,6 +86,7 @@ impl Tracer {
                     self.free.remove(&tid);
                     self.stopped.remove(&tid);
                     self.channel.interrupts.forget(tid);
+                    self.channel.atomics.forget(tid);
                     self.channel.exited(tid, status);
                 }
             }
@@ -92,7 +94,8 @@ impl Tracer {
     }
 
     fn stop(&mut self, tid: i32, signal: c_int, event: c_int) {
-        if self.handle_interrupt(tid, signal, event) {
+        let is_trap = event == 0 && signal == SIGTRAP;
+        if is_trap && self.handle_breakpoint(tid) || self.handle_interrupt(tid, signal, event) {
             return;
         }
         match event {
@@ -155,6 +158,11 @@ impl Tracer {
 
 fn resume(tid: i32) {
     resume_with_signal(tid, 0);
+}
+
+fn single_step(tid: i32) {
+    // SAFETY: `PTRACE_SINGLESTEP` takes no pointers.
+    unsafe { ptrace(PTRACE_SINGLESTEP, tid, 0, 0) };
 }
 
 fn resume_with_signal(tid: i32, signal: c_int) {

@@ -3,7 +3,7 @@
 //! A spinning thread repeats the same states, whereas a computation keeps reaching new ones. The tracer always stops a
 //! spinning thread at the same point of its cycle. The preemption is therefore deterministic, however many iterations
 //! have run. A loop that counts its iterations never repeats a state, so it is treated as a computation.
-use super::registers;
+use super::{registers, single_step};
 use crate::engine::arch::{instructions, GeneralRegisters};
 use crate::engine::kernel::memory;
 use libc::*;
@@ -48,8 +48,7 @@ impl Inspection {
     pub fn step(&mut self, tid: i32) -> Option<Finding> {
         let finding = state_of(tid).map_or(Some(Finding::Progresses), |state| self.add(state));
         if finding.is_none() {
-            // SAFETY: `PTRACE_SINGLESTEP` takes no pointers.
-            unsafe { ptrace(PTRACE_SINGLESTEP, tid, 0, 0) };
+            single_step(tid);
         }
         finding
     }

@@ -9,7 +9,7 @@ pub enum Event {
         tid: i32,
         wait: u64,
     },
-    /// A thread that has stalled at a system call may run again.
+    /// A thread that has stalled by chance may run again.
     EndOfStall {
         tid: i32,
     },

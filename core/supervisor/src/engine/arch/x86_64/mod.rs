@@ -1,5 +1,6 @@
 //! The x86-64 architecture.
 pub mod abi;
+pub mod breakpoints;
 pub mod clock_code;
 pub mod cpu;
 mod decoder;

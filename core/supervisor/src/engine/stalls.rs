@@ -1,9 +1,11 @@
-//! Stalls of threads at system calls, as when the kernel gives their processor to another program.
+//! Stalls of threads at system calls and atomic instructions, as when the kernel gives their processor to another
+//! program.
 //!
 //! Without them, a thread keeps running through every call that does not block, and no other thread gets between the
 //! steps of its request. Most calls are polls and reads, however, and stalling them all would only starve the load.
-//! Each *place* therefore gets about the same number of stalls, no matter how often threads pass it.
-use super::arch::abi::*;
+//! Each *place* therefore gets about the same number of stalls, no matter how often threads pass it. A thread passes an
+//! atomic instruction only if the tracer happens to watch for it there; see `tracer::atomics`.
+use super::arch::{abi::*, breakpoints};
 use super::clock::MILLISECOND;
 use super::collections::VecMap;
 use super::kernel::memory;
@@ -12,6 +14,7 @@ use super::noise::{pause, quoted, QUOTED_BYTES};
 use super::schedule::Pause;
 use super::syscalls::table;
 use super::threads::{State, Thread};
+use super::tracer::{atomics::Walk, atomics::Watch, interrupts::Action, mappings, mappings::Mapping};
 use super::world::event_queue::Event;
 use super::world::object::Kind;
 use super::Engine;
@@ -33,6 +36,14 @@ const CHANCE_MAX: f64 = 0.5;
 const TIME_PER_STALL: u64 = 3;
 /// The time by which a node may be ahead of that share. The nearer it is to this limit, the rarer its stalls become.
 const BURST: u64 = 200 * MILLISECOND;
+/// The mean time between two watches for atomic instructions on a node. Most do not end in a stall.
+const WATCH_PERIOD: u64 = 10 * MILLISECOND;
+/// The share of the watches that look for more sites, while steps are left. The others use the known sites.
+const WALKS: f64 = 0.1;
+/// A walk may begin during the first steps of a run, and later if the walks have taken one step for every so many turns
+/// of threads. A step costs about as much as a turn.
+const FIRST_STEPS: u64 = 5000;
+const TURNS_PER_STEP: u64 = 20;
 
 const WRITES: [i64; 3] = [SYS_write, SYS_pwrite64, SYS_sendto];
 const GATHERED_WRITES: [i64; 2] = [SYS_writev, SYS_pwritev];
@@ -50,6 +61,8 @@ enum Moment {
     Before(i32),
     /// The call with this number has blocked, and the thread was woken.
     Woken(i32),
+    /// The thread is about to execute the atomic instruction at this address.
+    Atomic(u64),
 }
 
 /// What a call's descriptor refers to.
@@ -68,10 +81,13 @@ type Place = (Moment, Option<Object>);
 struct NodeStalls {
     /// The number of times that threads have passed each place.
     passes: BTreeMap<Place, u64>,
-    /// The end of the latest stall. A node has one at a time, so that a race is blamed on the right one.
+    /// The end of the latest stall. A node has one at a time, so that a race is blamed on the right one. Only a new
+    /// thread may stall meanwhile, or threads would begin in the order of their creation while their creator stalls.
     stalled_until: u64,
     /// The time by which the stalls so far will be within the node's share.
     balanced_at: u64,
+    /// The number of times that a watch could have begun.
+    turns: u64,
 }
 
 impl NodeStalls {
@@ -79,29 +95,86 @@ impl NodeStalls {
     fn chance(&mut self, place: Place, now: u64, elapsed: u64) -> f64 {
         let passes = self.passes.entry(place).or_default();
         *passes += 1;
-        if now <= self.stalled_until {
+        if now <= self.stalled_until && place.0 != Moment::Start {
             return 0.0;
         }
         let wanted = (elapsed / PERIOD + FIRST_PERIODS) as f64 / *passes as f64;
         let room = 1.0 - self.balanced_at.saturating_sub(now) as f64 / BURST as f64;
-        (wanted * room).min(CHANCE_MAX)
+        // Only the watched thread notices an atomic instruction, so the others pass it in any case.
+        (wanted * room).min(if matches!(place.0, Moment::Atomic(_)) { 1.0 } else { CHANCE_MAX })
+    }
+    /// Counts a turn of a thread, and returns the probability of a watch for atomic instructions.
+    fn chance_of_watch(&mut self, elapsed: u64) -> f64 {
+        self.turns += 1;
+        ((elapsed / WATCH_PERIOD + FIRST_PERIODS) as f64 / self.turns as f64).min(CHANCE_MAX)
     }
     fn add(&mut self, now: u64, duration: u64) {
-        self.stalled_until = now + duration;
+        self.stalled_until = self.stalled_until.max(now + duration);
         self.balanced_at = self.balanced_at.max(now) + TIME_PER_STALL * duration;
     }
 }
 
 #[derive(Default)]
-pub struct CallStalls(VecMap<usize, NodeStalls>);
+pub struct Stalls(VecMap<usize, NodeStalls>);
 
 impl Engine {
     /// Decides whether thread `tid`, whose turn has come, stalls instead. If so, suspends it and returns `true`.
     pub(super) fn stall_at_call(&mut self, tid: i32) -> bool {
         let (Some(_), Some(thread)) = (self.world.noise.stalls.random(), self.threads.get(&tid)) else { return false };
-        let (node, now) = (self.processes[thread.process].node, self.clock.now());
         let Some(place) = self.place_of(thread) else { return false };
-        let (noise, stalls) = (&mut self.world.noise, self.call_stalls.0.entry(node).or_default());
+        self.stall_by_chance(tid, place)
+    }
+
+    /// May have the tracer watch for atomic instructions of thread `tid`, which is about to start or to get the result
+    /// of its call.
+    pub(super) fn watch_atomics(&mut self, tid: i32) {
+        match self.choose_watch(tid) {
+            Some(watch) if self.threads[&tid].state == State::Held => self.channel.atomics.prepare(tid, watch),
+            Some(watch) => self.channel.interrupt(tid, Action::Watch(watch)),
+            None => {}
+        }
+    }
+
+    fn choose_watch(&mut self, tid: i32) -> Option<Watch> {
+        self.world.noise.stalls.random()?;
+        let thread = self.threads.get(&tid)?;
+        let process = &self.processes[thread.process];
+        if !breakpoints::ARE_SUPPORTED || process.threads_made == 1 || thread.is_signalled {
+            return None;
+        }
+        self.place_of(thread)?;
+        let (noise, now) = (&mut self.world.noise, self.clock.now());
+        let stalls = self.stalls.0.entry(process.node).or_default();
+        let chance = stalls.chance_of_watch(now - noise.began?);
+        let random = noise.watches.random()?;
+        // A thread is alone after `execve`, when the tracer waits for its calls and cannot take an interrupt.
+        let is_other = |other: &Thread| other.process == thread.process && other.tid != tid;
+        if !random.bernoulli(chance) || !self.threads.values().any(is_other) {
+            return None;
+        }
+        let sites = self.channel.atomics.sites_of(tid);
+        let turns: u64 = self.stalls.0.values().map(|node| node.turns).sum();
+        let may_walk = self.channel.atomics.steps() < FIRST_STEPS + turns / TURNS_PER_STEP;
+        if may_walk && (sites.is_empty() || random.bernoulli(WALKS)) {
+            return Some(Watch::Walk(Walk::NEW));
+        }
+        sites.get(random.within((0, sites.len() as u64)) as usize).copied().map(Watch::Stop)
+    }
+
+    /// Decides whether the running thread `tid`, which the tracer has stopped at `address`, stalls there. If so, suspends
+    /// it and returns `true`.
+    pub(super) fn stall_at_atomic(&mut self, tid: i32, address: u64) -> bool {
+        let stalls = self.threads.contains_key(&tid) && self.stall_by_chance(tid, (Moment::Atomic(address), None));
+        if let Some(thread) = self.threads.get_mut(&tid).filter(|_| stalls) {
+            thread.state = State::Held;
+        }
+        stalls
+    }
+
+    fn stall_by_chance(&mut self, tid: i32, place: Place) -> bool {
+        let thread = &self.threads[&tid];
+        let (node, now) = (self.processes[thread.process].node, self.clock.now());
+        let (noise, stalls) = (&mut self.world.noise, self.stalls.0.entry(node).or_default());
         let elapsed = now - noise.began.unwrap_or(now);
         let Some(random) = noise.stalls.random() else { return false };
         if !random.bernoulli(stalls.chance(place, now, elapsed)) {
@@ -126,7 +199,7 @@ impl Engine {
             return None;
         }
         let moment = match thread.state {
-            State::Held if thread.call.id == 0 => return Some((Moment::Start, None)),
+            State::Held if !thread.has_run => return Some((Moment::Start, None)),
             State::Called | State::Answered(_) if thread.has_waited => Moment::Woken(thread.call.number),
             State::Called => Moment::Before(thread.call.number),
             _ => return None,
@@ -150,10 +223,16 @@ impl Engine {
 
     fn describe_stall(&self, thread: &Thread, (moment, object): Place, elapsed: u64, duration: u64) -> Value {
         let node = &self.world.nodes[self.processes[thread.process].node].name;
-        let mut stall = json!({"node": node, "after_ns": elapsed, "lasted_ns": duration});
+        let mut stall = json!({"node": node, "after_ns": elapsed, "lasted_ns": duration, "data": null});
+        if let Moment::Atomic(address) = moment {
+            let (file, offset) = origin_of(thread.tid, address).unzip();
+            stall["file"] = file.into();
+            stall["instruction"] = offset.unwrap_or(address).into();
+        }
         if let Moment::Before(number) | Moment::Woken(number) = moment {
             stall["call"] = table::name(number.into()).into();
             stall["was_woken"] = thread.has_waited.into();
+            stall["data"] = written(thread).as_deref().map(quoted).into();
         }
         match object {
             Some(Object::Output(number)) => stall["output"] = number.into(),
@@ -161,9 +240,15 @@ impl Engine {
             Some(Object::File) => stall["file"] = file_name(thread).into(),
             Some(Object::Other) | None => {}
         }
-        stall["data"] = written(thread).as_deref().map(quoted).into();
         stall
     }
+}
+
+/// Returns the name of the file that holds the code at `address`, and the offset there. Generated code has no file.
+fn origin_of(tid: i32, address: u64) -> Option<(String, u64)> {
+    let holds_code = |mapping: &Mapping| mapping.inode != 0 && (mapping.start..mapping.end).contains(&address);
+    let mapping = mappings::of(tid).ok()?.into_iter().find(holds_code)?;
+    Some((mapping.name.rsplit('/').next()?.into(), address - mapping.start + mapping.offset))
 }
 
 /// Returns the name of the file that a call uses. Its directory and its inode would vary between runs.
