@@ -88,7 +88,7 @@ def _moment(found: Explanation) -> Iterator[str]:
             f"with other seeds, {before} failed from the first time, and {after} from the second."
         )
     elif after:
-        yield f"The failure needs no rare timing: with the same faults and other requests, {after} failed."
+        yield f"The failure is not rare: with the same faults and other requests, {after} failed."
     elif before:
         yield (
             f"The failure was still unlikely at {before.at_s:.3f} s: when the run continued from there with other "
