@@ -40,7 +40,7 @@ from splitbrain.harness.batch.campaign.replays import _reduce_failures, _reserve
 from splitbrain.harness.contracts._cost import Cost
 from splitbrain.harness.contracts._documents.fields import Json
 from splitbrain.harness.contracts._no_claim import NO_CLAIM
-from splitbrain.harness.contracts.errors import HarnessError
+from splitbrain.harness.contracts.errors import HarnessError, UsageError
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging._failures.start_errors import NEVER_STARTED, blame
 from splitbrain.harness.running.planning.plan import Plan
@@ -264,12 +264,17 @@ class Runner:
         for done in self._each(plans, None, self._settings):
             self._record(self._run_log.measuring_run_of(done, schedule), done)
 
-    def try_out(self, plans: Sequence[Plan], observe: Observe[_Seen]) -> list[_Seen | None]:
-        """Like `measure`, but the runs are neither recorded nor saved, and do not wait for a recovery."""
+    def try_out(
+        self, plans: Sequence[Plan], observe: Observe[_Seen], rejected: _Seen | None = None
+    ) -> list[_Seen | None]:
+        """Like `measure`, but the runs are neither recorded nor saved, and do not wait for a recovery.
+
+        `rejected` stands for a run that ends with a usage error, as when the client cannot read the replies.
+        """
         seen: list[_Seen | None] = [None] * len(plans)
         for done in self._each(plans, observe, replace(self._settings, keeping=Keep.NONE, recovery_s=0)):
             self.unrecorded += 1
-            seen[done.tag.seed] = _seen_by(observe, done)
+            seen[done.tag.seed] = rejected if isinstance(done.failure, UsageError) else _seen_by(observe, done)
         return seen
 
     def execute(

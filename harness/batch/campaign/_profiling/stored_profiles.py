@@ -66,10 +66,11 @@ def completed(
     With `again`, a simulated target gets all of them. Real runs are not cached, and would never get any further.
     """
 
-    def readings_of(target: str, batch: Batch) -> Sequence[Readings | None]:
-        profiles[target] = batch.known  # without an estimate, a run that overruns would not be ended
+    def readings_of(menu: SearchSpace, batch: Batch) -> Sequence[Readings | None]:
+        profiles[menu.target.name] = batch.known  # without an estimate, a run that overruns would not be ended
         if batch.is_trial:
-            return runner.try_out(batch.plans, Instruments)
+            rejected = Readings(menu.system_with(1), is_flawless=False, wall_s=0)
+            return runner.try_out(batch.plans, Instruments, rejected)
         return runner.measure(batch.plans, Instruments, batch.intents)
 
     runner.profiles = profiles = stored(menus, recorder.read())
@@ -80,7 +81,7 @@ def completed(
         elif known and not known.pending:
             continue
         batches = first_runs(menu, known or Profile(first_seed=first_seed))
-        profile = conduct(batches, partial(readings_of, menu.target.name))
+        profile = conduct(batches, partial(readings_of, menu))
         profiles[menu.target.name] = profile
         if profile.services and profile != known and not runner.has_mistake:
             entry: ProfileEntry = {

@@ -11,6 +11,7 @@ from types import SimpleNamespace
 import pytest
 
 from splitbrain.harness.batch._judged_runs.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch._workers.worker_processes import Done
 from splitbrain.harness.batch.campaign._costs import (
     PYTHON,
     RUN_MAX,
@@ -30,6 +31,8 @@ from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._profiling.readings import Instruments, Readings, profile_of
 from splitbrain.harness.batch.campaign._recording.record import Recorder
 from splitbrain.harness.batch.campaign._search.search_space import Bounds, SearchSpace, menu
+from splitbrain.harness.batch.campaign.runner import Settings, running
+from splitbrain.harness.contracts.errors import ClusterError, Unsupported
 from splitbrain.harness.contracts.operation import PHASE, Operation, Type
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning._resolving.experiment import resolve
@@ -180,3 +183,13 @@ def test_a_system_that_syncs_loses_the_unsynced_files_of_its_first_start(tmp_pat
     [power_loss] = first_start(space, Profile(syncing=("",))).plan.script
     assert (power_loss.family, power_loss.options["loses"]) == ("power", "all")
     assert "sync_setup" not in power_loss.options and first_start(space, Profile(syncing=())) is None
+
+
+def test_a_trial_whose_replies_cannot_be_read_has_a_result_unlike_one_that_broke(tmp_path: Path, monkeypatch) -> None:
+    plan = rehearsal(SETS, "set", 1).plan
+    failures = [Unsupported("none of 5 responses held a result"), ClusterError("the disk is full")]
+    ended = [Done(SimpleNamespace(seed=place), failure=failure) for place, failure in enumerate(failures)]
+    rejected = Readings(SETS.system_with(1), is_flawless=False, wall_s=0)
+    with Recorder(tmp_path, "sets") as recorder, running([SETS], recorder, Settings(tmp_path, 1), print) as runner:
+        monkeypatch.setattr(runner, "_each", lambda *_: ended)
+        assert runner.try_out([plan, plan], Instruments, rejected) == [rejected, None]
