@@ -39,7 +39,7 @@ class Result(NamedTuple):
 
 
 def parser() -> Parser:
-    parser = Parser(__doc__, cpu_seconds=2)
+    parser = Parser(__doc__, cpu_seconds=10)
     parser.add_argument("directory", nargs="?", metavar="DIRECTORY", type=Path, help="the programs")
     parser.add_argument("--only", choices=list(METHODS), help="use only this method")
     parser.add_argument("--cpu-seconds", type=positive, default=15, help="the budget of each method for each program")

@@ -85,6 +85,12 @@ SMOKE = [
         "harness: # ms per operation",
         marks=(needs("etcd"),),
     ),
+    smoke(
+        "races",
+        "lock_order test (found # s # runs, .* replays exactly|missed)",
+        "native: [01] of 1 bugs found",
+        marks=(needs("cc"),),
+    ),
     smoke("recorder", "memory # # # 0", "file # # # [1-9]", "read # # # [1-9]"),
     smoke("repeated_runs", "idle run 1 this # s, pass", "idle run 2 this # s, pass"),
     smoke("timeline", "2,000 log lines: # MB", "opened in # s", marks=(pytest.mark.browser,)),
