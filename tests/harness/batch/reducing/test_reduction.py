@@ -218,7 +218,7 @@ def test_needless_noise_is_left_out_of_the_smallest_run() -> None:
 
 def test_a_condition_that_no_replay_has_left_out_is_neither_blamed_nor_hidden() -> None:
     cause = reduced(needing(), reduction_of(plan_with(1).model_copy(update={"cluster": SLOW})), replays=3).cause
-    assert conclusion(cause, [], []).startswith(f"No fault is needed. The run had {SLOW_NETWORK} and {SLOW_DISK}; ")
+    assert conclusion(cause, [], []).startswith(f"The run had {SLOW_NETWORK} and {SLOW_DISK}, and no replay has shown")
 
 
 def test_a_fault_that_must_meet_a_request_gets_a_busier_load() -> None:
