@@ -90,6 +90,8 @@ def _without_faults(cause: Cause, *, had_faults: bool) -> str:
         return f"Cause: {joined(needed)}. No other fault is needed."
     if needed is None:
         unusual = joined(cause["conditions"].values())
+        if _is_insufficient(cause, NO_CONDITION):
+            return f"The run had no fault, but {unusual}. It needs some of these; the replays have not shown which."
         return f"The run had {unusual}, and no replay has shown whether that matters. No other fault is needed."
     return "No fault is needed: the failure also occurs without any." if had_faults else "No fault is needed."
 
@@ -103,16 +105,24 @@ def _needed_conditions(cause: Cause) -> list[str] | None:
 def needed_conditions(cause: Cause) -> list[str] | None:
     """Names the fewest unusual conditions under which a run has failed, if none did under the usual ones.
 
-    Returns None if the replays have not shown whether the failure needs any.
+    Returns None if the replays have not shown whether the failure needs any, or which.
     """
     unusual, under_only = cause.get("conditions", {}), cause.get("under_only", {})
     usual = under_only.get(NO_CONDITION)
     if not unusual or (usual and usual["failed"]):
         return []
-    if usual is None or "rate" not in cause or controls_left(cause["rate"], usual) != 0:
+    if not _is_insufficient(cause, NO_CONDITION):
         return None
     sufficient = [name for name in unusual if name in under_only and under_only[name]["failed"]]
-    return sufficient or list(unusual)
+    # No replay drops only one of three conditions, so any of those may be needless.
+    needs_all = len(unusual) == 1 or (len(unusual) == 2 and all(_is_insufficient(cause, name) for name in unusual))
+    return sufficient or (list(unusual) if needs_all else None)
+
+
+def _is_insufficient(cause: Cause, condition: str) -> bool:
+    """Returns whether enough replays have passed under only this condition."""
+    share = cause.get("under_only", {}).get(condition)
+    return share is not None and "rate" in cause and controls_left(cause["rate"], share) == 0
 
 
 def _needed_families(cause: Cause) -> list[str]:

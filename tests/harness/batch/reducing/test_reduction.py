@@ -175,6 +175,15 @@ def test_only_the_conditions_that_a_failure_needs_are_named(options, guilty, sen
     assert all(plan.cluster.options["stall_reads"] == 0 for plan in system.plans)
 
 
+@pytest.mark.parametrize("runs_of_disk", [0, 4], ids=["the budget has ended", "a third condition"])
+def test_conditions_are_not_blamed_together_unless_each_is_needed(runs_of_disk: int) -> None:
+    words = {"network": SLOW_NETWORK, "disk": SLOW_DISK} | ({"stalls": "stalls"} if runs_of_disk else {})
+    passed = {name: {"failed": 0, "runs": runs_of_disk if name == "disk" else 4} for name in ("none", *words)}
+    cause = {"standing": "no-fault", "faults": [], "trials": [], "rate": {"failed": 6, "runs": 6}}
+    sentence = conclusion(cause | {"conditions": words, "under_only": passed}, [], [])
+    assert sentence.endswith("It needs some of these; the replays have not shown which.")
+
+
 NOISY = PluginSpec(name="sim", options={"stall_threads": True, "split_writes": True, "stagger_held": True})
 
 
