@@ -59,6 +59,8 @@ def other_faults_step(case: Case, told: Collection[str]) -> Iterator[Step]:
 def _ending(fault: FaultSpan) -> str:
     if fault.has(Effect.IMPAIRS) and fault.has(Effect.RESTARTS):
         return f", and cuts the power at {seconds(fault.end_ns)}"
+    if fault.has(Effect.SKEWS) and fault.description.undo:  # the correction is often the jump that matters
+        return f"; the time jumps to its true value at {seconds(fault.end_ns)}"
     if not fault.has(Effect.RESTARTS):
         return f", until {seconds(fault.end_ns)}" if fault.description.undo else ""
     nodes = nodes_of(fault)

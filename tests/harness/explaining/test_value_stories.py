@@ -66,6 +66,7 @@ def test_a_sighting_on_another_node_does_not_clear_a_restart(tmp_path: Path) -> 
 def test_each_needed_fault_has_a_step_and_the_others_are_only_listed(tmp_path: Path) -> None:
     script = stale("n2").fault("clock-1", 1, 2, ["n3"]).fault("pause-1", 6, 7, ["n3"])
     story = told(tmp_path, script, needed=["clock-1"])
+    assert "; the time jumps to its true value at 2.000 s." in text(story)
     assert faults(story) == ["clock-1"] and "faults between now and 7.000 s include a pause of n3." in text(story)
 
 
