@@ -1,8 +1,8 @@
 """Takes each system in `benchmarks/repairs` from its failure to its fix, with `splitbrain test` and no option.
 
 It prints the screen of the failure, from which a reader is to name the bug. It then applies the fix, an unrelated edit
-and half of the fix, each to the broken system, and prints what `test` concludes. Never change the stories to suit
-these systems. The exit code is 1 if a system that is still broken is called fixed.
+and half of the fix, each to the broken system, and prints what `test` concludes.
+The exit code is 1 if a system that is still broken is called fixed.
 """
 
 from __future__ import annotations
