@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+import math
+from collections.abc import Collection, Iterator, Sequence
 from itertools import takewhile
 
 from splitbrain.harness._explaining.story.case import Case
 from splitbrain.harness._explaining.story.copies import Copy, copies_in
-from splitbrain.harness._explaining.story.disk_work import Contents, work
+from splitbrain.harness._explaining.story.disk_work import Contents, last_calls, work
 from splitbrain.harness._explaining.story.steps import Step
 from splitbrain.harness._explaining.story.storage import Storage
 from splitbrain.harness._explaining.story.words import named
@@ -93,9 +94,9 @@ def _upkeep(storage: Storage) -> Iterator[Step]:
         has_ended_copy = bool(storage.contents.ended_by(event))
         calls = [event] if event in storage.handling and not has_ended_copy else _around(storage, before, event)
         age = _outdated(storage, calls) if has_ended_copy else ""
-        yield storage.step(calls[-1].time_ns, storage.work(calls, is_ending=True) + age + _span(calls))
+        yield storage.step(calls[-1].time_ns, storage.work(calls, is_ending=True) + age + _span(last_calls(calls)))
     elif not storage.copies and (recent := [call for call in before if stop_ns - call.time_ns <= _UPKEEP_NS]):
-        yield storage.step(recent[-1].time_ns, storage.work(recent, is_ending=True) + _span(recent))
+        yield storage.step(recent[-1].time_ns, storage.work(recent, is_ending=True) + _span(last_calls(recent)))
 
 
 def _span(calls: Sequence[DiskCall]) -> str:
@@ -166,20 +167,16 @@ def _outdated(storage: Storage, calls: Sequence[DiskCall]) -> str:
 
 
 def _recovery(storage: Storage) -> Iterator[Step]:
-    """Yields the files that a node opened, cut or removed when it started, and one with the subject that it ignored."""
+    """Yields the files that a node opened or changed when it started, and one with the subject that it ignored."""
     stop, restart = storage.stop, storage.restart(storage.stop)
     former_files = {copy.made.file for copy in storage.copies} | {copy.file for copy in storage.copies}
-    seen, calls = set[tuple[str, str]](), []
-    for call in restart:
-        is_new = ("create", call.file) in seen or (call.action == "create" and call.file not in former_files)
-        if call.action in ("open", "create", *_REMOVALS) and not is_new and (call.action, call.file) not in seen:
-            calls.append(call)
-        seen.add((call.action, call.file))
+    calls = _recovering(restart, former_files)
     telling = [call for call in calls if call.file in former_files or storage.contents.held_in(call)]
     if not calls:
         return
-    shown = (telling if len(calls) > _OPENS_MAX and telling else calls)[:_OPENS_MAX]
-    phrases = storage.work(shown)
+    changes = [call for call in calls if call.action != "open"]
+    shown = (calls if len(calls) <= _OPENS_MAX else telling or changes or calls)[:_OPENS_MAX]
+    phrases = storage.work(shown) + (", among other calls" if len(shown) < len(calls) else "")
     opened = {call.file for call in storage.life_after(stop) if call.action == "open"}
     holders = {copy.file_at(stop.end_ns) for copy in storage.copies if copy.exists_at(stop.end_ns)}
     is_complete = not storage.is_interrupted(stop) and storage.records.has_disk_calls(
@@ -190,3 +187,20 @@ def _recovery(storage: Storage) -> Iterator[Step]:
     elif storage.is_found and not telling and all(call.action == "open" and not call.error for call in calls):
         return  # it has only opened files that do not concern the subject
     yield Step(shown[0].time_ns, f"After its restart, {storage.node} {phrases}{_span(shown)}.", storage.node)
+
+
+def _recovering(restart: Sequence[DiskCall], former_files: Collection[str]) -> list[DiskCall]:
+    """Returns the first call of each kind on each file that is not new.
+
+    A write counts only before a removal. Without it, a checkpoint would look as if the node had discarded its log.
+    """
+    last_removal_ns = max((call.time_ns for call in restart if call.action in _REMOVALS), default=-math.inf)
+    seen, calls = set[tuple[str, str]](), []
+    for call in restart:
+        is_new = ("create", call.file) in seen or (call.action == "create" and call.file not in former_files)
+        is_repair = call.action == "write" and call.time_ns < last_removal_ns
+        is_told = is_repair or call.action in ("open", "create", *_REMOVALS)
+        if is_told and not is_new and (call.action, call.file) not in seen:
+            calls.append(call)
+        seen.add((call.action, call.file))
+    return calls

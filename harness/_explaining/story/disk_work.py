@@ -41,8 +41,7 @@ def work(calls: Iterable[DiskCall], contents: Contents, *, is_ending: bool = Fal
 
     Of a long series it keeps the beginning, or the end if `is_ending`.
     """
-    groups = _grouped([call for call in calls if call.action != "loss"])
-    shown = groups[-PHRASES_MAX:] if is_ending else groups[:PHRASES_MAX]
+    shown = _grouped(last_calls(calls) if is_ending else calls)[:PHRASES_MAX]
     phrases = []
     for group, previous in zip(shown, [None, *(group[-1] for group in shown)], strict=False):
         phrase = _phrase(group, previous, contents)
@@ -51,10 +50,15 @@ def work(calls: Iterable[DiskCall], contents: Contents, *, is_ending: bool = Fal
     return joined(phrases) if phrases else ""
 
 
-def _grouped(calls: Sequence[DiskCall]) -> list[list[DiskCall]]:
+def last_calls(calls: Iterable[DiskCall]) -> list[DiskCall]:
+    """Returns as much of the end of a series as one sentence tells."""
+    return [call for group in _grouped(calls)[-PHRASES_MAX:] for call in group]
+
+
+def _grouped(calls: Iterable[DiskCall]) -> list[list[DiskCall]]:
     """Joins equal calls in a row, a creation with the next write, and the making of a file with its rename."""
     groups: list[list[DiskCall]] = []
-    for call in calls:
+    for call in (call for call in calls if call.action != "loss"):
         group = [call]
         while groups and (previous := groups[-1][-1]).file == call.file and previous.error == call.error:
             is_making = call.action == "rename" and previous.action in ("create", "write", "sync")

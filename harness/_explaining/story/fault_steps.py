@@ -51,7 +51,8 @@ def other_faults_step(case: Case, told: Collection[str]) -> Iterator[Step]:
         return
     period = f"between now and {seconds(max(fault.end_ns for fault in others))}"
     if len(listed := faults_in_words(others)) > _LISTED_CHARS_MAX:
-        yield Step(others[0].injected_at_ns, f"Other faults are active {period}; the report lists them.")
+        faults = "Other faults" if told else "Faults"
+        yield Step(others[0].injected_at_ns, f"{faults} are active {period}; the report lists them.")
     else:
         yield Step(others[0].injected_at_ns, f"The other faults {period} include {listed}.")
 

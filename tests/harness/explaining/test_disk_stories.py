@@ -5,6 +5,7 @@ from __future__ import annotations
 import errno
 import zlib
 from collections.abc import Callable
+from functools import reduce
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -100,6 +101,14 @@ FLAWS: dict[str, tuple[Callable[[], Disk], str]] = {
     "discarded at the start": (
         lambda: stored().at(9.2).call("open").truncate(9),
         "After its restart, n1 opens `log` (which has 57) and cuts it to 9 bytes.",
+    ),
+    "checkpoint at the start": (
+        lambda: stored().at(9.2).call("open").write(OTHER, "db").truncate(0),
+        "After its restart, n1 opens `log` (which has 57), writes to `db` and empties `log` (which had 57).",
+    ),
+    "many files at the start": (
+        lambda: reduce(lambda disk, file: disk.call("open", file), ["log", *"abcd"], stored().at(9.2)).truncate(0),
+        "After its restart, n1 opens `log` (which has 57) and empties it, among other calls.",
     ),
     "file not opened": (
         lambda: begun().at(5.001).write(NEW, "2").sync("2").at(9.2).call("open"),
@@ -349,3 +358,10 @@ def test_without_a_fault_the_call_that_ended_the_last_copy_is_told(tmp_path: Pat
     disk = snapshot(stored().at(6), data).rename("tmp", "log")
     is_told = "n1 renames `tmp` to `log` (which had 57)." in text(told(tmp_path, stale(), disk))
     assert is_told == (data == OLD)
+
+
+def test_a_sentence_gives_the_times_of_only_the_calls_that_it_tells(tmp_path: Path) -> None:
+    disk = stored().at(7.96).call("remove", "a").at(7.98).call("remove", "b")
+    disk = disk.at(8).call("remove", "c").call("remove", "d").call("remove", "e").call("remove")
+    story = text(told(tmp_path, power(stale(), 1, 9), disk))
+    assert "removes `log` (which had 57)." in story and "These calls take" not in story
