@@ -98,7 +98,7 @@ def _runs(found: CampaignDocument) -> str:
 
 def _of_failures(found: CampaignDocument, failures: Sequence[CampaignFailure], runs_root: Path) -> Iterator[_Row]:
     failure, *others = failures
-    faults = ", ".join(map(in_words, failure["nemeses"]))
+    faults = ", ".join(map(in_words, failure.get("applied", failure["nemeses"])))
     under = f"under {faults}" if faults else "without any fault"
     again = "again " if failure["times"] > failure["here"] else ""
     if "finding" not in failure:

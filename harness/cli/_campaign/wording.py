@@ -43,7 +43,7 @@ def headline(failure: CampaignFailure) -> str:
 
 
 def best_run(failure: CampaignFailure) -> str:
-    faults = ", ".join(map(_overview.in_words, failure["nemeses"])) or "no faults"
+    faults = ", ".join(map(_overview.in_words, failure.get("applied", failure["nemeses"]))) or "no faults"
     return f"seed {failure['seed']}, with {show.plain(faults)}"
 
 

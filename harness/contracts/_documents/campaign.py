@@ -53,6 +53,8 @@ class CampaignFailure(Symptom):
     last_at_s: float
     """The Unix time of its last occurrence."""
     nemeses: list[str]
+    applied: NotRequired[list[str]]
+    """The types of fault of `nemeses` that took effect."""
     command: str
     """The command that repeats it."""
     first_run: str
