@@ -8,11 +8,15 @@ may be a number, which allows only that many. Such a run is unchanged until the 
 from __future__ import annotations
 
 from collections.abc import Mapping
+from random import Random
 from typing import NotRequired, Protocol, TypedDict, runtime_checkable
 
 STALLS, SPLITS, STAGGER = "stall_threads", "split_writes", "stagger_held"
 OPTIONS = (STALLS, SPLITS, STAGGER)
 """The options of the cluster that turn each kind of noise on."""
+
+_SHARES = {STALLS: 0.25, SPLITS: 0.25, STAGGER: 0.75}
+"""The share of a search's runs that have each kind. Stalls and splits cost CPU time, and held messages do not."""
 
 NOISE = "noise"
 """The name of the marker at the end of a run with noise. Its value has a `Series` for each of `STALLS` and `SPLITS`."""
@@ -65,3 +69,8 @@ class AddsNoise(Protocol):
     def noise(self) -> dict[str, Series]:
         """Returns the stalls and the splits so far, by the names of their options."""
         ...
+
+
+def random_options(random: Random) -> dict[str, bool]:
+    """Returns the options that turn on a random selection of the kinds of noise."""
+    return {option: True for option, share in _SHARES.items() if random.random() < share}

@@ -1,4 +1,4 @@
-"""Swarm testing: each simulated run gets its own network latency, sync time, thread stalls and noise.
+"""Swarm testing: each simulated run gets its own network latency, sync time and thread stalls.
 
 A defect often needs one condition to be extreme for a whole run, such as syncs that take longer than a round trip. Runs
 that all use the default conditions never meet it (Groce et al., "Swarm Testing", ISSTA 2012).
@@ -11,7 +11,6 @@ from dataclasses import dataclass
 from random import Random
 from typing import Any
 
-from splitbrain.harness.contracts._abilities import noise
 from splitbrain.harness.contracts.option_signatures import options_of
 
 Options = Mapping[str, Any]
@@ -39,14 +38,6 @@ STALLS = Condition(
     (_ms("stall", 20, 80, stall_reads=500), _ms("stall", 50, 300, stall_reads=3000)),
 )
 CONDITIONS = (LATENCY, SYNC, STALLS)
-
-_NOISE_SHARES = {noise.STALLS: 0.25, noise.SPLITS: 0.25, noise.STAGGER: 0.75}
-"""The share of the runs that have each kind of noise. Stalls and splits cost CPU time, and held messages do not."""
-
-
-def noise_options(random: Random) -> dict[str, bool]:
-    """Returns the options that turn on a random selection of the kinds of noise, for real programs."""
-    return {option: True for option, share in _NOISE_SHARES.items() if random.random() < share}
 
 
 def cluster_options(cluster: type, random: Random, *, slow: bool, prefers: Sequence[Condition] = ()) -> dict[str, Any]:

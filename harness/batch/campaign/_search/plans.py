@@ -21,6 +21,7 @@ from splitbrain.harness.batch.campaign._search.schedule import (
 )
 from splitbrain.harness.batch.campaign._search.search_space import SearchSpace, measures_time
 from splitbrain.harness.batch.campaign._search.short_loads import within_commands
+from splitbrain.harness.contracts._abilities import noise
 from splitbrain.harness.contracts._load.traits import traits_of
 from splitbrain.harness.contracts.faults.description import Effect, installed_description
 from splitbrain.harness.contracts.randomness import Streams
@@ -153,7 +154,7 @@ def _unfitted_plan(space: SearchSpace, profile: Profile, draft: Draft, seed: int
             conditions["sync_ms_min"], conditions["sync_ms_max"] = schedule.conditions.sync_ms
         conditions = _fast_enough_to_start(conditions, space, profile)
         if is_harsh and space.runs_programs:
-            conditions |= swarm.noise_options(Streams(seed).stream("noise"))
+            conditions |= noise.random_options(Streams(seed).stream("noise"))
             conditions |= dict.fromkeys(schedule.conditions.noise, True)
     is_varied = space.variants and random.random() < schedule.conditions.variants
     variant = random.choice(space.variants) if is_varied else {}
