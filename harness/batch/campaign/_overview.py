@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from enum import StrEnum
 from functools import partial
 from typing import NamedTuple
@@ -343,7 +343,7 @@ def coverage_rows(found: CampaignDocument) -> Iterator[tuple[str, str]]:
     if missing:
         yield "missing", one_line((essential["text"], essential["role"]) for essential in missing)
     if coverage.held:
-        yield "passed", _claims_in_words(found, coverage.held)
+        yield "passed", _claims_in_words(found, coverage.held, _faultless_claims(found) if coverage.tried else ())
     if done or found["experiments"]:  # an interrupt may come before the account is begun
         yield from _labelled("tried", _tried(coverage, done, _families(missing)))
     yield from _labelled("untried", _untried(found, coverage, _families(missing)))
@@ -399,13 +399,25 @@ def _labelled(label: str, lines: Iterable[str]) -> Iterator[tuple[str, str]]:
     return (("" if place else label, line) for place, line in enumerate(lines))
 
 
-def _claims_in_words(found: CampaignDocument, claims: Sequence[str]) -> str:
+def _claims_in_words(found: CampaignDocument, claims: Sequence[str], faultless: Collection[str] = ()) -> str:
+    """The `faultless` claims are marked, because the faults that a summary lists did not meet them."""
     words = {
         printed(experiment["claim"]): claim_in_words(experiment["claim"], target, experiment["workload"])
         for target, account in found["experiments"].items()
         for experiment in account["each"]
     }
-    return listed(list(dict.fromkeys(words.get(claim) or claim_in_words(claim, "", "") for claim in claims)))
+
+    def described(claim: str) -> str:
+        name = words.get(claim) or claim_in_words(claim, "", "")
+        return f"{name} without faults" if claim in faultless else name
+
+    return listed(list(dict.fromkeys(map(described, claims))))
+
+
+def _faultless_claims(found: CampaignDocument) -> list[str]:
+    """Returns the claims that cover no fault of the search."""
+    experiments = [experiment for account in found["experiments"].values() for experiment in account["each"]]
+    return _without(_claims(experiments), _claims([experiment for experiment in experiments if experiment["family"]]))
 
 
 def _faults_in_words(families: Iterable[str]) -> str:

@@ -18,6 +18,8 @@ from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._recording.run_summary import _shortened
 from splitbrain.harness.batch.campaign._results.findings import document
 from splitbrain.harness.batch.campaign._search import caveats
+from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Place
+from splitbrain.harness.batch.campaign._search.stored import Scope
 from splitbrain.harness.batch.campaign.runner import Settings
 from splitbrain.harness.cli._campaign.brief import show_brief
 from splitbrain.harness.cli._campaign.next_step import Continuation, larger_limit, next_step
@@ -25,7 +27,7 @@ from splitbrain.harness.cli._campaign.summary import show_summary
 from splitbrain.harness.running.planning.file_records import sha256
 from splitbrain.reports._campaign.page import context
 from tests.documents.test_campaign_documents import record_of
-from tests.harness.batch.campaign.accounts import STEPS, answer, kill, run_with, scope
+from tests.harness.batch.campaign.accounts import CLAIMS, STEPS, answer, kill, run_with, scope
 from tests.harness.batch.campaign.runs import FAIL, UNSURE, ran
 from tests.observations import Script
 from tests.situations.test_situation_table import CALL, measured
@@ -54,6 +56,13 @@ def test_a_pass_names_the_excused_exits_and_the_refused_features(capsys: Capture
     for output in capsys.readouterr().out, printed(found, capsys):
         assert "✓ pass" in output and all(sentence in output for sentence in sentences)
     assert [caveat.text for caveat in context(found, {})["caveats"]] == sentences
+
+
+def test_a_claim_that_covers_no_fault_does_not_seem_to_have_met_one(capsys: Capture) -> None:
+    calm, claims = Disturbance("", "usual load", Place()), (*CLAIMS, "linearizable")
+    planned = (*scope([STEPS]).planned, *scope([calm], claims=claims).planned)
+    found = answer([run_with([STEPS]), run_with([calm], claims, applied=())], Scope(target="raft", planned=planned))
+    assert "passed   held, linearizable without faults, recovery after faults\n" in printed(found, capsys)
 
 
 def called(**fields: Any) -> Call:
