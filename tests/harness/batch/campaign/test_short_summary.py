@@ -37,7 +37,7 @@ def test_a_fault_that_the_table_has_measured_is_not_called_untried(capsys: Captu
     searched = run_with([STEPS])
     measuring = replace(searched, attempt=None, is_measuring=True, applied=("kill",), situation="all-killed")
     found = answer([searched, measuring], scope([STEPS, kill("db")]))
-    assert printed(found, capsys)[2].endswith("request); tried only for the table: kills")
+    assert printed(found, capsys)[2].endswith("request it hits); tried only for the table: kills")
     [account] = found["experiments"].values()
     assert describe(account["gaps"][0], 5) == "kill, with any claim (measured, but not searched: kill)"
 
