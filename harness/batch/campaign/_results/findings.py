@@ -144,7 +144,7 @@ class Finding:
             "first_seed": first.seed,
             "last_at_s": self.runs[-1].at_s,
             "nemeses": list(best.nemeses),
-            "applied": list(best.applied),
+            "applied": [family for family in best.nemeses if family in best.applied],
             "seed": best.seed,
             "command": best.command,
             "run": best.folder,
