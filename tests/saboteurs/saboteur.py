@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from itertools import product
@@ -22,6 +23,9 @@ HARMLESS = ("delay", "refuse", "disconnect")
 VICTIM = "n2"
 
 _RARE_PERIOD = 10
+
+_KEY_OF_A_PROBE = re.compile(r"(?<!\d)2\d{9}(?!\d)")
+"""A probe may insert a fresh key. No other operation uses it, so damage to only that key could never show."""
 
 _NUISANCE_S = 3.0
 """Harmless acts end after this time, because a server that never answers again rightly violates `works-again`."""
@@ -67,6 +71,8 @@ class Saboteur:
         """Returns whether to take this chance. The first is always taken, and chooses the key."""
         is_in_phase = self.has_seen_fault == (self.scope.phase == "after the first fault")
         if act != self.act or not is_in_phase or not self.covers(node):
+            return False
+        if self.scope.keys == "one key" and _KEY_OF_A_PROBE.search(key):
             return False
         if self._first_key is None:
             self._first_key, self._began_s = key, self.clock()
