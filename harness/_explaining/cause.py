@@ -91,7 +91,7 @@ def _without_faults(cause: Cause, *, had_faults: bool) -> str:
     if needed is None:
         unusual = joined(cause["conditions"].values())
         if _is_insufficient(cause, NO_CONDITION):
-            return f"The run had no fault, but {unusual}. It needs some of these; the replays have not shown which."
+            return f"The failure needs no fault, but one or more of these: {unusual}. No replay has shown which."
         return f"The run had {unusual}, and no replay has shown whether that matters. No other fault is needed."
     return "No fault is needed: the failure also occurs without any." if had_faults else "No fault is needed."
 

@@ -181,7 +181,7 @@ def test_conditions_are_not_blamed_together_unless_each_is_needed(runs_of_disk: 
     passed = {name: {"failed": 0, "runs": runs_of_disk if name == "disk" else 4} for name in ("none", *words)}
     cause = {"standing": "no-fault", "faults": [], "trials": [], "rate": {"failed": 6, "runs": 6}}
     sentence = conclusion(cause | {"conditions": words, "under_only": passed}, [], [])
-    assert sentence.endswith("It needs some of these; the replays have not shown which.")
+    assert sentence.startswith("The failure needs no fault, but one or more of these: ")
 
 
 NOISY = PluginSpec(name="sim", options={"stall_threads": True, "split_writes": True, "stagger_held": True})
