@@ -15,7 +15,6 @@ from splitbrain.harness.batch.campaign._overview import (
     caveats,
     changes,
     coverage_rows,
-    in_words,
     listed,
     missing_failovers,
     one_line,
@@ -98,7 +97,7 @@ def _runs(found: CampaignDocument) -> str:
 
 def _of_failures(found: CampaignDocument, failures: Sequence[CampaignFailure], runs_root: Path) -> Iterator[_Row]:
     failure, *others = failures
-    faults = ", ".join(map(in_words, failure.get("applied", failure["nemeses"])))
+    faults = wording.faults_of(failure)
     under = f"under {faults}" if faults else "without any fault"
     again = "again " if failure["times"] > failure["here"] else ""
     if "finding" not in failure:

@@ -43,8 +43,12 @@ def headline(failure: CampaignFailure) -> str:
 
 
 def best_run(failure: CampaignFailure) -> str:
-    faults = ", ".join(map(_overview.in_words, failure.get("applied", failure["nemeses"]))) or "no faults"
-    return f"seed {failure['seed']}, with {show.plain(faults)}"
+    return f"seed {failure['seed']}, with {show.plain(faults_of(failure) or 'no faults')}"
+
+
+def faults_of(failure: CampaignFailure) -> str:
+    """Names the faults that took effect. If none is known to have, it names those that were injected."""
+    return ", ".join(map(_overview.in_words, failure.get("applied") or failure["nemeses"]))
 
 
 def findings_command(found: CampaignDocument, runs_root: Path) -> str:

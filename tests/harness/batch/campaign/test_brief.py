@@ -65,6 +65,12 @@ def test_a_claim_that_covers_no_fault_does_not_seem_to_have_met_one(capsys: Capt
     assert "passed   held, linearizable without faults, recovery after faults\n" in printed(found, capsys)
 
 
+@pytest.mark.parametrize(("applied", "words"), [(("kill",), "under kills, in"), ((), "under kills, disk errors, in")])
+def test_a_fault_without_an_effect_is_named_only_if_no_other_had_one(applied, words: str, capsys: Capture) -> None:
+    run = run_with([kill("db")], verdict=FAIL, nemeses=("kill", "disk"), applied=applied)
+    assert words in printed(answer([run], scope([kill("db")])), capsys)
+
+
 def called(**fields: Any) -> Call:
     return Call(1.0, ("raft",), 1, **{"is_test": True, "needs_fault": True} | fields)
 
