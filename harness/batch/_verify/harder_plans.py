@@ -43,7 +43,7 @@ def with_longer_load(reduced: Plan, recorded: Plan) -> Plan:
     return plan.model_copy(update={"script": script, "faults": [], "time": round(plan.time + added_s, 3)})
 
 
-def with_larger_load(reduced: Plan, failure: KnownFailure) -> Iterator[Plan]:
+def with_more_clients(reduced: Plan, failure: KnownFailure) -> Iterator[Plan]:
     """Yields variations of a plan without faults that have more clients, more keys and more requests a second.
 
     A race has no fault to repeat or to combine. A claim about time gets none, because a system may rightly be slower.

@@ -195,8 +195,8 @@ class Verification:
         """Makes one run of each harder plan. One that is undecided does not count, but is no obstacle either."""
         longer = harder_plans.with_longer_load(reduced, self._recorded_plan())
         combined = harder_plans.with_second_faults(reduced, self.failure, self.second_faults)
-        larger = harder_plans.with_larger_load(reduced, self.failure)
-        plans = [plan for plan in (*combined, longer, *larger) if not _misfit(plan)]
+        crowded = harder_plans.with_more_clients(reduced, self.failure)
+        plans = [plan for plan in (*combined, longer, *crowded) if not _misfit(plan)]
         self.obstacle = "the runs with a larger load and with a second fault are missing"
         for attempt in _within_budget(pool, plans[runs["tried_harder"] :]):
             if attempt.is_valid and Tally.of([attempt]).veto:
