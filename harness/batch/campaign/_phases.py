@@ -13,6 +13,7 @@ from splitbrain.harness.batch.campaign._isolation import Survey
 from splitbrain.harness.batch.campaign._profiling import stored_profiles
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._recording.builds import of_build
+from splitbrain.harness.batch.campaign._recording.call import NamedFault
 from splitbrain.harness.batch.campaign._recording.record import Record, Recorder
 from splitbrain.harness.batch.campaign._recording.run import Run, without_repeats
 from splitbrain.harness.batch.campaign._results.own_evidence import LAST_FAILURE, earlier_outages
@@ -38,6 +39,7 @@ class Agenda:
         from_seed: The seed from which unused seeds are taken.
         is_blind: Whether the targets are searched without measuring them.
         failed_plans: The plans of earlier failures, which are repeated before anything else.
+        named_faults: The faults of `--nemesis`, which the search injects before any others.
         is_test: Whether the command is `splitbrain test`, which does the essentials before any other work.
     """
 
@@ -49,6 +51,7 @@ class Agenda:
     from_seed: int
     is_blind: bool = False
     failed_plans: Sequence[Plan] = ()
+    named_faults: Sequence[NamedFault] = ()
     is_test: bool = False
 
 
@@ -101,7 +104,8 @@ def _recorded_chooser(
     """Returns the chooser of the search, and records its scopes. `evidence` has the earlier runs of the build."""
     call = len(agenda.before.calls)
     first_runs = [replace(run, call=call) for run in runner.ended if run.is_measuring]
-    chooser = Chooser(agenda.spaces, profiles, without_repeats([*evidence, *first_runs]), call, fits=runner.fits)
+    earlier = without_repeats([*evidence, *first_runs])
+    chooser = Chooser(agenda.spaces, profiles, earlier, call, named=agenda.named_faults, fits=runner.fits)
     for scope in chooser.scopes():
         if scope != agenda.before.scopes.get(scope.target):
             recorder.append_scope(scope)

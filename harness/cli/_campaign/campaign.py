@@ -197,7 +197,7 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
             ):
                 progress.follow(running, _measuring_runs([] if given["blind"] else menus, subjects, before))
                 agenda = Agenda(
-                    menus, subjects, tours, survey, before, from_seed, given["blind"], earlier.plans, is_brief
+                    menus, subjects, tours, survey, before, from_seed, given["blind"], earlier.plans, faults, is_brief
                 )
                 run_phases(agenda, running, recorder, progress.end_measuring, progress.announce)
                 progress.end_search()

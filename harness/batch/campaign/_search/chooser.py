@@ -17,6 +17,7 @@ from itertools import chain
 from typing import Any
 
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
+from splitbrain.harness.batch.campaign._recording.call import NamedFault
 from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._results.unchecked import unchecked
 from splitbrain.harness.batch.campaign._schedules.crash_points import CRASH_POINTS
@@ -58,6 +59,7 @@ class Chooser:
         profiles: The profile of each target, by name. A target without one counts as unmeasured.
         earlier: The runs in the campaign's record, with the first runs of this invocation.
         call: The number of this invocation.
+        named: The faults that the invocation must inject.
         only: The name of the one schedule to use. Raises ValueError if it does not suit a target.
         sweep_period: One run in this many continues an open sweep of crash points.
         fits: Tells whether a plan would end within the budget. One that would not is passed over.
@@ -71,6 +73,7 @@ class Chooser:
         profiles: Mapping[str, Profile] | None = None,
         earlier: Sequence[Run] = (),
         call: int = 0,
+        named: Sequence[NamedFault] = (),
         only: str | None = None,
         sweep_period: int = 2,
         fits: Callable[[Plan], bool] = lambda plan: True,
@@ -81,7 +84,8 @@ class Chooser:
         for space in spaces:
             profile = (profiles or {}).get(space.target.name) or Profile()
             owed = OwedClaims(unchecked(required_claims([space]), earlier, call))
-            self._targets.append(Turns(space, profile, owed, only))
+            families = [fault.family for fault in named if fault.target == space.target.name]
+            self._targets.append(Turns(space, profile, owed, families, only))
         self._by_name = {target.candidates.space.target.name: target for target in self._targets}
         accounted = [run for run in earlier if run.attempt and run.searches and run.target in self._by_name]
         for run in (run for run in accounted if run.is_measuring):

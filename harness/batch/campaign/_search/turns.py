@@ -10,7 +10,7 @@ from typing import NamedTuple
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
 from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._schedules.sweeps import RARE_REQUESTS, SWEEP
-from splitbrain.harness.batch.campaign._search.candidates import Candidate, Candidates, Part
+from splitbrain.harness.batch.campaign._search.candidates import Candidate, Candidates, Part, claimed_families
 from splitbrain.harness.batch.campaign._search.crash_sweeps import CrashSweeps, goes_first
 from splitbrain.harness.batch.campaign._search.known_failures import KnownFailures
 from splitbrain.harness.batch.campaign._search.ledger import Ledger
@@ -42,15 +42,19 @@ class _Rank(NamedTuple):
 
 
 class Turns:
-    """The state of the search of one target."""
+    """The state of the search of one target. `named` are the fault families without which it cannot pass."""
 
-    def __init__(self, space: SearchSpace, profile: Profile, owed: OwedClaims, only: str | None) -> None:
+    def __init__(
+        self, space: SearchSpace, profile: Profile, owed: OwedClaims, named: Collection[str], only: str | None
+    ) -> None:
         self.candidates = Candidates(space, profile)
         self.ledger = Ledger()
         self.owed = owed
         self.failures = KnownFailures()
         self.rare = RareRequests()
         self.crashes = CrashSweeps(profile)
+        self._named = frozenset(named)
+        self._has_power_losses = "power" in claimed_families(space)
         self._parts = [part for part in self.candidates.parts if only in (None, part[0])]
         if not self._parts:
             raise ValueError(f"no schedule called {only!r} suits {space.target.name}")
@@ -88,12 +92,13 @@ class Turns:
         for (name, _), time_s in time_of_part.items():
             time_of_schedule[name] += time_s
         owed, in_turn = self.owed.claims(), self._parts_in_turn(time_of_schedule, sweep_period)
+        wanted_families = families or self._owed_families()
         unbegun_main = self._unbegun_main_schedules()
 
         def rank(candidate: Candidate) -> _Rank:
             return _Rank(
                 checks_no_owed_claim=not candidate.checks_any(owed),
-                lacks_wanted_family=candidate.own_families.isdisjoint(families),
+                lacks_wanted_family=candidate.own_families.isdisjoint(wanted_families),
                 is_set_aside=self._is_set_aside(candidate),
                 is_no_first_main_run=candidate.part[0] not in unbegun_main,
                 is_out_of_turn=candidate.part not in in_turn,
@@ -111,6 +116,13 @@ class Turns:
             if shared_rank.part not in offered:
                 offered.add(shared_rank.part)
                 yield min((candidate for _, candidate in equals), key=self._rank_among_drafts)
+
+    def _owed_families(self) -> Collection[str]:
+        """Returns the named fault families at which no run has aimed.
+
+        They wait for the owed claims, because a fault that is too short to judge a claim would use up its tries.
+        """
+        return () if self.owed.claims() else self._named - self.ledger.runs_of_family.keys()
 
     def _unbegun_main_schedules(self) -> set[str]:
         """Returns the names of the main schedules that have had no run. They wait for the open sweeps."""
@@ -151,10 +163,15 @@ class Turns:
         return not is_retry_due
 
     def _is_new(self, candidate: Candidate) -> bool:
-        """Returns whether a run is the first with one of its fault families, or the first to hit rare requests."""
+        """Returns whether a run is the first with one of its fault families, or the first to hit rare requests.
+
+        Kills wait for the first power loss, which kills the processes too, and also takes their unsynced data.
+        """
         if candidate.part[0] == RARE_REQUESTS:
             return not candidate.depth
-        return not candidate.own_families <= self.ledger.runs_of_family.keys()
+        awaits_power_loss = self._has_power_losses and "power" not in self.ledger.runs_of_family
+        waiting = {"kill"} if awaits_power_loss else set()
+        return bool(candidate.own_families - waiting - self.ledger.runs_of_family.keys())
 
     def _has_rare_requests(self, candidate: Candidate) -> bool:
         return bool(self.ledger.runs_of_schedule[SWEEP]) and self.rare.has_untried(candidate)

@@ -10,6 +10,7 @@ from random import Random
 import pytest
 
 from splitbrain.harness.batch.campaign._profiling.profile import Profile
+from splitbrain.harness.batch.campaign._recording.call import NamedFault
 from splitbrain.harness.batch.campaign._recording.record import Record
 from splitbrain.harness.batch.campaign._recording.run import Run
 from splitbrain.harness.batch.campaign._schedules.groups import OF_A_GROUP
@@ -22,7 +23,7 @@ from splitbrain.harness.batch.campaign._search.search_space import Bounds, menu
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from tests.harness.batch.campaign.runs import FAIL, PASS, UNSURE
-from tests.harness.batch.campaign.searching import as_planned, played, space_claiming
+from tests.harness.batch.campaign.searching import as_planned, plans_of, played, space_claiming
 from tests.supervised import needs_supervisor
 
 
@@ -141,6 +142,24 @@ def test_each_fault_family_has_a_run_before_any_schedule_has_a_second() -> None:
         families.update(plan.families)
         parts.add((run.schedule, run.attempt.part))
     assert claimed <= families
+
+
+def test_each_named_fault_has_a_run_before_the_main_schedules_have_had_theirs() -> None:
+    space = space_claiming(linearizable="partition kill clock")
+    named = [NamedFault(space.target.name, family, "") for family in ("partition", "kill", "clock")]
+
+    def aimed_at(chooser: Chooser) -> set[str]:
+        for seed in range(len(named)):
+            chooser.plan(seed)
+        return {family for seed in range(len(named)) for family in chooser.candidate(seed).own_families}
+
+    assert aimed_at(Chooser([space])) == {"partition", "kill"}
+    assert aimed_at(Chooser([space], named=named)) == {"partition", "kill", "clock"}
+
+
+def test_a_power_loss_comes_before_the_cheaper_kills() -> None:
+    [plan] = plans_of(space_claiming(linearizable="kill power"), [1])
+    assert "power" in plan.families
 
 
 def test_a_known_failure_gets_few_runs() -> None:
