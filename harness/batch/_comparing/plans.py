@@ -37,6 +37,7 @@ from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.optional_attributes import OfWorkload
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.workload import Workload
+from splitbrain.harness.judging._impact.losses import LOST_WRITES
 from splitbrain.harness.running.execution._starting.admission import admit
 from splitbrain.harness.running.planning._loads import capacity
 from splitbrain.harness.running.planning._loads.fixed_load import clients_needed
@@ -292,7 +293,7 @@ def _extra_plan(contender: Experiment, workload: PluginSpec, rate: float) -> Pla
         raise Unsupported(f"no checker of the workload {workload.name} judges data")
     nodes = len(contender.system.serving)
     settings = {
-        "expect": ["converges"] if "converges" in made.expectations else list(checkers),
+        "expect": _steering_claims(made, checkers),
         "workload": workload,
         "regions": contender.plan.regions or conditions.region_for_each_node(contender),
         "timeout": usual_recovery_s(contender),
@@ -306,6 +307,16 @@ def _extra_plan(contender: Experiment, workload: PluginSpec, rate: float) -> Pla
     clients = clients_needed(with_fewest_clients, rate, contender.layout, nodes, are_free=False)
     plan = _if_valid(plan.model_copy(update={"concurrency": clients}), plan)
     return with_options(plan, _contended(made, rate))
+
+
+def _steering_claims(workload: Workload, checkers: Sequence[str]) -> list[str]:
+    """Returns the claims of an extra run, which decide how it ends. The rule's `checkers` judge it in any case.
+
+    Only under a claim about lost writes does the load leave a key alone until a missed write is shown to be late.
+    """
+    if "converges" not in workload.expectations:
+        return list(checkers)
+    return ["converges", LOST_WRITES] if LOST_WRITES in checkers else ["converges"]
 
 
 def _without_own_faults(plan: Plan) -> Plan:
