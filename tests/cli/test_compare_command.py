@@ -50,7 +50,8 @@ def test_every_store_is_measured_in_every_cell(splitbrain: Splitbrain, tmp_path:
     table = (tmp_path / "table.md").read_text()
     [row] = (line for line in table.splitlines() if line.startswith("| raft |"))
     assert row.startswith("| raft | not tested | linearizable: not tested | 2 |")
-    assert "| yes | not tested (register) | never stale | at once |" in row
+    assert "| yes | cut off at least " in row
+    assert "| not tested (register) | never stale | at once |" in row
     page = (tmp_path / compared["report"]).read_text()
     assert "When the network split, " in page and "kept answering but returned old data" in page
 

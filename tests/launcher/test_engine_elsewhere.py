@@ -140,7 +140,7 @@ def test_the_readmes_own_system_and_scenario_on_a_mac(laptop: Laptop) -> None:
     laptop.become_a_mac()
     printed = laptop.sh(FAILED_RUN.script, exits=1)
     assert "this command needs Linux" in printed
-    assert "the program never synced it" in " ".join(printed.split())
+    assert "n1 never synced it" in " ".join(printed.split())
     [report] = laptop.project.glob("runs/kv/*/report.html")
     assert str(report.relative_to(laptop.project)) in printed
     assert "Linux container" not in laptop.sh("splitbrain check runs/kv/*", exits=1)
@@ -154,7 +154,8 @@ def test_the_readmes_own_system_and_scenario_on_a_mac(laptop: Laptop) -> None:
 def test_a_compose_file_with_a_build_a_variable_and_a_mount_outside(laptop: Laptop, cluster: str) -> None:
     laptop.become_a_mac()
     laptop.add_compose_project(cluster)
-    assert f" · {cluster} · " in laptop.sh("PAGE=page splitbrain run --plan plan.yaml --seed 1")
+    printed = laptop.sh("PAGE=page splitbrain run --plan plan.yaml --seed 1")
+    assert ("simulated" if cluster == "sim" else "--cluster docker") in printed
 
 
 def test_the_simulator_runs_as_root_where_user_namespaces_are_forbidden(laptop: Laptop) -> None:
