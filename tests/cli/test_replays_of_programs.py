@@ -102,12 +102,13 @@ def test_a_plan_that_waits_for_a_removal_tests_a_fix_that_removes_nothing(splitb
 
     write_system(splitbrain.folder, IN_ONE_STEP)
     fixed = splitbrain.json("verify", run, "kv.yaml")
-    assert fixed["conclusion"] == "fixed" and any("did not always do" in line for line in fixed["lines"])
+    assert fixed["conclusion"] == "fixed" and any("did not always make the call" in line for line in fixed["lines"])
     stored_ns = Path(splitbrain.folder, run, "failures.json").stat().st_mtime_ns
     assert splitbrain.json("verify", run, "--add-to", "claims.yaml")["conclusion"] == "fixed"
     assert Path(splitbrain.folder, run, "failures.json").stat().st_mtime_ns == stored_ns, "the passes were stored"
     (splitbrain.folder / "socket.py").write_text("raise SystemExit('a module that shadows another')")
-    assert splitbrain.json("verify", run, "kv.yaml")["conclusion"] != "fixed"
+    shadowed = splitbrain("verify", run, "kv.yaml", PYTHONSAFEPATH="1")  # `python -m` would import the module too
+    assert shadowed.stdout.startswith("not enough evidence") and "\\x0a" not in shadowed.stdout
     (splitbrain.folder / "socket.py").unlink()
     assert splitbrain("gate", "claims.yaml").returncode == 0
 

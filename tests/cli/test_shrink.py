@@ -38,7 +38,7 @@ def test_what_is_left_fails_by_itself_and_says_what_it_takes(splitbrain: Splitbr
     assert (shrunk["verdict"], shrunk["exit_code"]) == ("fail", 1)
     assert [claim["id"] for claim in shrunk["claims"]] == ["lost_writes"]
     was, now = shrunk["shrunk"]["from"], shrunk["shrunk"]["to"]
-    assert (was["faults"], was["time_s"], was["nodes"], was["keys"]) == ("all", 4, 5, 20)
+    assert (was["faults"], was["time_s"], was["nodes"], was["keys"]) == ("all", 4, 5, 40)
     assert now["time_s"] < 4 and now["nodes"] <= 5 and now["keys"] < 20
     assert len(now["faults"]) <= 1, "it takes a cut at most"
     assert shrunk["stats"]["ops"] < 400

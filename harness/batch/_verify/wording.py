@@ -48,7 +48,8 @@ def _measurements(verification: Verification) -> Iterator[str]:
         yield f"new build: {passes} more passed with more faults or a larger load"
     if undecided:
         which = f"new build: {undecided} of {tried} runs" if tried else f"{undecided} more"
-        yield f"{which} neither passed nor failed; the last: {verification.why_undecided}"
+        why = verification.why_undecided  # it may quote the last lines of a log
+        yield from f"{which} neither passed nor failed; the last: {why}".splitlines()
 
 
 def consequences(verification: Verification) -> Iterator[str]:
