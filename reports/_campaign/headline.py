@@ -47,7 +47,7 @@ def _missing_evidence(document: CampaignDocument) -> str:
     if document["unchecked"]:
         return f"no run checked {few((printed(claim['claim']) for claim in document['unchecked']), 'claim')}"
     if missing := document.get("uninjected"):
-        return f"{few((fault['family'] for fault in missing), 'fault')} never took effect"
+        return f"{few((fault['family'] for fault in missing), 'fault')} took effect in no passing run"
     if undisturbed := document.get("undisturbed"):
         return f"no fault took effect on {few(undisturbed, 'target')}"
     return "the runs did not decide every claim"

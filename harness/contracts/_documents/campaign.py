@@ -251,7 +251,7 @@ class CampaignDocument(RunCounts):
     unchecked: list[ClaimName]
     """The claims that no run has checked. They prevent a pass."""
     uninjected: list[MissingFault]
-    """The faults of `--nemesis` that took effect in no run. They prevent a pass."""
+    """The faults of `--nemesis` that took effect in no passing run. They prevent a pass."""
     undisturbed: list[str]
     """The targets on which no fault has taken effect. They prevent a pass, except with `--nemesis none`."""
     unproven: list[UndecidedRun]

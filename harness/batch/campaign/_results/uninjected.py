@@ -49,6 +49,8 @@ def _is_searched_evidence(run: Run, call: int) -> bool:
 def _why(fault: NamedFault, runs: Sequence[Run], record: Record, call: int) -> str:
     if obstacle := fault.obstacle or _obstacle_of_schedules(fault.family, record.scopes.get(fault.target)):
         return f"{obstacle}: {_REMOVE_IT}"
+    if any(run.target == fault.target and fault.family in run.applied for run in record.runs if run.failures):
+        return "it took effect only in runs that did not pass: repeat the command"
     was_tried = any(run.target == fault.target and fault.family in run.nemeses for run in runs)
     fact = "it took effect in no run" if was_tried else "the search ended before its turn"
     if record.is_test(call):
