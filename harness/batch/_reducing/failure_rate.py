@@ -40,6 +40,7 @@ class FailureRate(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's bas
     """The results of the first `tried` variations of `plan`. Undecided runs count neither as failed nor as passed.
 
     `plan` lacks the fields that select the build. `revision` is that of the simulators that measured the rate.
+    `uncovered` counts the failed runs that tested too little to have passed.
     """
 
     format: Literal[1] = 1
@@ -50,6 +51,7 @@ class FailureRate(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's bas
     tried: int = 0
     failed: int = 0
     passed: int = 0
+    uncovered: int = 0
 
     @classmethod
     def of(cls, failure: KnownFailure, plan: Plan) -> FailureRate:
@@ -86,10 +88,20 @@ class FailureRate(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's bas
         self.tried += 1
         self.failed += attempt.shows_failure
         self.passed += attempt.passed
+        self.uncovered += attempt.shows_failure and not attempt.is_covered
 
     @property
     def runs(self) -> int:
         return self.failed + self.passed
+
+    @property
+    def undecided_share_after_fix(self) -> float:
+        """The share of the runs that would be undecided if the failure were gone.
+
+        If every failed run lacked the coverage for a pass, the failure may have caused that, and excuses nothing.
+        """
+        uncovered = self.uncovered if self.uncovered < self.failed else 0
+        return (self.tried - self.runs + uncovered) / self.tried if self.tried else 0.0
 
     def runs_to_recur(self, confidence: float) -> int:
         """Returns how many variations show the failure, with about the given probability, if its cause returns."""

@@ -331,9 +331,8 @@ class Verification:
 
     @property
     def excess_undecided(self) -> int:
-        """The undecided runs of the new build beyond the old build's share. Each may hide the failure."""
-        old = self.old
-        usual = self.tried * (1 - old.runs / old.tried) if old and old.tried and not self.has_substitutes else 0
+        """The undecided runs of the new build beyond those that the old build predicts. Each may hide the failure."""
+        usual = self.tried * self.old.undecided_share_after_fix if self.old and not self.has_substitutes else 0
         return max(self.undecided - round(usual), 0)
 
     @property

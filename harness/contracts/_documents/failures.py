@@ -115,6 +115,8 @@ class FailureRateDocument(TypedDict):
     tried: Annotated[int, between(0, VARIATIONS_MAX)]
     failed: Annotated[int, between(0, VARIATIONS_MAX)]
     passed: Annotated[int, between(0, VARIATIONS_MAX)]
+    uncovered: Annotated[int, between(0, VARIATIONS_MAX), default(0)]
+    """The failed variations that tested too little to have passed."""
 
 
 class FailingRunDocument(TypedDict):

@@ -174,6 +174,15 @@ def test_runs_that_are_undecided_as_often_as_before_need_no_more_passes(tmp_path
     assert (verification.conclusion, verification.passed) == ("fixed", 11)
 
 
+@pytest.mark.parametrize(
+    ("uncovered", "conclusion"), [(0, "not enough evidence"), (4, "fixed"), (12, "not enough evidence")]
+)
+def test_failed_runs_that_lacked_coverage_predict_undecided_ones_unless_all_did(
+    tmp_path: Path, uncovered: int, conclusion: str
+) -> None:
+    assert verified(tmp_path, "pass pass undecided", uncovered=uncovered).conclusion == conclusion
+
+
 def test_a_plan_that_waits_for_a_failover_tests_a_system_that_has_none(tmp_path: Path) -> None:
     class WithoutFailover(Pool):
         def of(self, plans: Iterable[Plan]) -> Iterator[Attempt]:
