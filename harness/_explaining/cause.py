@@ -13,10 +13,13 @@ from splitbrain.harness.contracts._documents.cause import Cause, Delay, FailingS
 from splitbrain.harness.contracts.faults import FaultSpan, family_of
 from splitbrain.harness.contracts.suggestions import listed
 
-_CHANCE_MAX = 0.01
-"""A cause is confirmed if chance would give its results at most this often, by Fisher's exact test."""
+_CHANCE_MAX = 0.005
+"""A cause is confirmed if chance would give its results at most this often, by Fisher's exact test.
 
-_CONTROLS = range(4, 45)
+A reduction compares the plan that has failed most often among several. That about doubles the chance, to 1 %.
+"""
+
+_CONTROLS = range(4, 55)
 """The possible numbers of replays without a fault. Fewer would miss a failure that is frequent without it.
 
 The most suffice for the rarest failure whose rate a reduction measures, which is 6 in 40 runs.

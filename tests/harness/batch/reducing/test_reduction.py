@@ -354,7 +354,7 @@ def test_a_claim_about_availability_keeps_the_length_of_its_load() -> None:
 
 
 @pytest.mark.parametrize(
-    ("failed", "runs", "controls"), [(6, 6, 4), (6, 12, 11), (6, 40, 44), (2, 20, None), (0, 9, None)]
+    ("failed", "runs", "controls"), [(6, 6, 4), (6, 12, 14), (6, 40, 54), (2, 20, None), (0, 9, None)]
 )
 def test_a_rarer_failure_needs_more_replays_without_its_fault(failed: int, runs: int, controls: int | None) -> None:
     assert controls_needed(failed, runs) == controls
