@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import logging
+import re
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field, replace
@@ -34,6 +35,8 @@ from splitbrain.harness.running.planning.plan import Plan
 
 _log = logging.getLogger("splitbrain")
 
+_NUMBER = re.compile(r"\d[\d,.]*")
+
 _AHEAD = 4
 """How many results per worker may wait for that of an earlier plan."""
 
@@ -56,6 +59,8 @@ class Attempt:
     """False if the plan was refused before it ran."""
     is_covered: bool = True
     """False if the run tested too little to have passed, had it not failed."""
+    gap: str = ""
+    """What the run lacks for that, without its numbers. It is empty if the system did not work again."""
     violated: Json = None
     """The expectation of a claim that the run violated, if the run did not fail in the known way."""
     is_outage: bool = False
@@ -130,10 +135,18 @@ def _attempt(plan: Plan, outcome: Outcome) -> Attempt:
         why=_why(outcome),
         faults=own_faults.of_plan(outcome.faults),
         is_covered=all(claim.coverage.get("complete", True) for claim in outcome.claims),
+        gap=_gap(outcome),
         violated=next((claim.expect for claim in outcome.claims if claim.verdict is Verdict.FAIL), None),
         is_outage=outcome.result.is_outage,
         assumptions=[sentence for claim in outcome.claims for sentence in claim.coverage.get("assumptions", ())],
     )
+
+
+def _gap(outcome: Outcome) -> str:
+    coverages = [claim.coverage for claim in outcome.claims if not claim.coverage.get("complete", True)]
+    if any(coverage.get("outage") for coverage in coverages):
+        return ""
+    return "; ".join(sorted({_NUMBER.sub("N", coverage.get("why", "")) for coverage in coverages}))
 
 
 def _with_evidence(attempt: Attempt, outcome: Outcome, failure: KnownFailure, others: Sequence[Json] | None) -> Attempt:

@@ -18,6 +18,7 @@ from splitbrain.harness.contracts._documents import reading
 from splitbrain.harness.contracts._documents.failures import UNRECORDED_REVISION, VARIATIONS_MAX, FailureRateDocument
 from splitbrain.harness.contracts._documents.fields import Json
 from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.judging._pass_rule.rule import TOO_LITTLE
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning._resolving import earlier_runs
 from splitbrain.harness.running.planning._resolving.factories import needed_nodes
@@ -40,7 +41,7 @@ class FailureRate(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's bas
     """The results of the first `tried` variations of `plan`. Undecided runs count neither as failed nor as passed.
 
     `plan` lacks the fields that select the build. `revision` is that of the simulators that measured the rate.
-    `uncovered` counts the failed runs that tested too little to have passed.
+    `gaps` are the ways in which runs tested too little for a pass, and yet showed the failure.
     """
 
     format: Literal[1] = 1
@@ -51,7 +52,7 @@ class FailureRate(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's bas
     tried: int = 0
     failed: int = 0
     passed: int = 0
-    uncovered: int = 0
+    gaps: list[str] = []
 
     @classmethod
     def of(cls, failure: KnownFailure, plan: Plan) -> FailureRate:
@@ -88,20 +89,16 @@ class FailureRate(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's bas
         self.tried += 1
         self.failed += attempt.shows_failure
         self.passed += attempt.passed
-        self.uncovered += attempt.shows_failure and not attempt.is_covered
+        if attempt.shows_failure and attempt.gap:
+            self.gaps = sorted({*self.gaps, attempt.gap})
+
+    def could_have_shown_failure(self, attempt: Attempt) -> bool:
+        """Returns whether a run is undecided only for a gap in its coverage that has not hidden the failure."""
+        return TOO_LITTLE in attempt.why and attempt.gap in self.gaps and not attempt.is_outage
 
     @property
     def runs(self) -> int:
         return self.failed + self.passed
-
-    @property
-    def undecided_share_after_fix(self) -> float:
-        """The share of the runs that would be undecided if the failure were gone.
-
-        If every failed run lacked the coverage for a pass, the failure may have caused that, and excuses nothing.
-        """
-        uncovered = self.uncovered if self.uncovered < self.failed else 0
-        return (self.tried - self.runs + uncovered) / self.tried if self.tried else 0.0
 
     def runs_to_recur(self, confidence: float) -> int:
         """Returns how many variations show the failure, with about the given probability, if its cause returns."""

@@ -36,6 +36,7 @@ def earlier(folder: RunFolder, failure: KnownFailure, build: Plan, rate: Failure
         "files": {},
         "tried": 0,
         "passed": 0,
+        "with_known_gap": 0,
         "tried_as_recorded": 0,
         "passed_as_recorded": 0,
         "tried_harder": 0,

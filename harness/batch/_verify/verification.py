@@ -160,6 +160,7 @@ class Verification:
                     return
                 self._note_new(attempt)
                 runs["tried"], runs["passed"] = self.tried, self.passed
+                runs["with_known_gap"] += old.could_have_shown_failure(attempt)
                 self._store(runs, attempt)
                 if not self._missing_passes:
                     return
@@ -331,9 +332,14 @@ class Verification:
 
     @property
     def excess_undecided(self) -> int:
-        """The undecided runs of the new build beyond those that the old build predicts. Each may hide the failure."""
-        usual = self.tried * self.old.undecided_share_after_fix if self.old and not self.has_substitutes else 0
-        return max(self.undecided - round(usual), 0)
+        """The undecided runs of the new build that may hide the failure.
+
+        They are those beyond the old build's share, or beyond those with a gap that has not hidden it there.
+        """
+        old = self.old
+        usual = self.tried * (1 - old.runs / old.tried) if old and old.tried and not self.has_substitutes else 0
+        with_known_gap = self._runs["with_known_gap"] if self._runs else 0
+        return max(self.undecided - max(round(usual), with_known_gap), 0)
 
     @property
     def needed(self) -> int | None:

@@ -115,8 +115,8 @@ class FailureRateDocument(TypedDict):
     tried: Annotated[int, between(0, VARIATIONS_MAX)]
     failed: Annotated[int, between(0, VARIATIONS_MAX)]
     passed: Annotated[int, between(0, VARIATIONS_MAX)]
-    uncovered: Annotated[int, between(0, VARIATIONS_MAX), default(0)]
-    """The failed variations that tested too little to have passed."""
+    gaps: NotRequired[list[str]]
+    """The ways in which variations tested too little for a pass, and yet showed the failure."""
 
 
 class FailingRunDocument(TypedDict):
@@ -145,6 +145,8 @@ class FixRuns(TypedDict):
     """The hash of each file that the runs have used. The counts are void once one of them changes."""
     tried: Annotated[int, between(0, 100 * VARIATIONS_MAX)]
     passed: Annotated[int, between(0, 100 * VARIATIONS_MAX)]
+    with_known_gap: Annotated[int, between(0, 100 * VARIATIONS_MAX), default(0)]
+    """The runs that are undecided only for one of the `gaps` of the old build's rate."""
     tried_as_recorded: Annotated[int, between(0, VARIATIONS_MAX)]
     """The further runs, with all faults of the recorded run."""
     passed_as_recorded: Annotated[int, between(0, VARIATIONS_MAX)]

@@ -22,6 +22,7 @@ from splitbrain.harness.batch._workers.budget import Budget
 from splitbrain.harness.contracts.errors import PlanError
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._pass_rule.rule import TOO_LITTLE
 from splitbrain.harness.running.planning import command_line, plan_file
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from splitbrain.harness.running.run_directory import RunFolder
@@ -32,11 +33,15 @@ FAILURE = KnownFailure("linearizable", "linearizable")
 SCRIPT = [{"at": "500ms", "lasts": "1s", "partition": {"targets": ["n1"]}}]
 PLAN = Plan.build({"target": "raft", "script": SCRIPT, "time": 2, "seed": 1, "expect": ["linearizable"]})
 
+NONE_SUCCEEDED = "none of N succeeded"
+
 RESULTS: dict[str, dict[str, Any]] = {
     "pass": {"verdict": Verdict.PASS},
     "assuming": {"verdict": Verdict.PASS, "assumptions": ["a standby may lack data"] * 2},
     "fail": {"verdict": Verdict.FAIL, "failed": True},
     "undecided": {"verdict": Verdict.INCONCLUSIVE, "why": "too few reads"},
+    "thin": {"verdict": Verdict.INCONCLUSIVE, "why": f"{TOO_LITTLE}: none of 8 succeeded", "gap": NONE_SUCCEEDED},
+    "blind": {"verdict": Verdict.INCONCLUSIVE, "why": "too few reads", "gap": NONE_SUCCEEDED},
     "hang": {"verdict": Verdict.INCONCLUSIVE, "why": "it hung", "is_outage": True},
     "crash": {"verdict": Verdict.FAIL, "why": "no-crash: n1 exited", "violated": "no-crash"},
 }
@@ -55,7 +60,7 @@ class Pool:
 
 
 def verified(
-    tmp_path: Path, results: str, cpu_budget_s: float = 500, recorded: Plan = PLAN, **rate: int
+    tmp_path: Path, results: str, cpu_budget_s: float = 500, recorded: Plan = PLAN, **rate: Any
 ) -> Verification:
     folder = RunFolder.create(tmp_path, "raft", 1)
     plan_file.write(folder, recorded)
@@ -175,12 +180,17 @@ def test_runs_that_are_undecided_as_often_as_before_need_no_more_passes(tmp_path
 
 
 @pytest.mark.parametrize(
-    ("uncovered", "conclusion"), [(0, "not enough evidence"), (4, "fixed"), (12, "not enough evidence")]
+    ("result", "gaps", "conclusion"),
+    [
+        ("thin", [NONE_SUCCEEDED], "fixed"),
+        ("thin", ["no final read was answered"], "not enough evidence"),
+        ("blind", [NONE_SUCCEEDED], "not enough evidence"),
+    ],
 )
-def test_failed_runs_that_lacked_coverage_predict_undecided_ones_unless_all_did(
-    tmp_path: Path, uncovered: int, conclusion: str
+def test_a_gap_in_the_coverage_hides_nothing_if_the_old_build_has_failed_with_it(
+    tmp_path: Path, result: str, gaps: list[str], conclusion: str
 ) -> None:
-    assert verified(tmp_path, "pass pass undecided", uncovered=uncovered).conclusion == conclusion
+    assert verified(tmp_path, f"pass pass {result}", gaps=gaps).conclusion == conclusion
 
 
 def test_a_plan_that_waits_for_a_failover_tests_a_system_that_has_none(tmp_path: Path) -> None:
