@@ -52,7 +52,7 @@ def test_a_gate_fails_and_passes_soon_after_the_fix(tmp_path: Path) -> None:
     claim = {"id": "story", "target": "tested.yaml", "time": 2, "settle": 0, "seeds": 1, "expect": "exit-codes"}
     project.write("claims.yaml", json.dumps({"claims": [claim]}))
     printed = project.splitbrain("gate", "claims.yaml", "--jobs", "1").stdout
-    assert "(tested: by the tests: intercept)  seed 0: story: retry failed" in printed
+    assert "(tested, faults by the tests: intercept)  seed 0: story: retry failed" in printed
     assert "command story -> failed: exit status 0" in printed
     assert "never succeeded: command 'story'" in printed
     project.write("result.tap", PASSING)
