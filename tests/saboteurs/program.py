@@ -12,8 +12,17 @@ from tests.saboteurs.saboteur import Saboteur, Scope
 from tests.saboteurs.servers.session import server_of
 from tests.saboteurs.store import Store, View
 
+_SPLIT_S_MAX = 0.01
+
 _LOGGED_REQUESTS = 3
 """Every protocol has sent its login by then."""
+
+
+async def _whole_request(reader: asyncio.StreamReader) -> bytes:
+    """Waits for the rest of data that the simulator has split, because a saboteur cannot parse a part of a request."""
+    first = await reader.read(1)
+    await asyncio.sleep(_SPLIT_S_MAX)
+    return first and first + await reader.read(1 << 16)
 
 
 async def main(protocol: str, address: str, port: str, *_: str) -> None:
@@ -24,7 +33,7 @@ async def main(protocol: str, address: str, port: str, *_: str) -> None:
         with closing(writer), closing(server(View(store, "n1"), writer.write)) as session, suppress(OSError):
             writer.write(session.banner)
             requests = 0
-            while data := await reader.read(1 << 16):
+            while data := await _whole_request(reader):
                 if (requests := requests + 1) <= _LOGGED_REQUESTS:
                     sys.stderr.write(f"received {data}\n")
                 writer.write(session.receive(data))
