@@ -207,14 +207,28 @@ def _recovering(restart: Sequence[DiskCall], former_files: Collection[str]) -> l
     """Returns the first call of each kind on each file that is not new.
 
     A write counts only before a removal. Without it, a checkpoint would look as if the node had discarded its log.
+    Before a rename, only the file's last write or sync counts, because the story says whether the file was synced.
     """
     last_removal_ns = max((call.time_ns for call in restart if call.action in _REMOVALS), default=-math.inf)
+    before_rename = _last_changes_before_renames(restart)
     seen, calls = set[tuple[str, str]](), []
     for call in restart:
         is_new = ("create", call.file) in seen or (call.action == "create" and call.file not in former_files)
-        is_repair = call.action == "write" and call.time_ns < last_removal_ns
+        is_repair = call.action == "write" and call.time_ns < last_removal_ns and call.file not in before_rename
         is_told = is_repair or call.action in ("open", "create", *_REMOVALS)
-        if is_told and not is_new and (call.action, call.file) not in seen:
+        is_first = (call.action, call.file) not in seen
+        if not is_new and ((is_told and is_first) or call is before_rename.get(call.file)):
             calls.append(call)
         seen.add((call.action, call.file))
     return calls
+
+
+def _last_changes_before_renames(calls: Sequence[DiskCall]) -> dict[str, DiskCall]:
+    """Returns the last write or sync of each file before its first rename."""
+    latest, found = dict[str, DiskCall](), dict[str, DiskCall]()
+    for call in calls:
+        if call.action in ("write", "sync"):
+            latest[call.file] = call
+        elif call.action == "rename" and call.file in latest:
+            found.setdefault(call.file, latest[call.file])
+    return found

@@ -113,6 +113,14 @@ FLAWS: dict[str, tuple[Callable[[], Disk], str]] = {
         lambda: stored().at(9.2).call("open").write(OTHER, "db").truncate(0),
         "After its restart, n1 opens `log` (which has 57), writes to `db` and empties `log` (which had 57).",
     ),
+    "synced replacement at the start": (
+        lambda: stored().at(9.2).call("open").write(OLD, "tmp").sync("tmp").rename("tmp", "log"),
+        "After its restart, n1 opens `log` (which has 57) and renames the synced `tmp`",
+    ),
+    "unsynced replacement at the start": (
+        lambda: stored().at(9.2).call("open").write(OLD, "tmp").sync("tmp").write(OTHER, "tmp").rename("tmp", "log"),
+        "After its restart, n1 opens `log` (which has 57) and renames the unsynced `tmp`",
+    ),
     "many files at the start": (
         lambda: reduce(lambda disk, file: disk.call("open", file), ["log", *"abcd"], stored().at(9.2)).truncate(0),
         "After its restart, n1 opens `log` (which has 57) and empties it, among other calls.",
