@@ -44,7 +44,8 @@ def assert_verdict(outcome: Outcome, verdict: Verdict) -> None:
 
 
 def assert_named(row: Row, server: Probed) -> None:
-    assert any(row.says in reason for reason in server.reasons), server.reasons
+    """A row that rests on an observation names the setting that would explain it, because that may not be set."""
+    assert any((row.excuse or row.says) in reason for reason in server.reasons), server.reasons
     assert not row.excuse or any(reason.startswith(MAY_HIDE_DEFECT) for reason in server.reasons)
 
 
