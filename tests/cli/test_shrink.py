@@ -82,12 +82,13 @@ def test_on_a_real_cluster_it_says_how_often_the_smallest_plan_fails(splitbrain:
         "cluster": "process",
         "nodes": 3,
         "workload": {"name": "register", "keys": 3},
-        "nemeses": [{"name": "partition", "targets": "all", "interval": 1}],
+        # Every node is alone for the whole load, so that reads miss writes whatever the timing of the run.
+        "script": [{"at": 0, "lasts": 3, "partition": {"targets": "all"}}],
         "time": 3,
         "settle": 1,
         "patience": 0,  # each run would wait in real time for the writes that it lost
         "seed": 7,
-        "expect": [{"lost_writes": 0}],
+        "expect": ["linearizable"],
     }
     (tmp_path / "plan.yaml").write_text(yaml.safe_dump(plan))
     run = splitbrain.json("run", "--plan", str(tmp_path / "plan.yaml"))["run"]
