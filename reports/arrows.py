@@ -92,19 +92,23 @@ def arrow(
     if not taken and message.fate is not Fate.UNDER_WAY:
         cross = tag("path", d="M-4,-4L4,4M4,-4L-4,4", class_="cross", stroke=ink, stroke_width=2)
         parts.append(tag("svg", cross, x=f"{way.x2:.2f}%", y=way.y2, overflow="visible", width=1, height=1))
+    between = f"{columns.name_of(message.source, message.process)} to {columns.name_of(message.dest, message.process)}"
+    spoken = f"{show(message.type, 60)} from {between}: {fate(message)}"
     if kind != "other" or not taken:
         to = "" if taken else f" to {columns.name_of(message.dest, message.process)}"
         by = f": {', '.join(message.faults[:2])}" if message.faults and not crowded else ""
         owner = f"{operation} · " if operation else ""
-        parts.append(_name(owner + brief(message.type, 24) + to + show(by, 40), way, is_above=bool(operation)))
+        caption = owner + brief(message.type, 24) + to + show(by, 40)
+        parts.append(_name(caption, way, is_above=bool(operation)))
+        # Speech input finds a link by its visible text, so the link's name must contain that text.
+        spoken = spoken if caption in spoken else f"{caption} ({spoken})"
     parts.append(_tip(message, way))
-    between = f"{columns.name_of(message.source, message.process)} to {columns.name_of(message.dest, message.process)}"
     return tag(
         "a",
         *parts,
         href=f"#{id}-m{number}",
         class_=f"message {kind}{'' if taken else ' gone'}",
-        aria_label=f"{show(message.type, 60)} from {between}: {fate(message)}",
+        aria_label=spoken,
         tabindex=-1 if kind == "other" else 0,
     )
 
