@@ -60,9 +60,9 @@ class Unconnected:
     @property
     def message(self) -> str:
         if self.proxies:
-            callers = " and ".join(self.proxies)
+            servers, callers = " and ".join(self.nodes), " and ".join(self.proxies)
             return (
-                f"the {len(self.nodes)} copies of a server behind {callers} never contacted each other or called any "
+                f"{servers} run the same program behind {callers}. They never contacted each other or called any "
                 f"node, so each has its own data, unless they share it through {callers}, a file or an outside service"
             )
         return (

@@ -186,7 +186,7 @@ def test_copies_behind_a_proxy_are_named_with_a_violation(
     run = run_and_judge(Plan.build({"target": target, "time": 1, "settle": 0}), [], tmp_path, Keep.NONE)
     assert run.result.verdict.exit_code == exit_code, run
     warning = run.warnings.get((target.name, "unconnected"), "")
-    assert warning.startswith("the 2 copies of a server behind proxy never contacted") if is_warned else not warning
+    assert warning.startswith("app1 and app2 run the same program behind proxy.") if is_warned else not warning
     messages = [violation.message for claim in run.judged for violation in claim.sightings]
     assert all(message.startswith("python exited with status 1") and "Error" not in message for message in messages)
 

@@ -123,4 +123,7 @@ def _remedy(experiment: Experiment, members: Sequence[SystemNode], *, are_copies
 def _remedy_behind_proxy(experiment: Experiment, copies: Sequence[SystemNode]) -> str:
     if _has_replicas(copies):
         return _remedy(experiment, copies, are_copies=True)
-    return "To test a single server, keep only one of them. To test a cluster, tell each node its peers."
+    return (
+        "That is harmless if each has its own purpose. "
+        "If they should hold the same data, keep only one of them, or tell each node its peers."
+    )
