@@ -13,7 +13,7 @@ import pages
 _ROOT = Path(__file__).parents[2]
 _TIMEOUT_S = 1800
 
-_REPLAYED = re.compile("Cause: |No fault is needed|cause is not confirmed|failure is fixed")
+_REPLAYED = re.compile("Cause: |No fault is needed|cause is not confirmed|failure is fixed|/smallest/")
 """Only a command whose page shows this pays for the replays that reduce a failure, or that test its fix."""
 
 _ORDINARY_STEP = re.compile(r"-?\d+\.\d{3} s (?!✗)")
