@@ -4,7 +4,6 @@
 from __future__ import annotations
 
 import logging
-import re
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field, replace
@@ -12,7 +11,7 @@ from itertools import count
 
 from splitbrain.harness._explaining.noise import noise_of
 from splitbrain.harness.batch._known_failures import doubts, log_patterns, objections
-from splitbrain.harness.batch._known_failures.evidence import Shown, evidence
+from splitbrain.harness.batch._known_failures.evidence import Shown, evidence, is_of_command
 from splitbrain.harness.batch._known_failures.known_failure import KnownFailure
 from splitbrain.harness.batch._known_failures.run_results import Judged, JudgedRun
 from splitbrain.harness.batch._known_failures.run_times import RunTimes
@@ -34,8 +33,6 @@ from splitbrain.harness.running.planning.inputs import Inputs
 from splitbrain.harness.running.planning.plan import Plan
 
 _log = logging.getLogger("splitbrain")
-
-_NUMBER = re.compile(r"\d[\d,.]*")
 
 _AHEAD = 4
 """How many results per worker may wait for that of an earlier plan."""
@@ -59,8 +56,11 @@ class Attempt:
     """False if the plan was refused before it ran."""
     is_covered: bool = True
     """False if the run tested too little to have passed, had it not failed."""
-    gap: str = ""
-    """What the run lacks for that, without its numbers. It is empty if the system did not work again."""
+    lacks_only_success_in_faults: bool = False
+    """True if the run lacks nothing for that but an operation that succeeded during the faults.
+
+    It is false for the failure of a test command or an assertion, which may itself be why nothing succeeded.
+    """
     violated: Json = None
     """The expectation of a claim that the run violated, if the run did not fail in the known way."""
     is_outage: bool = False
@@ -135,24 +135,24 @@ def _attempt(plan: Plan, outcome: Outcome) -> Attempt:
         why=_why(outcome),
         faults=own_faults.of_plan(outcome.faults),
         is_covered=all(claim.coverage.get("complete", True) for claim in outcome.claims),
-        gap=_gap(outcome),
+        lacks_only_success_in_faults=_lacks_only_success_in_faults(outcome),
         violated=next((claim.expect for claim in outcome.claims if claim.verdict is Verdict.FAIL), None),
         is_outage=outcome.result.is_outage,
         assumptions=[sentence for claim in outcome.claims for sentence in claim.coverage.get("assumptions", ())],
     )
 
 
-def _gap(outcome: Outcome) -> str:
-    coverages = [claim.coverage for claim in outcome.claims if not claim.coverage.get("complete", True)]
-    if any(coverage.get("outage") for coverage in coverages):
-        return ""
-    return "; ".join(sorted({_NUMBER.sub("N", coverage.get("why", "")) for coverage in coverages}))
+def _lacks_only_success_in_faults(outcome: Outcome) -> bool:
+    incomplete = [claim.coverage for claim in outcome.claims if not claim.coverage.get("complete", True)]
+    return bool(incomplete) and all(coverage.get("lacks_only_success_in_faults") for coverage in incomplete)
 
 
 def _with_evidence(attempt: Attempt, outcome: Outcome, failure: KnownFailure, others: Sequence[Json] | None) -> Attempt:
     run = JudgedRun.of(outcome, tuple(map(Judged.of, outcome.claims)))
     own = list(filter(failure.is_about, run.judged))
     attempt = replace(attempt, failed=any(evidence(failure, run, judged).shown is Shown.RECURRED for judged in own))
+    if failure.subject or is_of_command(failure):
+        attempt = replace(attempt, lacks_only_success_in_faults=False)
     if outcome.history:
         claims = (claim for claim in outcome.claims if failure.is_about(Judged.of(claim)))
         violations = [anomaly for claim in claims for anomaly in claim.anomalies if failure.matches(anomaly)]

@@ -63,7 +63,7 @@ def evidence(failure: KnownFailure, run: JudgedRun, judged: Judged) -> Evidence:
 
 def _outage(failure: KnownFailure, objections: Objections) -> str:
     """A hang counts as an outage, for which other runs cannot make up: another seed would only avoid the failure."""
-    hangs = objections.hangs if _is_of_command(failure) else {}
+    hangs = objections.hangs if is_of_command(failure) else {}
     outages = [why for command, why in hangs.items() if failure.subject in ("", command)]
     outages += [f"{printed(other.claim)}: {other.why}" for other in objections.claims if other.is_outage]
     return next(iter(outages), objections.outage)
@@ -77,7 +77,7 @@ def _doubted(objections: Objections) -> Evidence | None:
 def _unexercised(failure: KnownFailure, run: JudgedRun, judged: Judged) -> Evidence | None:
     if not failure.subject:
         return None
-    if not _is_of_command(failure):
+    if not is_of_command(failure):
         return _unreached_assertion(failure, run)
     command = {known.message: known for known in run.properties if known.kind == COMMAND}.get(failure.subject)
     if command is None:
@@ -113,7 +113,7 @@ def missing_test(tests: Mapping[str, Mapping[str, int]], test: str) -> Evidence 
     return _withheld(f"the test {test} {'did not pass' if has_failed else 'was skipped'}")
 
 
-def _is_of_command(failure: KnownFailure) -> bool:
+def is_of_command(failure: KnownFailure) -> bool:
     if failure.anomaly:
         return failure.anomaly == COMMAND_FAILED
     return Expectation.parse(failure.expect).name == EXIT_CODES

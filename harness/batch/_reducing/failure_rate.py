@@ -41,7 +41,7 @@ class FailureRate(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's bas
     """The results of the first `tried` variations of `plan`. Undecided runs count neither as failed nor as passed.
 
     `plan` lacks the fields that select the build. `revision` is that of the simulators that measured the rate.
-    `gaps` are the ways in which runs tested too little for a pass, and yet showed the failure.
+    The failure `shows_without_success_in_faults` if a run has shown it although no operation succeeded during them.
     """
 
     format: Literal[1] = 1
@@ -52,7 +52,7 @@ class FailureRate(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's bas
     tried: int = 0
     failed: int = 0
     passed: int = 0
-    gaps: list[str] = []
+    shows_without_success_in_faults: bool = False
 
     @classmethod
     def of(cls, failure: KnownFailure, plan: Plan) -> FailureRate:
@@ -89,12 +89,13 @@ class FailureRate(BaseModel):  # type: ignore[explicit-any]  # in Pydantic's bas
         self.tried += 1
         self.failed += attempt.shows_failure
         self.passed += attempt.passed
-        if attempt.shows_failure and attempt.gap:
-            self.gaps = sorted({*self.gaps, attempt.gap})
+        self.shows_without_success_in_faults |= attempt.shows_failure and attempt.lacks_only_success_in_faults
 
     def could_have_shown_failure(self, attempt: Attempt) -> bool:
-        """Returns whether a run is undecided only for a gap in its coverage that has not hidden the failure."""
-        return TOO_LITTLE in attempt.why and attempt.gap in self.gaps and not attempt.is_outage
+        """Returns whether a run is undecided only because no operation succeeded during its faults, and the failure is
+        known to show without one."""
+        has_no_other_doubt = TOO_LITTLE in attempt.why and not attempt.is_outage
+        return self.shows_without_success_in_faults and attempt.lacks_only_success_in_faults and has_no_other_doubt
 
     @property
     def runs(self) -> int:

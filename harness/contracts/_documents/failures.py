@@ -115,8 +115,8 @@ class FailureRateDocument(TypedDict):
     tried: Annotated[int, between(0, VARIATIONS_MAX)]
     failed: Annotated[int, between(0, VARIATIONS_MAX)]
     passed: Annotated[int, between(0, VARIATIONS_MAX)]
-    gaps: NotRequired[list[str]]
-    """The ways in which variations tested too little for a pass, and yet showed the failure."""
+    shows_without_success_in_faults: NotRequired[bool]
+    """Whether a variation has shown the failure although no operation succeeded during its faults."""
 
 
 class FailingRunDocument(TypedDict):
@@ -146,7 +146,7 @@ class FixRuns(TypedDict):
     tried: Annotated[int, between(0, 100 * VARIATIONS_MAX)]
     passed: Annotated[int, between(0, 100 * VARIATIONS_MAX)]
     with_known_gap: Annotated[int, between(0, 100 * VARIATIONS_MAX), default(0)]
-    """The runs that are undecided only for one of the `gaps` of the old build's rate."""
+    """The runs that lack only a success during their faults, which the failure does not need."""
     tried_as_recorded: Annotated[int, between(0, VARIATIONS_MAX)]
     """The further runs, with all faults of the recorded run."""
     passed_as_recorded: Annotated[int, between(0, VARIATIONS_MAX)]

@@ -59,6 +59,8 @@ class CoverageDocument(TypedDict, total=False):
     """The guesses without which the run would lack evidence."""
     outage: bool
     """Present if the system did not work again."""
+    lacks_only_success_in_faults: bool
+    """Present if nothing is missing but an operation that succeeded during the faults."""
 
 
 class ClaimDocument(TypedDict):

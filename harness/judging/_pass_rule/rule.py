@@ -19,7 +19,7 @@ change a verdict afterwards.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, NamedTuple
 
 from splitbrain.harness.contracts._load.own_faults import INTERCEPT
@@ -149,6 +149,14 @@ class Coverage:
         """
         return "; ".join(gap.fact for gap in gaps(self, needs_service=answered))
 
+    @property
+    def lacks_only_success_in_faults(self) -> bool:
+        """Whether the coverage is insufficient, but one successful operation during each kind of fault would do."""
+        if all(family.ok_ops for family in self.families.values()) or not self.missing():
+            return False
+        served = {name: replace(family, ok_ops=family.ok_ops or 1) for name, family in self.families.items()}
+        return not replace(self, families=served).missing()
+
     def may_be_bad_luck(self, kind: str) -> bool:
         """Returns whether a kind of operation that never succeeded was tried too rarely to suspect a defect."""
         return self.vain[kind] < TRIED
@@ -164,6 +172,8 @@ class Coverage:
             document["assumptions"] = assumed
         if answered and self.is_outage:
             document["outage"] = True
+        if answered and self.lacks_only_success_in_faults:
+            document["lacks_only_success_in_faults"] = True
         return document
 
 

@@ -33,15 +33,16 @@ FAILURE = KnownFailure("linearizable", "linearizable")
 SCRIPT = [{"at": "500ms", "lasts": "1s", "partition": {"targets": ["n1"]}}]
 PLAN = Plan.build({"target": "raft", "script": SCRIPT, "time": 2, "seed": 1, "expect": ["linearizable"]})
 
-NONE_SUCCEEDED = "none of N succeeded"
+UNSERVED = {"verdict": Verdict.INCONCLUSIVE, "lacks_only_success_in_faults": True}
 
 RESULTS: dict[str, dict[str, Any]] = {
     "pass": {"verdict": Verdict.PASS},
     "assuming": {"verdict": Verdict.PASS, "assumptions": ["a standby may lack data"] * 2},
     "fail": {"verdict": Verdict.FAIL, "failed": True},
     "undecided": {"verdict": Verdict.INCONCLUSIVE, "why": "too few reads"},
-    "thin": {"verdict": Verdict.INCONCLUSIVE, "why": f"{TOO_LITTLE}: none of 8 succeeded", "gap": NONE_SUCCEEDED},
-    "blind": {"verdict": Verdict.INCONCLUSIVE, "why": "too few reads", "gap": NONE_SUCCEEDED},
+    "unserved": UNSERVED | {"why": f"{TOO_LITTLE}: none of 8 succeeded"},
+    "blind": UNSERVED | {"why": "too few reads"},
+    "thin": {"verdict": Verdict.INCONCLUSIVE, "why": f"{TOO_LITTLE}: no final read was answered"},
     "hang": {"verdict": Verdict.INCONCLUSIVE, "why": "it hung", "is_outage": True},
     "crash": {"verdict": Verdict.FAIL, "why": "no-crash: n1 exited", "violated": "no-crash"},
 }
@@ -180,17 +181,19 @@ def test_runs_that_are_undecided_as_often_as_before_need_no_more_passes(tmp_path
 
 
 @pytest.mark.parametrize(
-    ("result", "gaps", "conclusion"),
+    ("result", "is_known", "conclusion"),
     [
-        ("thin", [NONE_SUCCEEDED], "fixed"),
-        ("thin", ["no final read was answered"], "not enough evidence"),
-        ("blind", [NONE_SUCCEEDED], "not enough evidence"),
+        ("unserved", True, "fixed"),
+        ("unserved", False, "not enough evidence"),
+        ("thin", True, "not enough evidence"),
+        ("blind", True, "not enough evidence"),
     ],
 )
-def test_a_gap_in_the_coverage_hides_nothing_if_the_old_build_has_failed_with_it(
-    tmp_path: Path, result: str, gaps: list[str], conclusion: str
+def test_a_run_without_a_success_in_its_faults_hides_nothing_if_the_old_build_has_failed_so(
+    tmp_path: Path, result: str, is_known: bool, conclusion: str
 ) -> None:
-    assert verified(tmp_path, f"pass pass {result}", gaps=gaps).conclusion == conclusion
+    verification = verified(tmp_path, f"pass pass {result}", shows_without_success_in_faults=is_known)
+    assert verification.conclusion == conclusion
 
 
 def test_a_plan_that_waits_for_a_failover_tests_a_system_that_has_none(tmp_path: Path) -> None:
