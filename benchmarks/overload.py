@@ -11,6 +11,7 @@ Each line is printed as soon as it is measured. To resume, name the remaining pa
 from __future__ import annotations
 
 import json
+import os
 import resource
 import shutil
 import subprocess
@@ -58,7 +59,9 @@ def parser() -> Parser:
 def campaign(name: str, seed: int, *options: str) -> None:
     with TemporaryDirectory() as runs:
         words = [*SPLITBRAIN, "campaign", name, "--runs", runs, "--from-seed", str(seed), "--json", *options]
-        found = json.loads(subprocess.run(words, cwd=EXAMPLES, stdout=subprocess.PIPE, check=False).stdout)
+        without_replays = os.environ | {"SPLITBRAIN_CAUSE_BUDGET": "0"}
+        done = subprocess.run(words, cwd=EXAMPLES, env=without_replays, stdout=subprocess.PIPE, check=False)
+    found = json.loads(done.stdout)
     verdicts = ", ".join(f"{count} {verdict}" for verdict, count in found["verdicts"].items() if count)
     print(f"{name}: {verdicts} in {found['cpu_s']:.0f} s of CPU; {found['overload'][0]['text']}", flush=True)
     for failure in found["failures"]:
