@@ -66,8 +66,8 @@ def test_an_arrow_goes_down_from_its_sender_to_its_taker_and_a_lost_one_ends_in_
     assert lines[0][2] == lines[1][0] == lines[2][0] and lines[0][1] < lines[1][1]
     assert "gone" in cut.classes and not {"gone"} & {*asked.classes, *sent.classes}
     assert len(cut.all("path", class_="cross")) == 1 and not sent.all("path", class_="cross")
-    assert cut.attributes["aria-label"] == "put from n1 to n4: dropped by partition-2"
-    assert asked.attributes["aria-label"] == "put from process 100001 to n1: arrived"
+    assert cut.attributes["aria-label"] == "put to n4: partition-2 (put from n1 to n4: dropped by partition-2)"
+    assert asked.attributes["aria-label"] == "1 · put (put from process 100001 to n1: arrived)"
 
 
 def test_the_table_says_all_that_the_picture_shows_and_every_arrow_leads_to_its_row(run: RunData) -> None:
