@@ -58,6 +58,18 @@ def test_only_the_second_transaction_protocol_uses_the_versions_that_imply_it(bu
     assert [offering(api, 0, 99).version(session.usable(api)) for api in apis] == versions
 
 
+def test_a_request_omits_a_field_of_another_version() -> None:
+    fields = {"group_id": "g", "generation_id": 7, "member_id": "m"}
+    newer_fields = {**fields, "group_instance_id": "i"}
+    assert messages.request(messages.HEARTBEAT, 0, newer_fields) == messages.request(messages.HEARTBEAT, 0, fields)
+
+
+@pytest.mark.parametrize("fields", [{"renamed": 7}, {"members": [{"member_id": "m", "renamed": 7}]}])
+def test_a_request_refuses_a_field_of_no_version(fields: dict[str, Any]) -> None:
+    with pytest.raises(RuntimeError, match="no field renamed in Kafka's request LeaveGroup"):
+        messages.request(messages.LEAVE_GROUP, 5, {"group_id": "g", "members": [], **fields})
+
+
 def test_a_truncated_response_is_invalid() -> None:
     with pytest.raises(ValueError, match="EndTxnResponse is invalid"):
         messages.response(messages.END_TXN, 5, bytes(8))

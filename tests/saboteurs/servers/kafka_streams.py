@@ -132,7 +132,7 @@ class Streams:
         return self.shared.stored[place]
 
     def txn_offset_commit(self, asked):
-        code = self.membership_error(asked)
+        code = self.membership_error(asked.generation_id_or_member_epoch)
         if self.shared.producers[asked.transactional_id] != (asked.producer_id, asked.producer_epoch):
             code = ErrorCode.invalid_producer_epoch
         offsets = {entry.partition_index: entry.committed_offset for entry in asked.topics[0].partitions}
@@ -179,15 +179,15 @@ class Streams:
         return {**self.heartbeat(asked), "assignment": own}
 
     def heartbeat(self, asked):
-        return {"error_code": self.membership_error(asked)}
+        return {"error_code": self.membership_error(asked.generation_id)}
 
     def leave_group(self, asked):
         self.shared.members.discard(asked.members[0].member_id)
         self.shared.generation += 1
         return {"members": []}
 
-    def membership_error(self, asked):
-        return ErrorCode.none if asked.generation_id == self.shared.generation else ErrorCode.illegal_generation
+    def membership_error(self, generation):
+        return ErrorCode.none if generation == self.shared.generation else ErrorCode.illegal_generation
 
     def offset_fetch(self, asked):
         held = {partition for transaction in self.shared.open.values() for partition in transaction.offsets}

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from functools import cache
 from io import BytesIO
 from typing import Any, NamedTuple, get_args
@@ -45,7 +45,13 @@ _request_schema, _response_schema = cache(load_request_schema), cache(load_respo
 
 
 def request(api: Api, version: int, fields: Mapping[str, Any]) -> bytes:
-    """Encodes a request with its length and header. The correlation ID is always 0."""
+    """Encodes a request with its length and header. The correlation ID is always 0.
+
+    Raises RuntimeError for a field that no version has. Kafka renames fields, and would get the default instead.
+    """
+    if unknown := set(_names_in(fields)) - _names_of_all_versions(api):
+        names = ", ".join(sorted(unknown))
+        raise RuntimeError(f"the installed release of kio has no field {names} in Kafka's request {api.name}")
     header = {"request_api_key": api.key, "request_api_version": version, "correlation_id": 0}
     return framed(_request_schema(api.key, version), {**header, "client_id": "splitbrain"}, fields)
 
@@ -69,6 +75,30 @@ def unframed(schema: Any, data: bytes) -> Any:
         return entity_reader(schema)(data, size)[0]
     except (SerialError, TypeError, OverflowError) as problem:
         raise ValueError(f"the {schema.__name__} is invalid: {problem}") from problem
+
+
+def _names_in(value: Any) -> Iterator[str]:
+    """Yields the names of the given fields, including nested ones."""
+    if isinstance(value, Mapping):
+        yield from value
+        yield from _names_in(list(value.values()))
+    elif isinstance(value, list):
+        for element in value:
+            yield from _names_in(element)
+
+
+@cache
+def _names_of_all_versions(api: Api) -> frozenset[str]:
+    versions = range(api.oldest, api.newest + 1)
+    return frozenset(name for version in versions for name in _names_of(_request_schema(api.key, version)))
+
+
+def _names_of(schema: Any) -> Iterator[str]:
+    """Yields the names of a schema's fields, including nested ones."""
+    for name, structure in _structures(schema).items():
+        yield name
+        if structure:
+            yield from _names_of(structure)
 
 
 def _entity(schema: Any, values: Mapping[str, Any]) -> Any:

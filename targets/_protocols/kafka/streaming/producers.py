@@ -125,7 +125,7 @@ class Transaction:
         answer = await (await routes.coordinator(Coordinated.GROUP, GROUP)).ask(
             self.session.usable(messages.TXN_OFFSET_COMMIT),
             **fields,
-            generation_id=assignment.generation,
+            generation_id_or_member_epoch=assignment.generation,
             member_id=assignment.member_id,
             topics=[{"name": TOPIC, "partitions": offsets}],
         )
