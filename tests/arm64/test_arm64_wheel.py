@@ -49,7 +49,9 @@ def wheel(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def test_the_readme_finds_the_bug_in_your_own_system(wheel: Path) -> None:
-    output = machine.run(f"set +e\n{FAILED_RUN.script}\ntest $? = {FAILED_RUN.exits}", software=wheel)
+    # Under emulation, the replays that reduce the failure would take more than half an hour.
+    script = f"set +e\nexport SPLITBRAIN_CAUSE_BUDGET=0\n{FAILED_RUN.script}\ntest $? = {FAILED_RUN.exits}"
+    output = machine.run(script, software=wheel)
     assert "✗ fail  The value" in output and "never synced" in pages.spaced(output), output
 
 
